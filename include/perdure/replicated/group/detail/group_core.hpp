@@ -262,11 +262,7 @@ public:
         quiescence_.on_idle(peer, at, now);
     }
     /// Call it before the observers, because an idle member takes no steps.
-    void refresh(time_point now)
-    {
-        // Released members would expect heartbeats at the configured interval.
-        quiescence_.refresh(now, !settings_.has_released_member());
-    }
+    void refresh(time_point now) { quiescence_.refresh(now, settings_.all_back_off()); }
 
     // -- the disk and the state
 
@@ -365,8 +361,9 @@ public:
             has_stepped_ = true;
             refresh(now);
             requests_.end_overdue(now, next_);
-            changes_.step(now, !changes_.empty() && settings_.is_released(replica_.leader(now)),
-                          next_);
+            if (!changes_.empty())
+                changes_.step(now, settings_.abilities(replica_.leader(now)).renews_configuration,
+                              next_);
             if (!beginning_.begun())
                 beginning_.step(now, next_);
             if (beginning_.begun())
@@ -534,7 +531,7 @@ private:
     {
         if (!changes_.empty())
             return false;
-        // perdure 0.2 would take entries for lost that are not written again yet.
+        // A closed log is whole after its last beginning, so that every release can open it.
         if (replica_.log().rewrites() && now < closing_since_ + options_.patience)
             return false;
         // A leader first hands over, so that the others need not detect that it is gone.

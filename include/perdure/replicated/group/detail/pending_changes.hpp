@@ -62,12 +62,11 @@ public:
             all_, [&](pending const& p) { return p.barrier > before && p.barrier <= ticket; });
     }
 
-    /// @param leader_is_released  The leader runs perdure 0.2 or 0.3, which never commit the same
-    ///                            members again.
-    void step(time_point now, bool leader_is_released, group_effects& out)
+    /// @param leader_renews  The leader can commit the same members again.
+    void step(time_point now, bool leader_renews, group_effects& out)
     {
         for (auto p = all_.begin(); p != all_.end();) {
-            auto const outcome = advance(*p, now, leader_is_released, out);
+            auto const outcome = advance(*p, now, leader_renews, out);
             if (outcome)
                 out.changes.push_back({p->forwarded.number, *outcome});
             if (!outcome && now >= p->next_round) {
@@ -199,7 +198,7 @@ private:
     }
 
     /// @returns the outcome, if the request has one by now.
-    std::optional<error_code> advance(pending& p, time_point now, bool leader_is_released,
+    std::optional<error_code> advance(pending& p, time_point now, bool leader_renews,
                                       group_effects& out)
     {
         auto const& request = p.forwarded.request;
@@ -209,7 +208,7 @@ private:
         if (is_current && !p.at_barrier)
             p.at_barrier = configuration;
         bool const is_fenced = configuration != p.at_barrier || !changes_members(request) ||
-                               leader_is_released || p.has_begun;
+                               !leader_renews || p.has_begun;
         if (is_current && is_fenced && is_in_effect(request, now)) {
             p.has_begun = changes_members(request);
             if (!changes_members(request) || request.is_probe() ||

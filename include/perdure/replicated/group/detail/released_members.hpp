@@ -20,6 +20,21 @@
 
 namespace perdure::detail {
 
+/// The ways in which a member's release may differ from this one. The cores ask only for these.
+struct member_abilities {
+    bool keeps_settings = true;       ///< In the configurations and snapshots that it writes.
+    bool backs_off = true;            ///< It expects fewer heartbeats under overload.
+    bool renews_configuration = true; ///< As a leader, it commits the same members again.
+    bool reads_tombstones = true;     ///< Without this, it would never turn them off as a leader.
+};
+
+/// perdure 0.2 announces nothing, 0.3 no limits, and 0.4 no tombstones.
+inline member_abilities abilities_of(std::optional<announcement> const& a)
+{
+    bool const since_0_4 = a && a->limits;
+    return {since_0_4, since_0_4, since_0_4, since_0_4 && a->limits->tombstones};
+}
+
 /* The schema versions of a group whose log has no settings, because it has, or just had, members
  * of perdure 0.2 or 0.3.
  *
@@ -75,6 +90,12 @@ public:
         std::vector<announcement const*> announcements{};
         bool has_0_2 = false; ///< A member has sent a heartbeat without an announcement.
 
+        void add(std::optional<announcement> const& a)
+        {
+            has_0_2 = has_0_2 || !a;
+            if (a)
+                announcements.push_back(&*a);
+        }
         bool any_has_proof() const
         {
             return std::ranges::any_of(announcements, &announcement::has_proof);

@@ -166,24 +166,19 @@ public:
         restrict_to(common, a->reads);
         return common != own_.versions;
     }
-    /// Whether a connected member runs a release after 0.3.
-    bool is_recent(member_id who) const
-    {
-        auto const* const a = connected(who);
-        return a && a->limits;
-    }
-    /// Whether is_released() holds for any member.
-    bool has_released_member() const noexcept { return has_released_member_; }
-    /// Whether a member ran perdure 0.2 or 0.3 when it was last connected.
-    bool is_released(member_id who) const
+    /// Whether a member is connected, and has announced its limits.
+    bool is_recent(member_id who) const { return is_connected(who) && connected(who)->limits; }
+    /// As of that member's last connection. One that was never connected has all.
+    member_abilities abilities(member_id who) const
     {
         auto const p = peers_.find(who);
-        return p != peers_.end() && !(p->second.last && p->second.last->limits);
+        return p == peers_.end() ? member_abilities() : abilities_of(p->second.last);
     }
+    bool all_back_off() const noexcept { return all_back_off_; }
 
 private:
     struct peer {
-        std::optional<announcement> last; ///< Empty: it runs perdure 0.2.
+        std::optional<announcement> last; ///< Empty: it announces nothing.
         bool is_connected = false;
     };
     /// The announcements of the connected members and of this one, combined.
@@ -192,7 +187,6 @@ private:
         group_limits limits{.tombstones = true};
         bool has_all_programs = true;
         bool has_all_limits = true;
-        bool has_released_member = false; ///< It may have disconnected since.
     };
 
     announcement const* connected(member_id who) const
@@ -202,11 +196,9 @@ private:
                                                                              : nullptr;
     }
 
-    /// As of its last connection.
-    bool refuses_tombstones(member_id who) const
+    bool all_have(bool member_abilities::*ability) const
     {
-        auto const p = peers_.find(who);
-        return p != peers_.end() && (is_released(who) || !p->second.last->limits->tombstones);
+        return std::ranges::all_of(members_, [&](member_id id) { return abilities(id).*ability; });
     }
 
     poll poll_members() const
@@ -227,8 +219,6 @@ private:
                 count(a->reads, a->limits ? &*a->limits : nullptr);
             else
                 all.has_all_programs = all.has_all_limits = false;
-        all.has_released_member =
-            std::ranges::any_of(members_, [this](member_id id) { return is_released(id); });
         return all;
     }
 
@@ -237,8 +227,8 @@ private:
         if (members_.empty())
             return;
         auto const all = poll_members();
-        has_released_member_ = all.has_released_member;
-        is_stale_ = recorded_ && (is_stale_ || all.has_released_member);
+        all_back_off_ = all_have(&member_abilities::backs_off);
+        is_stale_ = recorded_ && (is_stale_ || !all_have(&member_abilities::keeps_settings));
         auto next = is_stale_ ? std::nullopt : recorded_;
         if (all.has_all_limits)
             next = {next_versions(all.programs, next ? &next->versions : released_.proven()),
@@ -255,10 +245,8 @@ private:
         bool const uses_log = recorded_ && !is_stale_;
         limits_ = uses_log ? safe_for_both(own_.limits, recorded_->limits)
                            : safe_for_both(limits_, all.limits);
-        // A leader of perdure 0.4 does not see this setting, and so would never turn it off.
         limits_.tombstones =
-            limits_.tombstones && uses_log &&
-            std::ranges::none_of(members_, [this](member_id id) { return refuses_tombstones(id); });
+            limits_.tombstones && uses_log && all_have(&member_abilities::reads_tombstones);
         is_final_ = !proposal_ || !next;
         if (uses_log)
             use_recorded_versions();
@@ -287,10 +275,8 @@ private:
         }
         released_members::evidence others;
         for (auto const id : members_)
-            if (auto const p = peers_.find(id); p != peers_.end() && p->second.last)
-                others.announcements.push_back(&*p->second.last);
-            else if (p != peers_.end())
-                others.has_0_2 = true;
+            if (auto const p = peers_.find(id); p != peers_.end())
+                others.add(p->second.last);
         writable_ = released_.writable(own_.versions, others);
         is_final_ = is_final_ && released_.suffices(others);
     }
@@ -312,7 +298,7 @@ private:
     std::optional<command_forms> writable_; ///< Empty: this program's own.
     group_limits limits_ = own_.limits;
     bool is_final_ = false; ///< Waiting would not change `writable_` or `limits_`.
-    bool has_released_member_ = false;
+    bool all_back_off_ = true;
     bool is_ready_ = false;
     bool must_announce_ = false;
 };
