@@ -71,7 +71,7 @@ struct machine {
     member_id id = 0;
     std::uint64_t life = 0;
     std::shared_ptr<disk const> stored = std::make_shared<disk>();
-    std::optional<detail::replica_core> core{};
+    std::optional<perdure::detail::replica_core> core{};
     std::vector<write> writing{};
     unsigned waiting = 0;              ///< Own commands without an outcome.
     std::vector<std::uint8_t> given{}; ///< Own commands, by ticket.
@@ -236,7 +236,7 @@ private:
         for (member_id id = 1; id <= count; ++id)
             o.members.push_back({.id = id});
         m.core.emplace(o, (m.id + count * ++m.life) * 0x9e3779b97f4a7c15,
-                       detail::delay_limits{.spare_entries = 5ms});
+                       perdure::detail::delay_limits{.spare_entries = 5ms});
         if (!careless_)
             m.core->set_readable({.after = 0, .droppable_until = ~log_index(0)});
         error_code ec;
@@ -247,7 +247,7 @@ private:
 
     void step(machine& m, time_point now, reaction& r)
     {
-        detail::disk_requests asked;
+        perdure::detail::disk_requests asked;
         auto const& todo = m.core->step(now, asked);
         for (auto i = m.chosen.size() + 1; i <= m.core->log().chosen(); ++i)
             m.chosen.push_back(printer_.of(m.core->log()[i]));
