@@ -74,7 +74,8 @@ public:
             std::shared_ptr<state> owner;
             std::unique_ptr<opened> snapshot;
         };
-        this->shared()->world.async_file_job(
+        // A large save holds the lock during its sync, for which the log's syncs must not wait.
+        this->shared()->world.apart().async_file_job(
             [owner = this->shared()](auto&, error_code& ec) {
                 auto const lock = owner->lock(ec);
                 if (ec)
