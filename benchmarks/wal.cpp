@@ -6,7 +6,7 @@
  *   group:     durable appends of 100 bytes with N in flight on one loop. Floor: the same bytes
  *              written and synced in one go; for coroutines also N bare ones that wait for that on
  *              another thread. And the same on a disk whose sync takes 3 ms.
- *   threads:   256 in flight on one loop against 256 threads of the peers; 64 threads against 64.
+ *   threads:   256 in flight on one loop against the peers' synced batch of 256; 64 threads against 64.
  *   unsynced:  appends left to the operating system, 1024 in flight, all checksums and the chain on.
  *              Floor: bare callbacks and coroutines that copy, checksum, and share a write on another thread.
  *   single:    one at a time. Floors: a raw write+sync, and the same behind a bare thread hop.
@@ -60,6 +60,7 @@ int main(int argc, char** argv)
         {"stall", benchmark::measure_stall},            {"replay", benchmark::measure_replay},
         {"reopen", benchmark::measure_reopen},
     };
+    std::printf("| measure | perdure | compared with | ratio |\n|---|---|---|---|\n");
     for (auto const& m : measures) {
         if (!only.empty() && only != m.name)
             continue;

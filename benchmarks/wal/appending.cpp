@@ -17,6 +17,16 @@ namespace benchmark {
 
 using namespace perdure;
 
+namespace {
+
+/// Records a second in a peer's best form: one thread writes whole batches, and answers nobody.
+double rate_of_batches(peer& to, std::string_view record, int count, bool sync, double seconds)
+{
+    return count * rate_of_threads(1, seconds, [&] { to.append_batch(record, count, sync); });
+}
+
+} // namespace
+
 void measure_group_commit(plan const& p)
 {
     print_title("Durable appends of 100 bytes, N in flight on one loop");
@@ -86,8 +96,7 @@ void measure_threads(plan const& p)
         loop.add(all.by_callback(256, durability::disk, p.seconds(0.15)));
         for (auto& [name, peer] : peers)
             if (peer)
-                peers_256[name].add(rate_of_threads(p.smoke ? 4 : 256, p.seconds(0.25),
-                                                    [&] { peer->append(bytes, true); }));
+                peers_256[name].add(rate_of_batches(*peer, bytes, 256, true, p.seconds(0.15)));
         threads.add(rate_of_threads(p.smoke ? 4 : 64, p.seconds(0.25),
                                     [&] { log.append(record, durability::disk); }));
         for (auto& [name, peer] : peers)
@@ -105,11 +114,11 @@ void measure_threads(plan const& p)
             }
             double const ratio = ours.median() / theirs[name].median();
             print_line(measure, text("%.0f k/s", ours.median() / 1e3),
-                       name + text(" %.1f k/s", theirs[name].median() / 1e3), text("%.1fx", ratio));
+                       name + text(" %.1f k/s", theirs[name].median() / 1e3), text("%.2fx", ratio));
         }
     };
     print_line("(a raw write+sync)", text("%.3f ms", sync_ms));
-    compare("256 in flight on one loop, their 256 threads", loop, peers_256);
+    compare("256 in flight on one loop, their synced batch of 256", loop, peers_256);
     compare("64 blocking threads", threads, peers_64);
 }
 
@@ -125,7 +134,7 @@ void measure_unsynced(plan const& p)
     auto rocksdb = open_rocksdb(p.make("rocksdb"));
     raw_file raw(p.directory);
     bare_clients bare(io, raw, false);
-    samples ours, coroutines, bare_callbacks, bare_coroutines, one, four;
+    samples ours, coroutines, bare_callbacks, bare_coroutines, one, batches;
     perdure::position trimmed = 0;
     for (int turn = 0; turn != p.turns(9); ++turn) {
         ours.add(all.by_callback(1024, durability::os, p.seconds(0.3)));
@@ -134,7 +143,7 @@ void measure_unsynced(plan const& p)
         bare_coroutines.add(bare.by_coroutine(1024, p.seconds(0.1)));
         if (rocksdb) {
             one.add(rate_of_threads(1, p.seconds(0.2), [&] { rocksdb->append(bytes, false); }));
-            four.add(rate_of_threads(4, p.seconds(0.2), [&] { rocksdb->append(bytes, false); }));
+            batches.add(rate_of_batches(*rocksdb, bytes, 1024, false, p.seconds(0.2)));
         }
         // The log is kept short, outside the measure.
         log.async_append(record, [&](error_code, position at) { trimmed = at; });
@@ -149,11 +158,11 @@ void measure_unsynced(plan const& p)
                    text("bare ones that share a write on a thread: %.2f M/s",
                         (s == &ours ? bare_callbacks : bare_coroutines).median() / 1e6));
     if (rocksdb) {
-        double const theirs = std::max(one.median(), four.median());
+        double const theirs = std::max(one.median(), batches.median());
         print_line("callbacks", text("%.2f M/s", ours.median() / 1e6),
-                   text("RocksDB %.2f M/s (1 thread), %.2f M/s (4)", one.median() / 1e6,
-                        four.median() / 1e6),
-                   text("%.1fx", ours.median() / theirs));
+                   text("RocksDB %.2f M/s singly, %.2f M/s in batches of 1024", one.median() / 1e6,
+                        batches.median() / 1e6),
+                   text("%.2fx", ours.median() / theirs));
     }
 }
 

@@ -4,6 +4,7 @@
 #include "peers.hpp"
 
 #include <atomic>
+#include <cstddef>
 #include <cstdint>
 #include <cstdio>
 #include <cstdlib>
@@ -16,6 +17,7 @@
 #ifdef PERDURE_BENCHMARK_leveldb
 #include <leveldb/db.h>
 #include <leveldb/options.h>
+#include <leveldb/write_batch.h>
 #endif
 
 namespace benchmark {
@@ -51,17 +53,19 @@ public:
         db_.reset(db);
     }
 
-    void append(std::string_view record, bool sync) override
+    void append_batch(std::string_view record, int count, bool sync) override
     {
         rocksdb::WriteOptions how;
         how.sync = sync;
-        rocksdb::WriteBatch batch;
+        rocksdb::WriteBatch batch(static_cast<std::size_t>(count) * (record.size() + 32));
         rocksdb::Slice const bytes(record.data(), record.size());
-        if (with_keys_) {
-            std::uint64_t const key = __builtin_bswap64(++last_key_);
-            check(batch.Put(rocksdb::Slice(reinterpret_cast<char const*>(&key), sizeof key), bytes));
-        } else {
-            check(batch.PutLogData(bytes));
+        for (int i = 0; i != count; ++i) {
+            if (with_keys_) {
+                std::uint64_t const key = __builtin_bswap64(++last_key_);
+                check(batch.Put(rocksdb::Slice(reinterpret_cast<char const*>(&key), sizeof key), bytes));
+            } else {
+                check(batch.PutLogData(bytes));
+            }
         }
         check(db_->Write(how, &batch));
     }
@@ -87,11 +91,14 @@ public:
         db_.reset(db);
     }
 
-    void append(std::string_view record, bool sync) override
+    void append_batch(std::string_view record, int count, bool sync) override
     {
         leveldb::WriteOptions how;
         how.sync = sync;
-        check(db_->Put(how, "k", leveldb::Slice(record.data(), record.size())));
+        leveldb::WriteBatch batch;
+        for (int i = 0; i != count; ++i)
+            batch.Put("k", leveldb::Slice(record.data(), record.size()));
+        check(db_->Write(how, &batch));
     }
 
 private:

@@ -14,8 +14,10 @@ namespace benchmark {
 class peer {
 public:
     virtual ~peer() = default;
-    /// Appends a record, and returns when it is on disk (`sync`) or with the operating system.
-    virtual void append(std::string_view record, bool sync) = 0;
+    /// Appends `count` copies of a record in one batch. Returns when they are on disk (`sync`) or with
+    /// the operating system.
+    virtual void append_batch(std::string_view record, int count, bool sync) = 0;
+    void append(std::string_view record, bool sync) { append_batch(record, 1, sync); }
 };
 
 /// RocksDB, its write-ahead log only: PutLogData, which goes into no table. Null if not installed.

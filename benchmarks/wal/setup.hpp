@@ -72,7 +72,7 @@ struct plan {
 
 inline void print_title(char const* title)
 {
-    std::printf("\n%s\n\n| measure | perdure | compared with | ratio |\n|---|---|---|---|\n", title);
+    std::printf("| **%s** | | | |\n", title);
 }
 
 inline void print_line(std::string const& measure, std::string const& ours,
