@@ -78,8 +78,12 @@ boost::asio::awaitable<void> be_second(boost::asio::io_context& io, std::string 
 }
 //]
 
-int main(int, char** arguments)
+int main(int count, char** arguments)
 {
+    if (count != 2) {
+        std::cerr << "usage: coordination_etcd ETCD_ADDRESS\n";
+        return 2;
+    }
     std::string const member = arguments[1];
     pid_t const first = ::fork();
     boost::asio::io_context io;

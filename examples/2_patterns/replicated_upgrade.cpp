@@ -68,7 +68,10 @@ asio::awaitable<void> count(asio::io_context& io, perdure::member_id self)
     co_await total.async_open();
     bool stopping = false;
     asio::signal_set signals(io, SIGINT, SIGTERM);
-    signals.async_wait([&](boost::system::error_code, int) { stopping = true; });
+    signals.async_wait([&](boost::system::error_code ec, int) {
+        if (!ec) // After an exception, the wait is cancelled and `stopping` is gone.
+            stopping = true;
+    });
     for (asio::steady_timer pause(io); !stopping;) {
 #if RELEASE == 2
         add const one{1, "it is upgraded"};
