@@ -729,9 +729,15 @@ private:
         // The promise has waited for a disk. Its sender has learned more entries meanwhile, and
         // this leader has dropped them, so under load no sync would ever fit. The index only says
         // where the sync begins: a member that has less refuses it, and only acceptances count.
-        if (auto const* const r = heartbeats_.find(m.from);
-            r && r->disk == m.disk && r->diverged == 0 && role_.leading() && m.chosen < log_.base())
+        if (auto const* const r = heartbeats_.find(m.from); r && r->disk == m.disk &&
+                                                            r->diverged == 0 && role_.leading() &&
+                                                            m.chosen < log_.base()) {
             m.chosen = (std::max)(m.chosen, (std::min)(r->chosen, log_.chosen()));
+            // After a restart the member may have less, and would refuse the same sync again.
+            if (auto const* const f = role_.find(m.from, m.disk);
+                f && f->synced && f->through == 0 && f->chosen == m.chosen)
+                return;
+        }
         role_.promised(std::move(m));
     }
 
