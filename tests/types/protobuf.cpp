@@ -233,3 +233,18 @@ TEST_CASE("protobuf: messages and JSON are values of workflows", "[types][sim]")
     auto const result = m.get<workflow_result>(orders.async_result("first"));
     CHECK(result.get<nlohmann::json>().dump() == R"({"count":3,"taken":3})");
 }
+
+TEST_CASE("protobuf: a message that could not be loaded is not saved", "[types]")
+{
+    using bytes = own_bytes<shop::Order>;
+    shop::Order text, deep, read;
+    (*text.mutable_gifts())["\xff"].set_count(1);
+    CHECK_THROWS(bytes::save(text));
+
+    auto* last = &deep;
+    for (int i = 0; i != 100; ++i)
+        last = last->mutable_next();
+    CHECK_NOTHROW(bytes::load(bytes::save(deep), read));
+    last->mutable_next();
+    CHECK_THROWS(bytes::save(deep));
+}

@@ -19,6 +19,7 @@
 #include <google/protobuf/io/coded_stream.h>
 #include <google/protobuf/io/zero_copy_stream_impl_lite.h>
 #include <google/protobuf/message_lite.h>
+#include <memory>
 #include <string>
 #include <string_view>
 
@@ -41,13 +42,15 @@ concept protobuf_message = std::derived_from<T, google::protobuf::MessageLite> &
  *                 group lacks is refused with errc::unsupported_version. Other values keep their
  *                 unknown fields. perdure cannot check the contents of an `Any`, or messages of the
  *                 lite runtime.
- *  @par Limits    protobuf's own: a message has less than 2 GiB, and is nested at most 100 deep.
+ *  @par Limits    protobuf's own: a message has less than 2 GiB, and is nested at most 100 deep. A
+ *                 proto3 `string` is valid UTF-8. Saving parses the bytes once to check this, which
+ *                 takes the time and memory of a second message.
  *  @par Thread safety  Distinct messages: safe. One message: safe for `save`.
  */
 template <detail::protobuf_message Message>
 struct own_bytes<Message> : detail::protobuf_fields::schema_of<Message> {
     /// The message's wire format. Required fields may be missing, as they are in a new state.
-    /// Throws errc::too_large.
+    /// Throws errc::too_large, or errc::malformed if load() would refuse the bytes.
     static std::string save(Message const& message)
     {
         std::size_t const size = message.ByteSizeLong();
@@ -61,6 +64,12 @@ struct own_bytes<Message> : detail::protobuf_fields::schema_of<Message> {
             out.SetSerializationDeterministic(true);
             message.SerializeWithCachedSizes(&out);
         }
+        // protobuf enforces these limits only when it parses, which is too late for a snapshot.
+        std::unique_ptr<google::protobuf::MessageLite> const copy(message.New());
+        if (!copy->ParsePartialFromString(bytes))
+            detail::throw_archive_error(errc::malformed,
+                                        "a protobuf message must have valid UTF-8 in its strings, "
+                                        "and be nested at most 100 deep");
         return bytes;
     }
 
