@@ -484,3 +484,23 @@ TEST_CASE("incidents: any truncation or changed byte is read or refused", "[avai
         }
     }
 }
+
+TEST_CASE("incidents: a ticket's times do not replace the outage's", "[availability]")
+{
+    auto const length = [](std::string const& text, tool::column_names const& names = {}) {
+        auto const x = tool::read_incidents(text, tool::date_order::unknown, names).incidents.at(0);
+        return std::chrono::floor<std::chrono::minutes>(x.end.value() - x.begin).count();
+    };
+    std::string const row = "\n2026-11-03 14:50,2026-11-03 14:00,2026-11-03 15:00,2026-11-05 09:00";
+    CHECK(length("created_at,impact_start,impact_end,closed_at" + row) == 60);
+    CHECK_THROWS_AS(length("Created,Start Date,End Date,Updated" + row), tool::text_error);
+    CHECK_THROWS_AS(length("Detected,Start Date,End Date,Closed" + row), tool::text_error);
+    CHECK(length("Created,Start Date,End Date,Closed" + row,
+                 {.start = "Start Date", .end = "End Date"}) == 60);
+}
+
+TEST_CASE("incidents: an end in the minute of the start is on the same day", "[availability]")
+{
+    auto const x = tool::read_incidents("start,end\n2026-11-03 14:05:10,14:05").incidents.at(0);
+    CHECK((x.end.value() - x.begin).count() == 0);
+}

@@ -160,6 +160,12 @@ public:
         name(begin_day, names.start_day);
         name(end_day, names.end_day);
         guess_all(!names.has_end());
+        if (names.start.empty()) {
+            prefer_to_ticket(begin, {"start", "started", "begin"});
+        }
+        if (!names.has_end()) {
+            prefer_to_ticket(end, {"end", "ended"});
+        }
         if (duration != none) {
             unit = names.unit != 0 ? names.unit : titles[duration].unit;
         }
@@ -180,6 +186,12 @@ public:
         return std::ranges::find(lengths, title) != std::end(lengths) || title == "hours" ||
                title == "days" || title == "seconds";
     }
+    /// Whether the column may have the ticket's times instead of the outage's.
+    [[nodiscard]] bool is_of_ticket(std::size_t c) const
+    {
+        return c != none && titles[c].has_word({"created", "opened", "resolved", "closed"});
+    }
+
     [[nodiscard]] bool is_end(std::size_t c) const
     {
         return std::ranges::any_of(
@@ -245,6 +257,13 @@ private:
         if (duration == none) {
             guess(end, ends, &column_title::stem);
         }
+    }
+
+    void prefer_to_ticket(std::size_t& role, word_list stems)
+    {
+        auto better = none;
+        guess(better, stems, &column_title::stem);
+        role = better != none && is_of_ticket(role) ? better : role;
     }
 
     /// Gives a free role the first free column with one of these titles.

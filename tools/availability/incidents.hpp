@@ -220,8 +220,10 @@ private:
                                          place(row, columns_.end_day) +
                                          " is its day; add the time");
         }
+        refuse_second_time(row, columns_.begin_day, columns_.begin, x.begin);
         compare_day(row, columns_.begin_day, x.begin, x.end.value_or(x.begin));
         if (x.end) {
+            refuse_second_time(row, columns_.end_day, columns_.end, *x.end);
             compare_day(row, columns_.end_day, *x.end, *x.end);
         }
         return x;
@@ -284,6 +286,18 @@ private:
              day->at + std::chrono::days(1) + zone_margin() <= from)) {
             throw text_error(row.line,
                              place(row, c) + " contradicts the incident's times" + remedy);
+        }
+    }
+
+    /// A "start date" may have the outage's whole time, and "created" only the ticket's.
+    void refuse_second_time(table_row const& row, std::size_t day, std::size_t used,
+                            time_point at) const
+    {
+        auto const t = read_time(row.cell(day), order_);
+        if (t && !trusts_ && columns_.is_of_ticket(used) &&
+            std::chrono::abs(t->at - at) > std::chrono::minutes(1)) {
+            throw text_error(row.line,
+                             place(row, day) + " contradicts " + place(row, used) + remedy);
         }
     }
 

@@ -310,7 +310,11 @@ inline std::optional<written_time> read_clock_after(std::string_view text, time_
     if (detail::time_scanner in(text); !detail::read_clock(in, t)) {
         return {};
     }
-    t.at = start + ((t.at - start) % day + day) % day;
+    // An end without seconds in the minute of the start is not a day later.
+    time_point const from = std::ranges::count(text.substr(0, 6), ':') == 1
+                                ? std::chrono::floor<std::chrono::minutes>(start)
+                                : start;
+    t.at = std::max(start, from + ((t.at - from) % day + day) % day);
     return t;
 }
 
