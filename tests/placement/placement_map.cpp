@@ -500,3 +500,24 @@ TEST_CASE("placement_map: bad values are named", "[placement]")
     spec.fingerprint = 1;
     has(message([&] { placement_map{spec}; }), "the fingerprint is 1");
 }
+
+TEST_CASE("survival: pinned and held slots can break the rules", "[placement]")
+{
+    placement_map map({.at_most_per_zone = 1, .slots = 8});
+    for (std::string const name : {"a1x", "a1y", "a2x", "a3x"})
+        map.join({.name = name, .zone = "a", .rack = name.substr(1, 1)});
+    auto const before = map;
+    map.join({.name = "b", .zone = "b"});
+    map.join({.name = "c", .zone = "c"});
+    CHECK(survival(map).kept());
+
+    auto held = map;
+    held.hold(before);
+    CHECK_FALSE(survival(held).kept());
+    CHECK(survival(held).limits.per_zone == 3);
+
+    map.pin(0, {"b", "c"});
+    map.pin(1, {"a1x", "a2x", "a3x"});
+    map.pin(2, {"a1x", "a1y", "a2x"});
+    CHECK(survival(map).weakest_slot == 2);
+}

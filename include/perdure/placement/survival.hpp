@@ -33,7 +33,7 @@ struct survival_report {
     /// A slot that survives the fewest zones, and of those the fewest racks, hosts and nodes.
     std::uint32_t weakest_slot = 0;
     placement_rules rules; ///< what was asked for
-    placement_limits limits; ///< what of it could be kept
+    placement_limits limits; ///< what of it is kept, pinned and held slots included
     std::size_t slots_short = 0; ///< slots with fewer copies that can be read than the rules want
 
     /// Whether the rules are kept in full.
@@ -103,7 +103,7 @@ inline survival_report survival(placement_map const& map, std::uint32_t needed =
     std::vector<std::uint32_t> counts;
     std::vector<node_index> owners;
     // How many places may fail, the fullest first, until fewer than `needed` copies are left.
-    auto const survives = [&](auto place_of) -> std::int64_t {
+    auto const survives = [&](auto place_of, std::uint32_t* most) -> std::int64_t {
         counts.clear();
         for (std::size_t i = 0; i != owners.size(); ++i) {
             bool first = true;
@@ -117,6 +117,8 @@ inline survival_report survival(placement_map const& map, std::uint32_t needed =
                 counts.push_back(count);
         }
         std::sort(counts.begin(), counts.end(), [](auto a, auto b) { return a > b; });
+        if (most && !counts.empty())
+            *most = (std::max)(*most, counts.front());
         std::size_t left = owners.size();
         std::int64_t k = -1;
         for (std::size_t i = 0; left >= needed; ++i) {
@@ -125,6 +127,7 @@ inline survival_report survival(placement_map const& map, std::uint32_t needed =
         }
         return k;
     };
+    std::tuple<std::int64_t, std::int64_t, std::int64_t, std::int64_t> weakest;
     bool first = true;
     for (std::uint32_t s = 0; s != map.slots(); ++s) {
         owners.clear();
@@ -132,13 +135,14 @@ inline survival_report survival(placement_map const& map, std::uint32_t needed =
             if (may_be_read(map.node(o).state))
                 owners.push_back(o);
         report.slots_short += owners.size() < map.rules().copies;
-        auto const zones = survives([&](node_index n) { return map.zone_of(n); });
-        auto const racks = survives([&](node_index n) { return map.rack_of(n); });
-        auto const hosts = survives([&](node_index n) { return map.host_of(n); });
-        auto const nodes = survives([](node_index n) { return n; });
-        if (first || std::tie(zones, racks, hosts, nodes) <
-                         std::tie(report.zones, report.racks, report.hosts, report.nodes))
+        auto const zones = survives([&](node_index n) { return map.zone_of(n); }, &report.limits.per_zone);
+        auto const racks = survives([&](node_index n) { return map.rack_of(n); }, &report.limits.per_rack);
+        auto const hosts = survives([&](node_index n) { return map.host_of(n); }, &report.limits.per_host);
+        auto const nodes = survives([](node_index n) { return n; }, nullptr);
+        if (std::tuple const own{zones, racks, hosts, nodes}; first || own < weakest) {
+            weakest = own;
             report.weakest_slot = s;
+        }
         report.zones = first ? zones : (std::min)(report.zones, zones);
         report.racks = first ? racks : (std::min)(report.racks, racks);
         report.hosts = first ? hosts : (std::min)(report.hosts, hosts);
