@@ -178,3 +178,21 @@ TEST_CASE("bounded_loads: a down node gets no work, and keeps its load and weigh
     CHECK(loads.acquire(0) == perdure::no_node);
     CHECK(loads.total() == 58);
 }
+
+TEST_CASE("bounded_loads: refresh does not search for the nodes by lookups", "[ring]")
+{
+    struct counted : perdure::jump_hash {
+        cursor_type cursor(std::uint64_t hash) const noexcept
+        {
+            ++walks;
+            return perdure::jump_hash::cursor(hash);
+        }
+        mutable int walks = 0;
+    };
+    perdure::failover_ring shards(counted{perdure::jump_hash(3)});
+    shards.mark_down(1);
+    bounded_loads const loads(shards);
+    CHECK(shards.ring().walks == 0);
+    CHECK(loads.capacity(0) == 1);
+    CHECK(loads.capacity(1) == 0);
+}

@@ -513,3 +513,12 @@ TEMPLATE_TEST_CASE("compatible hashes: 10 000 keys lie where they always lay",
     auto const h = eight<TestType>();
     check_golden(name, [&](auto const& key) { return h.index_for(key); });
 }
+
+TEST_CASE("compatible: a ring whose points all round away is refused", "[ring]")
+{
+    hosts all;
+    for (int i = 0; i != 41; ++i) // In floats, 1 / 41 * 41 is below 1.
+        all.push_back({"host:" + std::to_string(i), 1});
+    CHECK_THROWS_AS(perdure::spymemcached_ring(all, {.weighted = true, .repetitions = 4}),
+                    std::invalid_argument);
+}

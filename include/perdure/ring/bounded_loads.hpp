@@ -152,12 +152,31 @@ private:
     {
         return nodes.ring();
     }
-    static void for_each_index(auto const& ring, auto visit)
+    template <class Ring, class Visit>
+    static void for_each_index(failover_ring<Ring> const& nodes, Visit visit)
     {
-        // Any key's order of preference lists every node once.
-        auto const all = ring.ranked(key_hash{0});
-        for (auto i = all.begin(); i != all.end(); ++i)
-            visit(i.index());
+        for_each_index(nodes.ring(), [&](node_index n) {
+            if (!nodes.is_down(nodes.node(n)))
+                visit(n);
+        });
+    }
+
+    template <class Ring, class Visit>
+    static void for_each_index(Ring const& ring, Visit visit)
+    {
+        if constexpr (requires { ring.present(node_index{}) && ring.bound() != 0; }) {
+            for (node_index n = 0; n != ring.bound(); ++n)
+                if (ring.present(n))
+                    visit(n);
+        } else if constexpr (requires { ring.indexes(); }) {
+            for (auto const n : ring.indexes())
+                visit(n);
+        } else {
+            // Any key's order of preference lists every node once, but may take quadratic time.
+            auto const all = ring.ranked(key_hash{0});
+            for (auto i = all.begin(); i != all.end(); ++i)
+                visit(i.index());
+        }
     }
     double weight_of(node_index n) const
     {

@@ -167,6 +167,9 @@ public:
         if (points.all.size() > detail::point_table::points_max)
             detail::throw_bad_value(Rules::name, "the number of points",
                                     std::to_string(points.all.size()), "it must be at most 2^30");
+        if (points.all.empty() && !hosts.empty())
+            detail::throw_bad_value(Rules::name, "the number of points", "0",
+                                    "the options must give some host a point");
         detail::point_table table;
         table.build(hosts.size(), points);
         std::size_t with_points = 0;

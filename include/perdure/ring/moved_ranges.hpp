@@ -89,7 +89,7 @@ std::vector<moved_range> moved_ranges(basic_hash_ring<Node, Hash> const& before,
     auto const append = [&](std::uint64_t first, std::uint64_t last, node_index from,
                             node_index to) {
         // Continue a range of the same movement rather than begin another.
-        for (auto i = moves.rbegin(); i != moves.rend() && i != moves.rbegin() + 8; ++i)
+        for (auto i = moves.rbegin(); i != moves.rend() && i - moves.rbegin() != 8; ++i)
             if (i->last + 1 == first && i->from == from && i->to == to) {
                 i->last = last;
                 return;
