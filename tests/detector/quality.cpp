@@ -475,3 +475,11 @@ TEST_CASE("quality_svg: a line for each model, without the points that made no m
     CHECK(picture.find("<circle", circle + 1) == std::string::npos);
     CHECK(quality_svg("", {}).find("nan") == std::string::npos);
 }
+
+TEST_CASE("configure_chen: bounded delays without loss cause no mistakes", "[detector][core]")
+{
+    auto const longer_than = [](observed_quality::duration d) { return d < 5ms ? 1.0 : 0.0; };
+    auto const found = configure_chen({}, {.delay_mean = 5ms, .longer_than = longer_than});
+    CHECK(found.impossible.empty());
+    CHECK(found.expected.mistake_duration.count() == 0);
+}

@@ -167,3 +167,16 @@ TEST_CASE("work: heartbeats that have waited for the listener do not make their 
     CHECK(hear(2, 3s) == perdure::work_status::working);
     CHECK(hear(31, 3s) == perdure::work_status::hung);
 }
+
+TEST_CASE("work: an idle node that was cut off is not hung by new work", "[detector][core]")
+{
+    work_monitor work;
+    auto const hear = [&](unsigned second, std::uint64_t pending) {
+        work.hear({.sequence = second, .interval = 1s, .progress = work_progress{7, pending}},
+                  time_point() + std::chrono::seconds(second));
+        return work.status(0)->status;
+    };
+    CHECK(hear(1, 0) == work_status::idle);
+    CHECK(hear(60, 1) == work_status::working);
+    CHECK(hear(70, 1) == work_status::hung);
+}

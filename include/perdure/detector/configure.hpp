@@ -135,6 +135,8 @@ public:
     {
         if (!network_.longer_than)
             return interval_ / trusted(); // u only falls.
+        if (none_came(duration(0)) == 0)
+            return duration(0); // There are no mistakes.
         // The newest heartbeat is sent in the middle of the interval; u has a step there.
         duration const step = last_ * interval_ - delta_;
         return (integral(duration(0), step) + integral(step, interval_)) /

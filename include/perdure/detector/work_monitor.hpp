@@ -114,7 +114,9 @@ public:
             if (seconds > 0)
                 n.last.rate = n.last.rate == 0 ? rate : (3 * n.last.rate + rate) / 4;
         }
-        if (p.done > n.last.progress.done || p.pending == 0) {
+        // Work that appears after missing heartbeats may have arrived just now.
+        bool const may_be_new = n.last.progress.pending == 0 && h.sequence > n.sequence + 1;
+        if (p.done > n.last.progress.done || p.pending == 0 || may_be_new) {
             n.moved = now;
             n.moved_in = h.sequence;
         }
