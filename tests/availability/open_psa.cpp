@@ -539,3 +539,14 @@ TEST_CASE("open_psa: any truncation or changed byte is read or refused", "[avail
     }
     CHECK(refused > static_cast<int>(2 * good.size()));
 }
+
+TEST_CASE("open_psa: a beta factor counts at any level", "[availability]")
+{
+    std::string const all = "<basic-event name='a'/><basic-event name='b'/><basic-event name='c'/>";
+    auto const model = read_open_psa(
+        "<opsa-mef><define-gate name='top'><and>" + all + "</and></define-gate>" +
+        "<define-CCF-group name='g' model='beta-factor'><members>" + all + "</members>" +
+        "<distribution><float value='0.001'/></distribution>"
+        "<factor level='2'><float value='0.1'/></factor></define-CCF-group></opsa-mef>");
+    CHECK_THAT(diagram(model.tree).evaluate().yes, WithinRel(1e-4, 1e-4));
+}

@@ -371,7 +371,8 @@ private:
                                              std::string(letters ? "2" : "1") + " to " +
                                              std::to_string(n) + " is expected");
             }
-            factors[level - 1] = evaluator_.value(content, d);
+            // A beta factor concerns all members, whichever level it names.
+            factors[(model == "beta-factor" ? n : level) - 1] = evaluator_.value(content, d);
         };
         for (auto const factor : d.element.children("factor")) {
             read(factor);
