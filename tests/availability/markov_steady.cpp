@@ -346,3 +346,16 @@ TEST_CASE("markov: a queue that fills as fast as it empties", "[availability]")
         CHECK(std::abs(r.value - exact) <= r.error);
     }
 }
+
+TEST_CASE("long run: the first state may be rarer than a double can hold", "[availability]")
+{
+    // One crew can keep five of 400 units up, on average.
+    auto const fleet = explore(400, [](int up, auto&& emit) {
+        emit(up - 1, 1. * up);
+        emit(up + 1, up < 400 ? 5. : 0.);
+    });
+    auto const none_up = fleet.where([](int up) { return up == 0; });
+    CHECK_THAT(stationary(fleet.chain).back(), WithinRel(std::exp(-5.), 1e-12));
+    CHECK_THAT(long_run_sensitivity(fleet.chain, none_up).value(), WithinRel(std::exp(-5.), 1e-12));
+    CHECK_THAT(long_run(fleet.chain, none_up).value, WithinRel(std::exp(-5.), 1e-9));
+}

@@ -32,7 +32,7 @@ struct certified {
 
     /// error / value; 0 for a value of 0.
     [[nodiscard]] double relative_error() const { return value == 0 ? 0 : error / value; }
-    /// For the measure of being down. @throws std::invalid_argument if the value passes 1
+    /// For the measure of being down. A value above 1 counts as 1.
     [[nodiscard]] unavailability down() const { return unavailability((std::min)(value, 1.)); }
 };
 
@@ -138,8 +138,20 @@ struct solved_chain {
     std::vector<double> weights; ///< the long-run probabilities but for their sum
 };
 
+/// The state to which the fastest transitions lead. Precondition: no state on the way is absorbing.
+inline chain_state drifted_from(markov_chain const& chain, chain_state s)
+{
+    for (std::vector<bool> seen(chain.size()); !seen[s];) {
+        seen[s] = true;
+        auto const r = chain.from(s);
+        s = r.to[static_cast<std::size_t>(std::ranges::max_element(r.per_second) - r.per_second.begin())];
+    }
+    return s;
+}
+
 /// Eliminated with a home where the chain often is: from a rare one, what is collected on the way
-/// back to it would be large and lose digits. Nothing if the chain fills up too much.
+/// back to it would be large and lose digits. Nothing if the chain fills up too much, or its
+/// weights overflow.
 inline std::optional<solved_chain> solve_from_best_home(markov_chain const& chain, chain_state home)
 {
     for (bool again = false;; again = true) {
@@ -148,6 +160,14 @@ inline std::optional<solved_chain> solve_from_best_home(markov_chain const& chai
             return {};
         }
         auto x = weights_from(chain, factors, home);
+        if (!(std::accumulate(x.begin(), x.end(), 0.) < infinity)) {
+            // Home is too rare for a double, as "all up" is in a large fleet.
+            if (again || chain.from(home).to.empty()) {
+                return {};
+            }
+            home = drifted_from(chain, home);
+            continue;
+        }
         auto const most = std::max_element(x.begin(), x.end());
         if (again || *most <= 10 * x[home]) {
             return solved_chain{home, std::move(factors), std::move(x)};
@@ -232,11 +252,11 @@ inline std::vector<double> stationary(markov_chain const& chain, steady_options 
     if (chain.size() > detail::direct_states_limit) {
         refuse();
     }
-    detail::elimination const solved(chain, detail::only(chain.size(), home));
-    if (!solved.done()) {
+    auto const solved = detail::solve_from_best_home(chain, home);
+    if (!solved) {
         refuse();
     }
-    auto x = detail::weights_from(chain, solved, home);
+    auto x = solved.value().weights;
     detail::careful_sum total;
     for (double w : x) {
         total.add(w);
