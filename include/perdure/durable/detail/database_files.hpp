@@ -74,6 +74,9 @@ public:
             empty(incoming());
     }
 
+    /// Fails for the bare mount point of a missing disk, unless that is writable.
+    void check_writable() { create(incoming()); }
+
     /// Replaces the files of a closed database with those of `copy`, which may have none.
     void begin_replacing(unpacked const& copy, bool keeps_old)
     {

@@ -121,6 +121,9 @@ public:
         if (next < facts_.log_start || !(keeps || loading_->may_replace))
             refuse(errc::acknowledged_data_lost);
         auto const& from = image ? *image : initial;
+        // A failed replacement leaves its mark, which would delete the database of a returning disk.
+        if (facts_.is_member && !exists_ && !facts_.is_unused)
+            disk().check_writable();
         if (!keeps)
             database_.replace(disk(), from, facts_.log, exists_);
         database_.resume(from.commands, std::move(sessions), facts_.log);
