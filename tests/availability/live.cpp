@@ -196,3 +196,17 @@ TEST_CASE("live: refuses units that cannot be told apart or believed", "[availab
     live ten(service, {{"a", plan, false}, {"b", plan}, {"c", plan}}, at(0s));
     CHECK_FALSE(ten.works_now());
 }
+
+TEST_CASE("live: reports continue while mistakes explain a failure away", "[availability]")
+{
+    std::chrono::steady_clock::time_point const begin{};
+    live<> seen([](auto parts) { return series(parts); },
+                {{"a", {two_state(mtbf(720h), mttr(10min))}}}, begin,
+                {.mistakes = rate::per(80h), .mistake = 2s});
+    seen.handle_down(0, begin + 1h);
+    seen.handle_up(0, begin + 1h + 1s);
+    for (auto left = 65536s; left != 0s; left /= 2) {
+        CAPTURE(left.count());
+        CHECK_NOTHROW(seen.report(begin + 80h - left, confidence::two_sided(0.9), {4, 1}));
+    }
+}

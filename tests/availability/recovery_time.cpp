@@ -118,3 +118,21 @@ TEST_CASE("recovery_time: refuses what cannot be", "[availability]")
                     std::invalid_argument);
     CHECK(recovery_time({}).within(0s) == 1);
 }
+
+TEST_CASE("recovery_time: exact predictions are not refuted", "[availability]")
+{
+    std::vector<duration> took(10, 1s);
+    CHECK(check_prediction(recovery_time({fixed_phase("a", 1s)}), took).distance == 0);
+    CHECK(check_prediction(recovery_time({fixed_phase("a", 999ms)}), took).distance == 1);
+    took.resize(20, 2s);
+    CHECK(check_prediction(recovery_time({measured_phase("a", took)}), took).p_value == 1);
+}
+
+TEST_CASE("recovery_time: every recovery ends within an infinite time", "[availability]")
+{
+    auto const forever = mttr::infinite().value();
+    auto const repair = phase_type::erlang(2, 1s);
+    CHECK_THAT(repair.within(forever).value(), WithinAbs(1, 1e-12));
+    CHECK(repair.longer_than(forever).value() == 0);
+    CHECK(recovery_time({uniform_phase("a", 1s, 2s)}).within(forever).value() == 1);
+}

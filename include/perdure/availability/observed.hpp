@@ -31,7 +31,10 @@ template <class MeanTime>
 estimate<MeanTime> mean_time_of(duration total, double events, ended how, confidence sure)
 {
     double const r = events;
-    auto const mean = [&](double sum_quantile) { return MeanTime(total / sum_quantile); };
+    auto const mean = [&](double sum_quantile) {
+        // The quantiles of a tiny fraction of an event underflow.
+        return sum_quantile > 0 ? MeanTime(total / sum_quantile) : MeanTime::infinite();
+    };
     // 2 T / mean is chi-squared; halves of its quantiles are quantiles of the gamma distribution.
     double const low_shape = how == ended::at_time ? r + 1 : r;
     auto result =

@@ -164,6 +164,9 @@ public:
     /// P(recovered by t).
     [[nodiscard]] probability within(duration t) const
     {
+        if (t.count() == detail::infinity) {
+            return probability(1);
+        }
         double sum = 0;
         for (double offset : offsets_) {
             double const left = t.count() - shift_ - offset;
@@ -267,7 +270,9 @@ inline prediction_check check_prediction(recovery_time const& predicted,
     for (std::size_t i = 0; i < sorted.size(); ++i) {
         double const p = predicted.within(sorted[i]).value();
         auto const rank = static_cast<double>(i);
-        distance = (std::max)({distance, p - rank / n, (rank + 1) / n - p});
+        // Fixed and measured phases make steps, whose lower side counts here.
+        double const before = predicted.within(duration(std::nextafter(sorted[i].count(), -1.))).value();
+        distance = (std::max)({distance, before - rank / n, (rank + 1) / n - p});
     }
     double const root = std::sqrt(n);
     double const x = (root + 0.12 + 0.11 / root) * distance;

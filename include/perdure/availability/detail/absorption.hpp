@@ -51,7 +51,7 @@ inline absorption absorb(std::vector<double> const& rates, std::vector<double> c
         return a;
     }
     int doublings = 0;
-    double x = q * t;
+    double x = (std::min)(q * t, 1e300); // Halving infinity would never end.
     for (; x > 0.5; x /= 2) {
         ++doublings;
     }
