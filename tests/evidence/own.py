@@ -42,7 +42,7 @@ OWN = [
         [("places.insert(some.begin(), some.end());",
           "for (auto const place : some) if (!BUG || !steps_.find(name, steps_.entry(place).number)) places.insert(place);")]),
     Bug("signal-of-another-type", "workflows", "A signal of the wrong type blocks a workflow for good.",
-        [("if (s.reads(entry(place))) return place;", "if (BUG || s.reads(entry(place))) return place;")], stops=True),
+        [("if (fits(entry(last))) return last;", "if (BUG || fits(entry(last))) return last;")], stops=True),
     Bug("workflow-id-works-twice", "workflows", "The id of a workflow is forgotten with its result.",
         [("!ended_ids_.contains(hash(c.id))", "(BUG || SAME)")]),
     Bug("workflow-after-full-disk", "workflows", "A result that finds no space is not written again.",
