@@ -59,7 +59,7 @@ class Member:
         self.wait_for("install a copy", lambda: is_reached() or self.round() > before)
 
     def is_installing(self) -> bool:
-        return (self.directory / "database.unfinished").exists()
+        return (self.directory / "database/.unfinished").exists()
 
     def is_unpacking(self) -> bool:
         return any(self.directory.glob("database/incoming/*"))

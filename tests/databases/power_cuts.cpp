@@ -95,7 +95,8 @@ private:
         auto const& disk = machines_.disk(name);
         await([&] { return disk.exists("/data/database/incoming"); }, "no copy is unpacked");
         if (random_() % 2 == 0)
-            await([&] { return disk.exists("/data/database.unfinished"); }, "no copy is installed");
+            await([&] { return disk.exists("/data/database/.unfinished"); },
+                  "no copy is installed");
         interrupt(name);
         machines_.run_for(2s); // It gets its vote back.
     }

@@ -295,11 +295,11 @@ private:
         auto files = n.at->files("disk1/database/");
         auto const how = random.below(4);
         note("  kind ", how);
-        if (how == 0 || n.at->disk().exists("disk1/database.unfinished"))
+        if (how == 0 || n.at->disk().exists("disk1/database/.unfinished"))
             files.clear();
         else if (how == 1)
             std::swap(files, n.earlier);
-        else if (how == 2 || machines_[0]->disk().exists("disk1/database.unfinished"))
+        else if (how == 2 || machines_[0]->disk().exists("disk1/database/.unfinished"))
             files.erase("disk1/database/empty");
         else
             files = machines_[0]->files("disk1/database/");
@@ -321,7 +321,7 @@ private:
             random.between(duration(), 8 * (cluster_.simulator().options().disk.sync_min +
                                             cluster_.simulator().options().disk.sync_tail)));
         random.chance(0.7) ? m.cut_power() : m.kill();
-        if (m.disk().exists("disk1/database.unfinished"))
+        if (m.disk().exists("disk1/database/.unfinished"))
             reached("interrupted installations");
         m.start();
     }

@@ -45,7 +45,7 @@ public:
      *
      *  @param files      those of the state's World, for a database that can use them
      *  @param directory  exists. All files of the database lie directly in it.
-     *  @param is_new     the directory is empty: create the state before the first command
+     *  @param is_new     it has no database yet: create the state before the first command
      *  @throws boost::system::system_error  with a code of condition::corruption, such as
      *          errc::malformed, if the files are damaged or incomplete. A member then fetches a copy.
      */

@@ -37,7 +37,7 @@ template <class State, class Command, class World, class Codec>
 class basic_kept_state : public basic_commands<State, Command, World, Codec, detail::state_engine> {
 public:
     /** Completes with `f(state, args...)`, which runs on the loop when the state is current. This
-     *  form is right with every compiler.
+     *  form is right with every compiler. For a database_state, `f` runs on another thread.
      *
      *      int const left = co_await shop.async_query(&stock::left, item);
      *      co_await shop.async_query([](stock const& s, std::string const& name) { return s.left(name); }, item);

@@ -32,7 +32,9 @@ inline void throw_if(error_code const& ec, std::string const& path)
  *     database/             the database's own files
  *     database/incoming/    unpacked copies. The names of each have their own prefix
  *     database/aside/       the last database that an opening could not use
- *     database.unfinished   the files are being replaced, so the database counts as missing
+ *     database/.unfinished  the files are being replaced, so the database counts as missing
+ *
+ * The directory may be a mount point. The mark is inside it, so it cannot condemn another disk.
  *
  * Invariant: files are replaced only if a stored snapshot, the log or other members can do it again.
  */
@@ -55,7 +57,8 @@ public:
 
     bool exists()
     {
-        return std::ranges::count(names_in(root_), mark) == 0 && !names_in(directory()).empty();
+        auto const names = all_names_in(directory());
+        return !names.empty() && std::ranges::count(names, mark) == 0;
     }
 
     /// Safe on any thread.
@@ -84,6 +87,7 @@ public:
         error_code ec;
         files_.open(mark_path(), open_mode::create, ec);
         throw_if(ec, mark_path());
+        sync_directory(directory());
         sync_directory(root_);
         if (keeps_old)
             put_aside();
@@ -98,7 +102,7 @@ public:
     {
         sync_directory(directory());
         remove(mark_path());
-        sync_directory(root_);
+        sync_directory(directory());
     }
 
     /// Syncs files that another process has written.
@@ -116,16 +120,23 @@ public:
     }
 
 private:
-    static constexpr char const* mark = "database.unfinished";
+    static constexpr char const* mark = ".unfinished";
 
     static std::string path_of(std::string const& in, std::string const& name)
     {
         return in + '/' + name;
     }
-    std::string mark_path() const { return path_of(root_, mark); }
+    std::string mark_path() const { return path_of(directory(), mark); }
     std::string incoming() const { return directory() + "/incoming"; }
 
+    /// The files other than the mark.
     std::vector<std::string> names_in(std::string const& in)
+    {
+        auto names = all_names_in(in);
+        std::erase(names, mark);
+        return names;
+    }
+    std::vector<std::string> all_names_in(std::string const& in)
     {
         std::vector<std::string> names;
         error_code ec;
