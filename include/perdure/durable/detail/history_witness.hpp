@@ -54,7 +54,7 @@ public:
 private:
     state_directory directory_;
     save_function unsaved_;
-    std::uint64_t noted_ = 0;
+    std::uint64_t noted_ = 1; ///< The manifest itself proves that the log had a first segment.
 };
 
 } // namespace perdure::detail
