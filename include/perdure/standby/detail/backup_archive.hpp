@@ -62,6 +62,7 @@ public:
         std::uint64_t snapshot_ms = 0; ///< Its records were committed by then.
         std::uint64_t unix_ms = 0;
         std::uint64_t random = 0;
+        std::uint64_t latest_ms = 0; ///< A later `unix_ms` comes from a clock that has jumped.
     };
 
     backup_archive(std::unique_ptr<backup_storage> storage, source from, backup_options const& o)
@@ -158,7 +159,7 @@ public:
         }
         bool const lacks_space = is_full(ec) || is_full(unsent); // A merge can wait.
         if (!ec || lacks_space)
-            r.more = retire(now.unix_ms, lacks_space) || r.more;
+            r.more = retire((std::min)(now.unix_ms, now.latest_ms), lacks_space) || r.more;
         r.more = r.more && !unsent && !unmerged;
         for (auto const& fault :
              {contents_.removals().error(), contents_.unreadable(), refusal_, unmerged, unsent})

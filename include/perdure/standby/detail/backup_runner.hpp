@@ -88,7 +88,9 @@ public:
             ec = life_.begin_opening();
         if (ec)
             return who->complete_all(ec);
-        times_.begin(committed(), world_.now(), options_.unix_time_ms());
+        opened_at_ = world_.now();
+        opened_ms_ = options_.unix_time_ms();
+        times_.begin(committed(), opened_at_, opened_ms_);
         undated_since_ = world_.now();
         state_->after_batches([weak = this->weak_from_this()] {
             auto const self = weak.lock();
@@ -222,8 +224,14 @@ private:
             term_->state = std::move(copy);
         }
         note_commit(last_in_snapshot());
-        return {term_->state, state_->newest_snapshot(), times_.of(last_in_snapshot()).unix_ms,
-                options_.unix_time_ms(), world_.entropy()};
+        // The minute allows for rounding and for small corrections of the clock.
+        auto const elapsed = world_.now() - opened_at_ + std::chrono::minutes(1);
+        return {term_->state,
+                state_->newest_snapshot(),
+                times_.of(last_in_snapshot()).unix_ms,
+                options_.unix_time_ms(),
+                world_.entropy(),
+                opened_ms_ + static_cast<std::uint64_t>(elapsed / std::chrono::milliseconds(1))};
     }
 
     // -- a term
@@ -491,6 +499,8 @@ private:
     time_point undated_since_{}; ///< Stands in for the time of the records from before the opening.
     /// While this leader does not know the storage: commands may be missing from this time on.
     std::optional<time_point> unknown_since_;
+    time_point opened_at_{};
+    std::uint64_t opened_ms_ = 0; ///< The same instant in Unix time.
     waiting<> opening_;
     std::multimap<position, waiting<>> reaching_;
 };
