@@ -194,6 +194,18 @@ public:
         error_code ignored;
         for (std::uint64_t n = 0; n != count; ++n)
             remove_part(part_key(id, n), true, ignored);
+        if (!batches || owner == 0)
+            return;
+        // A backup repeats failed uploads for ever. The newest ones stay pending, because a part
+        // may still be on its way to the store.
+        constexpr std::size_t abandoned_max = 64;
+        abandoned_.push_back(id);
+        if (abandoned_.size() <= abandoned_max)
+            return;
+        leftovers_.push_back({abandoned_.front(), 0});
+        abandoned_.erase(abandoned_.begin());
+        error_code later; // The next removal repeats and reports it.
+        remove_leftovers(later);
     }
 
     // Removes objects with one change of the catalogue, and repeats the deletions that have failed.
@@ -256,6 +268,7 @@ public:
             return;
         owner = owner_id_;
         reserved_id = 0;
+        abandoned_.clear();
         update([&](object_catalogue& c, error_code&) { leftovers_ = c.pending; }, ec);
         if (ec) {
             owner = 0;
@@ -350,6 +363,7 @@ private:
     bool outcome_unknown_ = false; // The stored catalogue may differ from the last one read.
     std::vector<object_catalogue::upload> leftovers_; // Pending, and their parts must go.
     std::vector<std::uint64_t> removed_;              // Pending ids whose parts are gone.
+    std::vector<std::uint64_t> abandoned_;            // Pending ids of failed uploads.
     std::future<void> background_;
 };
 
