@@ -1176,4 +1176,7 @@ TEST_CASE("standby: both sides list the problems of their certificates", "[stand
     files->error = "no key";
     m.cluster.run_for(3s);
     CHECK(both_list(problem_kind::certificate_unusable));
+    files->end = std::chrono::sys_seconds(1s);
+    m.cluster.run_for(3s);
+    CHECK(m.at(0)->state()->problems().at(0).text.starts_with("has an expired certificate"));
 }

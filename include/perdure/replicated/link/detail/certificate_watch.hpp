@@ -26,6 +26,10 @@ inline std::optional<health_problem> expiry_problem(std::chrono::sys_seconds exp
     using namespace std::chrono;
     if (expires.time_since_epoch() >= floor<seconds>(wall) + days(7))
         return std::nullopt;
+    if (expires.time_since_epoch() <= floor<seconds>(wall))
+        return make_problem(problem_kind::certificate_expires,
+                            "has an expired certificate, its own or an authority's",
+                            "replace its files");
     return make_problem(problem_kind::certificate_expires,
                         "has a certificate with less than 7 days left, its own or an authority's",
                         "replace its files");
