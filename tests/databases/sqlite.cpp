@@ -152,6 +152,7 @@ TEST_CASE("SQLite: a command sees nothing of the one before it, which may leave 
         sqlite3_prepare_v2(s.db(), "INSERT INTO t VALUES (7, 0) RETURNING id", -1, &left, nullptr);
         sqlite3_step(left);
     }) == "ok");
+    s.raw_command("CREATE VIRTUAL TABLE words USING fts4 (v); INSERT INTO words VALUES ('late')");
     s.raw_command("INSERT INTO t VALUES (changes() + last_insert_rowid(), 0)");
     s.base.commit();
     s.base.close();

@@ -119,10 +119,10 @@ public:
 
     void begin_command() override
     {
+        own("SAVEPOINT command"); // First, because FTS4 now writes the previous command's words.
         sqlite3_set_last_insert_rowid(db_.get(), 0);
         if (sqlite3_changes(db_.get()) != 0) // Only a statement resets this count.
             own("DELETE FROM perdure_notes WHERE 0");
-        own("SAVEPOINT command");
         thread_errors::first_local = SQLITE_OK;
         guard_.forget();
         guard_.running = author::command;
