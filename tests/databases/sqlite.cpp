@@ -120,6 +120,9 @@ TEST_CASE("SQLite: SQL that could split a group is refused by name, even if appl
         CHECK(s.has_kept_batch);
         CHECK(s.ids().empty());
     }
+    CHECK_THAT(s.raw_command("CREATE TABLE counted (id INTEGER PRIMARY KEY AUTOINCREMENT);"
+                             "INSERT INTO counted VALUES (9223372036854775807), (NULL)"),
+               Contains("rowid"));
 }
 
 TEST_CASE("SQLite: migrations, dates and virtual tables work")

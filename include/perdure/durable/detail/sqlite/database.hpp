@@ -143,6 +143,9 @@ public:
     bool end_command(bool keep) override
     {
         finish_command();
+        // After the largest rowid, AUTOINCREMENT reports a full disk on all members.
+        if (thread_errors::first_local == SQLITE_FULL && guard_.has_used_up_rowids())
+            thread_errors::first_local = SQLITE_OK;
         if (thread_errors::first_local != SQLITE_OK)
             fail(thread_errors::first_local,
                  "a command has met a fault of this machine in " + path_);

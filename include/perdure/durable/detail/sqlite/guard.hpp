@@ -48,7 +48,13 @@ public:
     }
 
     bool has_refused() const noexcept { return reason_[0] != '\0'; }
-    void forget() noexcept { reason_[0] = '\0'; }
+    /// Whether the SQL was refused for the largest rowid, before any fault of this machine.
+    bool has_used_up_rowids() const noexcept { return has_used_up_rowids_; }
+    void forget() noexcept
+    {
+        reason_[0] = '\0';
+        has_used_up_rowids_ = false;
+    }
     void throw_if_refused() const
     {
         if (has_refused())
@@ -124,9 +130,12 @@ private:
     static void on_row(void* self, int action, char const*, char const* table,
                        sqlite3_int64 row) noexcept
     {
-        if (row == (std::numeric_limits<sqlite3_int64>::max)() && action != SQLITE_DELETE)
-            static_cast<guard*>(self)->refuse("the rowid 2^63 - 1 in ", table,
-                                              "SQLite would choose later ones at random");
+        if (row != (std::numeric_limits<sqlite3_int64>::max)() || action == SQLITE_DELETE)
+            return;
+        auto& g = *static_cast<guard*>(self);
+        if (thread_errors::first_local == SQLITE_OK)
+            g.has_used_up_rowids_ = true;
+        g.refuse("the rowid 2^63 - 1 in ", table, "SQLite would choose later ones at random");
     }
 
     void replace(sqlite3* db, char const* name, int time_at)
@@ -197,6 +206,7 @@ private:
     std::array<char, 256> reason_{}; ///< No string, because SQLite's callbacks must not throw.
     connection originals_;           ///< It still has SQLite's own functions.
     std::map<std::string, replaced_function> functions_;
+    bool has_used_up_rowids_ = false;
 };
 
 } // namespace perdure::detail::sqlite
