@@ -296,6 +296,7 @@ TEST_CASE("SQLite: values keep their types, and mistakes are named")
     auto const rows = s.rows<bool, double, std::string, blob, std::optional<int>>(
         "SELECT ?, ?, ?, ?, ?; -- all kinds", true, 0.5, "", blob(), nullptr);
     CHECK((rows.at(0) == std::tuple(true, 0.5, "", blob(), std::nullopt)));
+    CHECK(!s.value<std::string>("SELECT ?", static_cast<char const*>(nullptr)));
     CHECK(thrown([&] { s.execute("SELECT ?"); }) % "has 1 parameters, and the call has 0");
     CHECK(thrown([&] { s.value<int>("SELECT 1, 2"); }) % "has 2 columns");
     CHECK(thrown([&] { s.value<int>("SELECT ?", UINT64_MAX); }) % "argument 1 exceeds");

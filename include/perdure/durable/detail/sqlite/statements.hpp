@@ -18,6 +18,7 @@
 #include <string>
 #include <string_view>
 #include <tuple>
+#include <type_traits>
 #include <utility>
 #include <vector>
 
@@ -73,7 +74,10 @@ int bind_value(sqlite3_stmt* s, int at, T const& value)
     } else if constexpr (std::floating_point<T>) {
         return sqlite3_bind_double(s, at, static_cast<double>(value));
     } else if constexpr (std::convertible_to<T const&, std::string_view>) {
-        std::string_view const text = value; // A null pointer would bind NULL.
+        if constexpr (std::is_pointer_v<T>)
+            if (!value)
+                return sqlite3_bind_null(s, at);
+        std::string_view const text = value; // If it is empty, its null data would bind NULL.
         return sqlite3_bind_text64(s, at, text.empty() ? "" : text.data(), text.size(),
                                    SQLITE_STATIC, SQLITE_UTF8);
     } else {
