@@ -119,10 +119,11 @@ public:
 
     void begin_command() override
     {
-        own("SAVEPOINT command"); // First, because FTS4 now writes the previous command's words.
+        // This comes first, because it makes FTS4 write the previous command's words.
+        run_kept(savepoint_, "SAVEPOINT command");
         sqlite3_set_last_insert_rowid(db_.get(), 0);
         if (sqlite3_changes(db_.get()) != 0) // Only a statement resets this count.
-            own("DELETE FROM perdure_notes WHERE 0");
+            run_kept(no_change_, "DELETE FROM perdure_notes WHERE 0");
         thread_errors::first_local = SQLITE_OK;
         guard_.forget();
         guard_.running = author::command;
@@ -153,7 +154,7 @@ public:
             return false;
         if (!keep)
             own("ROLLBACK TO command");
-        own("RELEASE command");
+        run_kept(release_, "RELEASE command");
         return true;
     }
 
@@ -214,6 +215,18 @@ private:
         return own_.run<Columns...>(db_.get(), statement_cache::all_rows, sql, arguments...);
     }
 
+    /// As own(), without the cache's lookup, for the statements that each command needs.
+    void run_kept(statement& kept, char const* sql)
+    {
+        running_as const library(guard_, author::library);
+        if (!kept)
+            kept = prepare(db_.get(), sql);
+        int const result = sqlite3_step(kept.get());
+        sqlite3_reset(kept.get());
+        if (result != SQLITE_DONE)
+            check(db_.get(), result);
+    }
+
     void script(char const* sql)
     {
         guard_.forget();
@@ -266,6 +279,9 @@ private:
     {
         users_.clear();
         own_.clear();
+        savepoint_.reset();
+        no_change_.reset();
+        release_.reset();
         is_adopted_ = false;
         guard_.running = author::query;
         auto* const db = db_.release();
@@ -310,6 +326,7 @@ private:
     connection db_;
     statement_cache users_;
     statement_cache own_; ///< Apart, because the guard checks a statement only when it is prepared.
+    statement savepoint_, no_change_, release_;
     std::weak_ptr<sqlite3> copy_;
     int wal_pages_ = 0;
     bool has_opened_ = false;
