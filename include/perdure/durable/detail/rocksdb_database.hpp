@@ -214,8 +214,12 @@ public:
     frozen_copy freeze() override
     {
         check(db_->DisableFileDeletions());
-        std::shared_ptr<rocksdb::DB> const pinned(
-            db_.get(), [](rocksdb::DB* db) { db->EnableFileDeletions().PermitUncheckedError(); });
+        std::shared_ptr<rocksdb::DB> const pinned(db_.get(), [](auto* db) {
+            if constexpr (requires { db->EnableFileDeletions(false); }) // Before RocksDB 9.
+                db->EnableFileDeletions(/*force=*/false).PermitUncheckedError();
+            else
+                db->EnableFileDeletions().PermitUncheckedError();
+        });
         std::vector<rocksdb::LiveFileStorageInfo> files;
         check(db_->GetLiveFilesStorageInfo({}, &files));
         return [pinned, files = std::move(files)](copy_sink const& sink) {
