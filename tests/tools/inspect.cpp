@@ -271,6 +271,22 @@ void states()
     fs::remove(root / "interrupted/manifest");
     expect("verify interrupted", 0);
 
+    // Only the manifest knows of the later openings' segments.
+    make_state("shortened", 5);
+    fs::copy(root / "shortened/log", root / "first_log");
+    for (int i = 0; i != 4; ++i)
+        make_state("shortened", 1);
+    fs::remove_all(root / "shortened/log");
+    fs::rename(root / "first_log", root / "shortened/log");
+    fs::remove(root / "shortened/log/wal-lock");
+    for (std::string const command :
+         {"verify shortened", "backup shortened rest", "restore shortened rest --position 6",
+          "repair shortened --apply", "cut shortened --position 6 --apply"})
+        check(expect(command, 2).says("ends at 5"), command + " reports the lost end", {});
+    expect("restore shortened rest --position 5", 0);
+    r = expect("cut shortened --position 5 --apply", 0);
+    check(value_in("rest") == 5 && value_in("shortened") == 5, "the loss can be accepted", r);
+
     {
         boost::asio::io_context io;
         perdure::durable_options o{.directory = (root / "named").string()};

@@ -229,6 +229,19 @@ private:
         }
     }
 
+    // Reports lost newest segments, unless the log has all records up to `wanted`.
+    int check_end(perdure::recovered_log const& log,
+                  position wanted = perdure::wal_format::position_limit)
+    {
+        if (wanted <= log.last || !at_.lacks_end(log))
+            return clean;
+        std::cerr << "perdure-inspect: the manifest says that record " << at_.identity->end.durable
+                  << " was durable, but " << *at_.log << " ends at " << log.last
+                  << "; restore a backup, or give up the lost commands with 'cut --position "
+                  << log.last << "'\n";
+        return corruption;
+    }
+
     void print(std::string const& kind, perdure::recovered_log const& log)
     {
         auto const& r = log.report;
@@ -342,7 +355,7 @@ private:
         }
         if (at_.log) {
             print("log", log);
-            result = code_of(log);
+            result = worse(code_of(log), check_end(log));
         }
         if (at_.snapshots)
             result = worse(result, print_snapshots(*at_.snapshots, all, ec));
@@ -379,7 +392,7 @@ private:
                               {"last", log.last},
                               {"bytes", bytes},
                               {"id", id_text(log.log)}});
-            result = code_of(log);
+            result = worse(code_of(log), check_end(log));
         }
         if (at_.snapshots) {
             error_code ec;
@@ -489,6 +502,12 @@ private:
             target.discard();
             return broken;
         }
+        // Only a later record proves that a copy has all records up to a time.
+        int result = check_end(c.source, args_.time ? range.last + 1 : range.last);
+        if (result != clean && (mode() == recovery_mode::tail || mode() == recovery_mode::strict)) {
+            target.discard();
+            return result;
+        }
         if (is_state)
             copy_identity(*at_.state, state_directory(target.root()), c.source.log,
                           c.positions.last + 1, ec);
@@ -500,7 +519,6 @@ private:
             target.discard();
             return failed(args_.paths[0], ec);
         }
-        int result = clean;
         if (at_.log) {
             out_.item("copy", {{"records", c.records},
                                {"first", c.positions.first},
@@ -508,7 +526,7 @@ private:
                                {"written_ms", c.last_written_ms}});
             if (range.last != copy_range().last && c.positions.last < range.last)
                 std::cerr << "perdure-inspect: the log ends at " << c.positions.last << '\n';
-            result = code_of(c.source);
+            result = worse(result, code_of(c.source));
         }
         int verified = clean;
         if (snapshots) {
@@ -819,6 +837,8 @@ private:
         auto source = at_.open_log();
         auto const before = judge_log(source, recovery_mode::tail);
         print("log", before);
+        if (check_end(before) != clean) // A new segment would hide the loss.
+            return corruption;
         if (code_of(before) == clean) {
             out_.item("repair", {{"done", "nothing: the log is clean"}});
             return clean;
@@ -857,6 +877,8 @@ private:
             print("log", before);
             return code_of(before);
         }
+        if (check_end(before, last) != clean)
+            return corruption;
         if (last + 1 < before.front)
             throw bad_usage{*at_.log + " begins at record " + std::to_string(before.front) +
                             ", so nothing would be left up to " + std::to_string(last)};
@@ -873,6 +895,11 @@ private:
             log.async_truncate(last, [&](error_code e) { ec = e; });
             io.restart();
             io.run();
+            // After a loss, even the new segment may have a lower number than the note.
+            if (files fs; !ec && at_.identity && at_.identity->log == before.log &&
+                          last < at_.identity->end.durable)
+                at_.state->update_manifest(
+                    fs, [](manifest& m) { m.end = {}; }, ec);
             if (ec)
                 return failed(*at_.log, ec);
             out_.item("cut", {{"dropped", dropped}, {"copy", copy}});

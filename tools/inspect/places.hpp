@@ -54,6 +54,15 @@ struct places {
     std::optional<perdure::detail::log_binding> binding;
 
     log_directory open_log() const { return log_directory(*log, second); }
+
+    /// Whether the state's manifest proves that the log has lost its newest segments. The manifest
+    /// is read first, so this also holds for a log in use.
+    bool lacks_end(perdure::recovered_log const& found) const
+    {
+        auto const newest = found.readable.empty() ? 0 : found.readable.back().header.sequence;
+        return state && identity && !found.error && identity->log == found.log &&
+               identity->is_ahead_of(newest, found.last);
+    }
 };
 
 /// Whether a crash has interrupted a copy into this directory.
