@@ -124,7 +124,7 @@ private:
                           : ": " + c.trouble));
         else if (group_.leader != 0 && (!m.caught_up || m.role == perdure::member_role::joining))
             problems_.push_back(
-                name + " is catching up" +
+                name + why_behind(c) +
                 (m.lag == 0 ? "" : ", and lacks " + std::to_string(m.lag) + " entries"));
         // Open connections outlast a bad certificate, so the member fails only at its next one.
         if (m.reachable && !c.report)
@@ -174,6 +174,14 @@ private:
         has_failed_probe_ = !problems_.empty();
     }
 
+    /// Only a member's own report shows whether its disk works.
+    static char const* why_behind(contact const& c)
+    {
+        if (!c.report)
+            return " has not caught up";
+        return std::string_view(disk_word(c.report->status)) == "ok" ? " is catching up"
+                                                                     : " waits for its disk";
+    }
     static char const* disk_word(perdure::replicated_status const& s)
     {
         if (s.no_space)
