@@ -48,6 +48,7 @@ constexpr unsigned pause = 3;       // Ticks that pass at once. Each member send
 constexpr unsigned absence_max = 3; // Pauses, which are enough for an election.
 constexpr unsigned ticks_max = 240; // By then the group must have recovered.
 constexpr std::size_t commands_max = 4;
+constexpr std::size_t steps_max = 1000; // Of one path. Each step takes room on the stack.
 
 struct violation : std::runtime_error {
     using std::runtime_error::runtime_error;
@@ -358,6 +359,8 @@ private:
     template <class Change>
     void go(state const& s, char const* what, member_id who, Change change)
     {
+        if (way_.size() == steps_max)
+            throw violation("the messages never stop");
         ++report_.steps;
         way_.emplace_back(what, who);
         state t = s;
