@@ -6,10 +6,12 @@
 
 #include <filesystem>
 #include <fstream>
+#include <memory>
 #include <rocksdb/convenience.h>
 #include <rocksdb/merge_operator.h>
 #include <stdexcept>
 #include <string>
+#include <vector>
 
 namespace {
 
@@ -66,7 +68,6 @@ TEST_CASE("RocksDB: commands see the same data, wherever their batch begins")
     CHECK(after([&] { s.batch().Merge("b", "3"); }) == "a=1,2 b=3 ");
     CHECK(after([&] {
               s.batch().Delete("a");
-              s.batch().SetSavePoint();
               throw std::runtime_error("rejected");
           }) == "a=1,2 b=3 ");
     CHECK(s.get("a") == "1,2");
@@ -86,7 +87,8 @@ TEST_CASE("RocksDB: a copy and a restart have the data of their notes")
     {
         auto const copy = s.base.freeze();
         s.commit_value("compacted");
-        REQUIRE(s.db().CompactRange({}, nullptr, nullptr).ok());
+        auto& real = dynamic_cast<perdure::detail::rocksdb_database&>(s.base).for_query();
+        REQUIRE(real.CompactRange({}, nullptr, nullptr).ok());
         other.install(copy);
     }
     CHECK(other.all() == "a=copied ");
@@ -118,16 +120,59 @@ TEST_CASE("RocksDB: damage is no result, even if apply ignores it")
     CHECK(thrown([&] { s.open(false); }) % make_error_code(perdure::errc::malformed).message());
 }
 
+template <class Database>
+concept flushable = requires(Database& db) { db.Flush(rocksdb::FlushOptions()); };
+
+TEST_CASE("RocksDB: a query reads, and cannot store data ahead of the notes")
+{
+    keys s;
+    static_assert(flushable<rocksdb::DB> && !flushable<decltype(s.db())>);
+    s.open(true);
+    s.commit_value("1");
+    std::string value;
+    CHECK(s.db().Get({}, s.family("other"), "a", &value).ok());
+    CHECK(value == "1");
+    std::vector<std::string> values;
+    CHECK(s.db().MultiGet({}, std::vector<rocksdb::Slice>{"a", "b"}, &values).at(1).IsNotFound());
+    CHECK(values.at(0) == "1");
+    CHECK(s.db().GetProperty("rocksdb.stats", &value));
+    std::unique_ptr<rocksdb::Iterator> const at(s.db().NewIterator({}));
+    at->SeekToLast();
+    CHECK((at->Valid() && at->key() == "a"));
+}
+
+struct first_wins final : rocksdb::MergeOperator {
+    char const* Name() const override { return "first_wins"; }
+    bool FullMergeV2(MergeOperationInput const& in, MergeOperationOutput* out) const override
+    {
+        out->existing_operand = in.operand_list.front();
+        return !in.existing_value && in.operand_list.size() == 1;
+    }
+};
+
+TEST_CASE("RocksDB: a merge that fails, or has no operator, fails only its command")
+{
+    rocksdb::Options options;
+    options.merge_operator = std::make_shared<first_wins>();
+    test::driven<perdure::rocksdb_state> s(options, {{"other", {}}});
+    s.create_and_begin();
+    CHECK(s.command([&] { s.batch().Merge("a", "1"); }) == "ok");
+    CHECK_THAT(s.command([&] { s.batch().Merge("a", "2"); }), Contains("'default' has failed"));
+    CHECK_THAT(s.command([&] { s.batch().Merge(s.family("other"), "a", "3"); }),
+               Contains("'other' has no merge_operator"));
+    s.base.commit();
+    s.base.sync();
+    CHECK(s.get("a") == "1");
+    CHECK(!s.get("a", "other"));
+}
+
 TEST_CASE("RocksDB: uses that could split a group are refused")
 {
     keys s;
     s.create_and_begin();
     CHECK_THAT(s.command([&] { s.db(); }), Contains("for queries"));
     CHECK_THAT(s.command([&] { s.get("0", "perdure_notes"); }), Contains("no column family"));
-    CHECK(thrown([&] { s.command([&] { s.batch().Clear(); }); }) % "cleared the batch");
-    CHECK(thrown([&] { s.batch(); }) % "only apply");
-    s.db().Put({}, "a", "1");
-    CHECK(thrown([&] { s.base.begin(); }) % "a query has written");
+    CHECK(thrown([&] { s.batch().Put("a", "1"); }) % "only apply");
 
     rocksdb::Options fifo;
     fifo.compaction_style = rocksdb::kCompactionStyleFIFO;

@@ -18,6 +18,7 @@
 #include <memory>
 #include <optional>
 #include <rocksdb/db.h>
+#include <rocksdb/merge_operator.h>
 #include <rocksdb/utilities/write_batch_with_index.h>
 #include <rocksdb/version.h>
 #include <span>
@@ -67,10 +68,33 @@ public:
         return *db_;
     }
 
-    rocksdb::WriteBatchBase& batch()
+    void put(family_handle f, rocksdb::Slice key, rocksdb::Slice value)
     {
-        require_use(is_in_command_, "only apply may write");
-        return batch_;
+        check(batch_.Put(for_write(f), key, value));
+    }
+
+    void erase(family_handle f, rocksdb::Slice key) { check(batch_.Delete(for_write(f), key)); }
+
+    /// RocksDB would merge in a later read or flush, and report a failure there as damage.
+    void merge(family_handle f, rocksdb::Slice key, rocksdb::Slice operand)
+    {
+        f = for_write(f);
+        auto const& merger = mergers_.at(f->GetID());
+        if (!merger)
+            fail(boost::system::errc::invalid_argument,
+                 "the column family '" + f->GetName() + "' has no merge_operator");
+        auto const stored = get(f, {key.data(), key.size()});
+        auto const before = stored ? rocksdb::Slice(*stored) : rocksdb::Slice();
+        std::vector<rocksdb::Slice> const operands{operand};
+        rocksdb::MergeOperator::MergeOperationInput const in(key, stored ? &before : nullptr,
+                                                             operands, logger_);
+        std::string merged;
+        rocksdb::Slice chosen(nullptr, 0); // The operator may point this to one of its inputs.
+        rocksdb::MergeOperator::MergeOperationOutput out(merged, chosen);
+        if (!merger->FullMergeV2(in, &out))
+            fail(boost::system::errc::invalid_argument,
+                 "the merge_operator of the column family '" + f->GetName() + "' has failed");
+        put(f, key, chosen.data() ? chosen : rocksdb::Slice(merged));
     }
 
     family_handle family(std::string_view name) const
@@ -130,10 +154,11 @@ public:
 #endif
         for (auto* const h : handles)
             (h->GetName() == notes_name ? notes_ : families_[h->GetName()]).reset(h);
-        // Writes that name no column family are indexed with this comparator.
+        for (auto* const h : handles)
+            mergers_[h->GetID()] = db_->GetOptions(h).merge_operator;
+        logger_ = db_->GetDBOptions().info_log.get();
         batch_ = rocksdb::WriteBatchWithIndex(db_->DefaultColumnFamily()->GetComparator(), 0,
                                               /*overwrite_key=*/true);
-        committed_ = db_->GetLatestSequenceNumber();
     }
 
     void close() noexcept override
@@ -142,6 +167,7 @@ public:
         batch_.Clear();
         notes_.reset();
         families_.clear();
+        mergers_.clear();
         db_.reset();
     }
 
@@ -156,7 +182,6 @@ public:
 
     void begin() override
     {
-        check_unchanged();
         if (notes_)
             return;
         family_handle created = nullptr;
@@ -175,10 +200,7 @@ public:
     {
         is_in_command_ = false;
         check(fault_);
-        int savepoints = 0; // `apply` may have left some of its own.
-        while ((keep ? batch_.PopSavePoint() : batch_.RollbackToSavePoint()).ok())
-            ++savepoints;
-        require_use(savepoints != 0, "apply has cleared the batch, or removed perdure's savepoint");
+        check(keep ? batch_.PopSavePoint() : batch_.RollbackToSavePoint());
         return true;
     }
 
@@ -197,12 +219,10 @@ public:
         write.disableWAL = true;
         check(db_->Write(write, batch_.GetWriteBatch()));
         batch_.Clear();
-        committed_ = db_->GetLatestSequenceNumber();
     }
 
     void sync() override
     {
-        check_unchanged();
         std::vector<family_handle> all;
         if (notes_)
             all.push_back(notes_.get());
@@ -259,10 +279,10 @@ private:
         check(s);
     }
 
-    void check_unchanged() const
+    family_handle for_write(family_handle f) const
     {
-        require_use(db_->GetLatestSequenceNumber() == committed_,
-                    "a query has written to the database; replace this copy");
+        require_use(is_in_command_, "only apply may write");
+        return f ? f : db_->DefaultColumnFamily();
     }
 
     void declare(std::vector<rocksdb::ColumnFamilyDescriptor>& all, std::string const& name) const
@@ -298,7 +318,8 @@ private:
     std::map<std::string, std::unique_ptr<rocksdb::ColumnFamilyHandle>, std::less<>> families_;
     std::unique_ptr<rocksdb::ColumnFamilyHandle> notes_;
     rocksdb::WriteBatchWithIndex batch_;
-    rocksdb::SequenceNumber committed_ = 0;
+    std::map<std::uint32_t, std::shared_ptr<rocksdb::MergeOperator>> mergers_; ///< By family.
+    rocksdb::Logger* logger_ = nullptr;
     rocksdb::Status fault_;
     bool is_in_command_ = false;
 };
