@@ -287,6 +287,27 @@ TEST_CASE("SQLite: an existing database opens unchanged and locked, and other fi
     CHECK(thrown([&] { s.open(false); }) % "not a database");
 }
 
+TEST_CASE("SQLite: an existing database must satisfy the foreign keys that are enforced")
+{
+    bool const enforces = GENERATE(false, true);
+    test::driven<perdure::sqlite_state> s(perdure::sqlite_options{.foreign_keys = enforces});
+    auto const old = perdure::detail::sqlite::open_connection(
+        s / "state.sqlite", SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE);
+    auto const change = [&](char const* sql) {
+        REQUIRE(sqlite3_exec(old.get(), sql, nullptr, nullptr, nullptr) == SQLITE_OK);
+    };
+    change("CREATE TABLE t (id INTEGER PRIMARY KEY);"
+           "CREATE TABLE child (id REFERENCES t DEFERRABLE INITIALLY DEFERRED);"
+           "INSERT INTO child VALUES (1)");
+    if (enforces) {
+        CHECK(thrown([&] { s.open(false); }) % "the table child");
+        s.base.close();
+        change("INSERT INTO t VALUES (1)");
+    }
+    s.open(false);
+    CHECK(s.value<int>("SELECT id FROM child") == 1);
+}
+
 TEST_CASE("SQLite: values keep their types, and mistakes are named")
 {
     tables s;

@@ -17,6 +17,7 @@ struct sqlite_options {
     /// an empty member may replay the log from here. Change the schema with a command.
     std::string schema{};
     /// If true, SQLite enforces foreign keys. Deferred ones are checked after each command.
+    /// Never change it once a state exists, because a replay must have the same results.
     bool foreign_keys = false;
     /// Called for each new connection, to add deterministic functions and collations, and to set
     /// pragmas such as `cache_size`, which is 32 MiB. It must not write.

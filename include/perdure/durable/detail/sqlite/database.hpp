@@ -91,6 +91,8 @@ public:
         sqlite3_wal_hook(db_.get(), &on_wal, &wal_pages_); // It replaces automatic checkpoints.
         if (is_new)
             create_schema();
+        else if (!has_notes())
+            refuse_orphans();
     }
 
     void close() noexcept override
@@ -103,7 +105,7 @@ public:
     std::map<std::uint64_t, std::string> notes() override
     {
         std::map<std::uint64_t, std::string> all;
-        if (!own<int>("SELECT 1 FROM sqlite_schema WHERE name = 'perdure_notes'").empty())
+        if (has_notes())
             for (auto& [key, bytes] :
                  own<std::uint64_t, std::string>("SELECT key, bytes FROM perdure_notes"))
                 all.emplace(key, std::move(bytes));
@@ -243,6 +245,26 @@ private:
         check_command();
         end_command(true);
         commit();
+    }
+
+    bool has_notes()
+    {
+        return !own<int>("SELECT 1 FROM sqlite_schema WHERE name = 'perdure_notes'").empty();
+    }
+
+    /// Repairing an orphan can make SQLite's count of deferred violations negative. That would hide
+    /// the violation of a later command, but only in the same batch.
+    void refuse_orphans()
+    {
+        if (std::get<0>(own<int>("PRAGMA foreign_keys").at(0)) == 0)
+            return;
+        auto const tables =
+            own<std::string>("SELECT [table] FROM pragma_foreign_key_check LIMIT 1");
+        if (!tables.empty())
+            fail(
+                SQLITE_CONSTRAINT_FOREIGNKEY,
+                "the table " + std::get<0>(tables.front()) + " in " + path_ +
+                    " violates a foreign key; repair the rows that PRAGMA foreign_key_check lists");
     }
 
     /// Not part of open(), which must not change a database that may be refused.
