@@ -226,6 +226,39 @@ TEST_CASE("SQLite: a fault of the machine is no result, even if apply ignores it
     }
 }
 
+TEST_CASE("SQLite: an index that differs from its content fails a command, unless it is damaged")
+{
+    bool const commits_each = GENERATE(false, true);
+    tables s;
+    s.create_and_begin();
+    auto const run = [&](char const* sql) {
+        auto result = s.raw_command(sql);
+        if (commits_each) {
+            s.base.commit();
+            s.base.begin();
+        }
+        return result;
+    };
+    run("CREATE VIRTUAL TABLE words USING fts5 (v, content = t);"
+        "CREATE VIRTUAL TABLE terms USING fts5vocab (words, row);"
+        "CREATE VIRTUAL TABLE [old words] USING fts4 (v);"
+        "CREATE VIRTUAL TABLE boxes USING rtree (id, a, b); INSERT INTO boxes VALUES (1, 2, 3);"
+        "INSERT INTO words (rowid, v) VALUES (1, 'red')");
+    for (auto const* sql :
+         {"INSERT INTO t VALUES (2, 'blue'); SELECT v FROM words('red')",
+          "INSERT INTO t VALUES (2, 'not indexed'); DELETE FROM words WHERE rowid = 2"})
+        CHECK_THAT(run(sql), Contains("differs from its content"));
+    CHECK(s.command([&] { s.execute("SELECT v FROM words('red')"); }) != "ok");
+    CHECK(s.ids().empty());
+    CHECK(run("INSERT INTO t VALUES (3, 'red'); INSERT INTO words (words) VALUES ('rebuild')") ==
+          "ok");
+    CHECK(s.value<int>("SELECT rowid FROM words('red')") == 3);
+
+    run(GENERATE(as<char const*>(), "DELETE FROM words_data WHERE id > 10",
+                 "DELETE FROM boxes_node"));
+    CHECK(thrown([&] { run("SELECT v FROM words('red'), boxes"); }) % "a fault of this machine");
+}
+
 TEST_CASE("SQLite: a copy keeps its contents while commands continue")
 {
     tables s, other;

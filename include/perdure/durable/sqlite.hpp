@@ -36,7 +36,8 @@ inline error_code sqlite_error(int result) noexcept
  *  @par Errors         These functions throw `boost::system::system_error` with a sqlite_error():
  *                      that of SQLite, `SQLITE_AUTH` for SQL that perdure refuses, `SQLITE_RANGE`
  *                      for a wrong number of arguments or columns, and `SQLITE_MISMATCH` for a
- *                      column that does not fit its type. Damage is errc::malformed.
+ *                      column that does not fit its type. Damage is errc::malformed, except for
+ *                      `SQLITE_CORRUPT_VTAB`.
  *  @par Thread safety  Use the database only in `apply` and in queries, which run one at a time.
  */
 class sqlite_state {

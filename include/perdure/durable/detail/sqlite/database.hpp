@@ -127,6 +127,7 @@ public:
         if (sqlite3_changes(db_.get()) != 0) // Only a statement resets this count.
             run_kept(no_change_, "DELETE FROM perdure_notes WHERE 0");
         thread_errors::first_local = SQLITE_OK;
+        thread_errors::suspects_index = false;
         guard_.forget();
         guard_.running = author::command;
     }
@@ -135,6 +136,8 @@ public:
     {
         finish_command();
         guard_.throw_if_refused();
+        if (thread_errors::suspects_index)
+            fail(SQLITE_CORRUPT_VTAB, "a full-text index differs from its content; rebuild it");
         if (!is_in_transaction())
             fail(SQLITE_ABORT_ROLLBACK, "the command has met OR ROLLBACK or RAISE(ROLLBACK)");
         int violations = 0, most = 0;
@@ -150,12 +153,14 @@ public:
         if (thread_errors::first_local == SQLITE_FULL && guard_.has_used_up_rowids())
             thread_errors::first_local = SQLITE_OK;
         if (thread_errors::first_local != SQLITE_OK)
-            fail(thread_errors::first_local,
-                 "a command has met a fault of this machine in " + path_);
+            fail_locally(thread_errors::first_local);
+        if (!keep && is_in_transaction())
+            own("ROLLBACK TO command");
+        if (thread_errors::suspects_index && !are_indexes_sound())
+            fail_locally(thread_errors::first_local != SQLITE_OK ? thread_errors::first_local
+                                                                 : SQLITE_CORRUPT);
         if (!keep && !is_in_transaction())
             return false;
-        if (!keep)
-            own("ROLLBACK TO command");
         run_kept(release_, "RELEASE command");
         return true;
     }
@@ -276,6 +281,43 @@ private:
             fail(SQLITE_CANTOPEN, path_ + " cannot use WAL mode");
         own("CREATE TABLE IF NOT EXISTS perdure_notes (key INTEGER PRIMARY KEY, bytes BLOB)");
         is_adopted_ = true;
+    }
+
+    [[noreturn]] void fail_locally(int result) const
+    {
+        fail(result, "a command has met a fault of this machine in " + path_);
+    }
+
+    /// FTS5 has one code for damage, and for external content that differs from the index on all
+    /// members. Its own check ignores such content. The error names no table, so all must pass.
+    bool are_indexes_sound()
+    {
+        auto const tables = own<std::string, std::string>(
+            R"(SELECT name, printf('"%w"', name) FROM sqlite_schema
+               WHERE type = 'table' AND rootpage = 0 AND sql NOT LIKE '%USING%fts5vocab%')");
+        return !tables.empty() && std::all_of(tables.begin(), tables.end(), [this](auto const& t) {
+            return this->is_index_sound(std::get<0>(t), std::get<1>(t));
+        });
+    }
+
+    /// False also for a module that has no check.
+    bool is_index_sound(std::string const& name, std::string const& quoted)
+    {
+        auto const has_shadow = [&](char const* suffix) {
+            return !own<int>("SELECT 1 FROM pragma_table_list(?) WHERE type = 'shadow'",
+                             name + suffix)
+                        .empty();
+        };
+        try {
+            if (has_shadow("_node"))
+                return !own<int>("SELECT 1 WHERE rtreecheck(?) = 'ok'", name).empty();
+            if (!has_shadow("_idx") && !has_shadow("_segdir")) // FTS5, and FTS3 or FTS4.
+                return false;
+            own("INSERT INTO " + quoted + " (" + quoted + ") VALUES ('integrity-check')");
+            return true;
+        } catch (boost::system::system_error const&) {
+            return false;
+        }
     }
 
     bool is_in_transaction() const noexcept { return sqlite3_get_autocommit(db_.get()) == 0; }

@@ -55,11 +55,15 @@ constexpr bool is_local(int result) noexcept
 struct BOOST_SYMBOL_VISIBLE thread_errors {
     static inline thread_local int first_local = SQLITE_OK;
     static inline thread_local int last = SQLITE_OK;
+    /// A virtual table has reported damage, which may also be a mistake of the commands.
+    static inline thread_local bool suspects_index = false;
 
     static void note(int result) noexcept
     {
         last = result;
-        if (first_local == SQLITE_OK && is_local(result))
+        if (result == SQLITE_CORRUPT_VTAB)
+            suspects_index = true;
+        else if (first_local == SQLITE_OK && is_local(result))
             first_local = result;
     }
     static void from_log(void*, int result, char const*) noexcept { note(result); }
@@ -81,7 +85,7 @@ struct BOOST_SYMBOL_VISIBLE thread_errors {
     thread_errors::note(result);
     auto const kind = primary(result);
     auto code = code_of(result);
-    if (kind == SQLITE_CORRUPT || kind == SQLITE_NOTADB)
+    if ((kind == SQLITE_CORRUPT && result != SQLITE_CORRUPT_VTAB) || kind == SQLITE_NOTADB)
         code = errc::malformed;
     else if (kind == SQLITE_BUSY)
         code = errc::locked;
