@@ -89,8 +89,7 @@ def throughput() -> None:
     with running("perdure") as ours, running("dqlite") as theirs:
         turns = [[group[0].run(at_once) for group in (ours, theirs) for at_once in (64, 1)] for _ in range(options.turns)]
     many, one, merged, single = (median(count / seconds for count, seconds in runs) for runs in zip(*turns, strict=True))
-    row("small transactions a second, 64 in flight", many, "dqlite", single)
-    row("the same", many, "dqlite, 64 merged into one statement", merged)
+    row("small transactions a second, 64 in flight", many, "dqlite, 64 merged into one statement", merged)
     row("small transactions a second, one at a time", one, "dqlite", single)
 
 
