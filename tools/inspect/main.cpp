@@ -695,11 +695,20 @@ private:
             std::filesystem::remove(file, ignored);
     }
 
-    // Opens the log as a program would, so that it is locked and changed by the library's own rules. What `f` appends is compressed only
-    // if the log is: its program may not be able to read that.
+    // New segments name a compression only if the log has one, because its program may lack the codec.
+    perdure::log_packing packing_of_log() const
+    {
+        auto source = at_.open_log();
+        auto const log = judge_log(source, recovery_mode::salvage);
+        for (auto const& segment : log.readable)
+            if (segment.header.compression != perdure::wal_format::compression_kind::none)
+                return packing();
+        return {};
+    }
+
+    // Opens the log as a program would, so that it is locked and changed by the library's own rules.
     int change(recovery_mode mode,
-               std::function<int(perdure::wal&, boost::asio::io_context&)> const& f,
-               bool appends = false)
+               std::function<int(perdure::wal&, boost::asio::io_context&)> const& f)
     {
         boost::asio::io_context io;
         perdure::wal_options o;
@@ -708,15 +717,12 @@ private:
         o.mode = mode;
         o.verify_everything = true;
         o.owner = "perdure-inspect";
-        if (!appends)
-            o.packing = packing();
+        o.packing = packing_of_log();
         o.idle_seal_after = std::chrono::milliseconds(0);
         o.waiting_bytes_max = perdure::wal_format::record_bytes_limit;
         perdure::wal log(io, o);
         error_code ec;
         auto const report = log.open(ec);
-        if (ec && appends)
-            return change(mode, f);
         out_.item("opened", {{"report", to_string(report)}});
         if (ec)
             return failed(*at_.log, ec);
@@ -751,12 +757,13 @@ private:
         if (!other.log)
             return failed(*args_.from, perdure::errc::segment_missing);
         perdure::wal_options o;
-        o.packing = packing();
+        o.packing = packing_of_log();
         o.read_only = !args_.apply;
         o.directory = *at_.log;
         o.second_directory = at_.second;
         std::random_device random;
         perdure::closed_log_copy<files> mine(files(), o, random());
+        o.packing = packing();
         o.read_only = true;
         o.directory = *other.log;
         o.second_directory = other.second;
@@ -993,8 +1000,7 @@ private:
                                              "the others, and add them"},
                                     {"copy", copy}});
                 return int{clean};
-            },
-            true);
+            });
     }
 
     arguments args_;
