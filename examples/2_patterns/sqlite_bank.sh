@@ -21,6 +21,7 @@ eventually() {
         sleep 0.2
     done
 }
+is_backed_up() { [[ $("$ctl" times backup | sed -nE 's/.*positions [0-9]+ to ([0-9]+).*/\1/p' | tail -n 1) -ge $1 ]]; }
 # A running member locks its database, so this stops them.
 check_books() {
     eventually "$ctl" health
@@ -57,7 +58,8 @@ start $wiped
 
 bad=$("$bank" pay mistake ann bob 900)
 echo "a bad transfer at position $bad leaves ann $("$bank" balance ann) cents"
-eventually "$ctl" restore backup restored --position $((bad - 1))
+eventually is_backed_up "$bad" # A backup lags by its interval, and a restore ends where the backup ends.
+"$ctl" restore backup restored --position $((bad - 1))
 check_books "ok ann|30 bob|1970 8|970"
 
 echo "continuing from position $((bad - 1))"
