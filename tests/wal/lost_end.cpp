@@ -255,3 +255,53 @@ TEST_CASE("lost end: the seal of a trim protects the last page as an idle seal d
     REQUIRE(s.open(recovery_mode::salvage));
     CHECK(s.append("next") == 42);
 }
+
+TEST_CASE("lost end: damage in the newest segment does not hide a later trim")
+{
+    script s;
+    REQUIRE(s.open());
+    for (int i = 0; i != 3; ++i) // One in each segment.
+        s.append(std::string(7000, 'x'));
+    for (int i = 4; i <= 10; ++i)
+        s.append("record");
+    auto const head = script::segment(3);
+    auto const flip = [&](std::size_t frame) {
+        s.change(head, [&](auto& b) { b[frame + wal_format::frame_bytes] ^= std::byte{1}; });
+    };
+    s.log().async_trim(2, [](error_code ec) { CHECK(!ec); });
+    std::vector<position_range> lost;
+    position intact = 10;
+    SECTION("a record before the trim")
+    {
+        s.run();
+        s.close();
+        flip(s.record(head, 5).at);
+        lost.push_back({5, 5});
+        intact = 4;
+    }
+    SECTION("a record in the trim's write, which is the last one")
+    {
+        s.append("record");
+        s.end();
+        flip(s.record(head, 11).at);
+        lost.push_back({11, 11});
+    }
+    SECTION("all seals from the trim on, so that only the footer has it")
+    {
+        s.run();
+        s.close();
+        auto seals = s.frames(head);
+        std::erase_if(seals, [](auto const& f) {
+            return f.header.type != wal_format::frame_type::seal || f.header.at != 10;
+        });
+        for (auto const& seal : std::span(seals).subspan(1))
+            flip(seal.at);
+    }
+    CHECK(!s.opened(recovery_mode::strict));
+    CHECK("log/" + s.report.segment == head);
+    CHECK(s.opened(recovery_mode::point_in_time).value().size() == intact - 2);
+    REQUIRE(s.open(recovery_mode::salvage));
+    CHECK(s.report.lost == lost);
+    CHECK(s.log().first_position() == 3);
+    CHECK(s.open(recovery_mode::strict));
+}

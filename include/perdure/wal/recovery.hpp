@@ -195,6 +195,7 @@ private:
         path_ = detail::path_to(survey_, head_, out_.front);
         if (detail::skip_removed(path_, options_.removed_before, out_.front))
             path_ = detail::path_to(survey_, head_, out_.front);
+        follow_hidden_trim();
         for (std::size_t i = 0; i + 1 < path_.size(); ++i)
             if (!path_[i].next)
                 end_before_lost_link(path_[i], path_[i + 1].of, path_[i + 1].sequence);
@@ -239,6 +240,21 @@ private:
         head_scan_ = survey_.scan(head(), head().file.size, false);
     }
 
+    // The seal of a trim may stand after damage in the head. No digest vouches for it there, so it
+    // only explains segments that are missing.
+    void follow_hidden_trim()
+    {
+        if (std::all_of(path_.begin(), path_.end(), [](auto const& s) { return s.of != nullptr; }))
+            return;
+        wreck_findings found;
+        error_code ec;
+        auto ignore = ignore_record;
+        search(path_.size() - 1, head_scan_.end.offset, &found, ignore, ec);
+        has_hidden_trim_ = detail::skip_removed(path_, found.front, out_.front);
+        if (has_hidden_trim_)
+            path_ = detail::path_to(survey_, head_, out_.front);
+    }
+
     void verify_path()
     {
         BOOST_ASSERT(!path_.empty() && path_.back().of == &head());
@@ -259,7 +275,10 @@ private:
     void judge_end()
     {
         BOOST_ASSERT(out_.chain.size() == path_.size());
-        auto const verdict = end_of_log().judge(head_, head_scan_);
+        auto verdict = end_of_log().judge(head_, head_scan_);
+        // A trim removes segments only after its seal is durable, so no earlier write is torn.
+        if (has_hidden_trim_ && verdict.damage.proof == recovery_proof::none)
+            verdict.damage.proof = recovery_proof::later_seal;
         damage_at_ = head_scan_.end;
         bool const clean = head_scan_.footer && head_scan_.footer->next_sequence == 0;
         // Bytes that cannot be read look like no bytes, or like a torn write.
@@ -639,6 +658,7 @@ private:
     position rewrite_last_ = 0;
     bool salvage_ = false;
     bool is_end_unreadable_ = false; ///< A search of the newest segments has met an error.
+    bool has_hidden_trim_ = false;   ///< Only frames after the damage explain a missing segment.
     std::size_t salvage_step_ = 0;
     std::uint64_t salvage_offset_ = 0;
     std::uint64_t written_ms_ = 0;

@@ -170,6 +170,7 @@ void search_wreck(Source& source, wal_format::segment_header const& header, std:
             if (footer.durable > h.at || footer.last != h.at)
                 continue;
             found.claim(footer.durable, header.sequence);
+            found.front = (std::max)(found.front, footer.front);
             found.sealed = (std::max)(found.sealed, footer.durable);
             sealed_end = scanner.offset();
         } else {
