@@ -359,3 +359,26 @@ TEST_CASE("log copies: damage to the fetched records does not pass for a torn wr
     REQUIRE(!mend(d, a, b).error);
     check_damage_is_noticed(d, a, all.size());
 }
+
+TEST_CASE("log copies: a repair does not undo a truncation after the damage", "[wal][sim]")
+{
+    auto const a = in("a", 8192), b = in("b", 8192);
+    simulation::disk d;
+    auto all = drawn(100, 400, 1);
+    fill(d, a, all, 2);
+    fill(d, b, all, 3);
+    {
+        test_log log(disk_files(d), a);
+        log.open();
+        log.truncate(80);
+        log.append({"after the cut"});
+        log.close();
+    }
+    all.resize(80);
+    all.emplace_back(101, "after the cut");
+    rot(d, "a/" + segments(d, "a")[1].name, 4096, 4);
+    auto const r = mend(d, a, b);
+    REQUIRE(!r.error);
+    CHECK(!r.before.lost.empty());
+    CHECK((read(d, a) == all));
+}

@@ -34,6 +34,9 @@ namespace perdure {
  *  a repair that restarts after a crash requests only the rest. The log itself is unchanged until
  *  finish(). All functions block.
  *
+ *  Later repairs take the records in `found` for the log's own. If the other copy may have diverged,
+ *  first run a repair that keeps nothing, and check that it has no undecided keys.
+ *
  *  @par Thread safety  Distinct objects: safe. Shared objects: unsafe.
  */
 template <world_file_operations Files>
@@ -141,14 +144,14 @@ public:
         return detail::log_keys::at_or_behind(item.key);
     }
 
-    /// Stores a record from another copy. Returns false, and stores nothing, if an earlier opening
-    /// gave up its position permanently.
+    /// Stores a record from another copy. Returns false, and stores nothing, if the log has that
+    /// position, or if a trim, a truncation or an earlier opening gave it up permanently.
     /// @par Errors  no_space, or the system's: up to 1 MiB of the records before it are not kept either, so begin the repair again.
     bool keep(repair_item const& item, error_code& ec)
     {
         ec = {};
         auto const p = detail::log_keys::at_or_behind(item.key);
-        if (p <= log_.next_link.last)
+        if (!is_wanted(p))
             return false;
         found_.add(p, item.bytes, ec);
         return !ec;
@@ -188,6 +191,18 @@ public:
     }
 
 private:
+    bool is_wanted(position p) const
+    {
+        if (p <= log_.next_link.last)
+            return false;
+        auto const& lost = log_.report.lost;
+        auto const range = std::partition_point(
+            lost.begin(), lost.end(), [p](position_range const& r) { return r.last < p; });
+        // The report does not list the records that an earlier repair has fetched.
+        return p > log_.last || (range != lost.end() && range->contains(p)) ||
+               found_.missing_from({p, p}).empty();
+    }
+
     Files files_;
     wal_options options_;
     std::uint64_t salt_;
