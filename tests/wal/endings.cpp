@@ -6,6 +6,8 @@
 #include "support/catch.hpp"
 #include "support/temporary_directory.hpp"
 #include <perdure/wal/basic_wal.hpp>
+#include <perdure/wal/detail/segment_frames.hpp>
+#include <perdure/wal/opening.hpp>
 #include <perdure/world/faulty_calls.hpp>
 #include <perdure/world/system_world.hpp>
 
@@ -20,6 +22,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <sys/mman.h>
 #include <sys/wait.h>
 #include <system_error>
 #include <thread>
@@ -49,6 +52,19 @@ void fill(std::string const& directory, int records)
     for (int i = 0; i != records; ++i)
         log.append(as_bytes(std::to_string(i) + std::string(2000, '.')));
 }
+
+/// Has a gap, and then a record whose bytes nobody may read.
+struct guarded_rewriter {
+    void for_each_rewritten(auto&& record, auto&& gap, error_code&) const
+    {
+        constexpr std::size_t size = 4096;
+        void* const page = ::mmap(nullptr, size, PROT_NONE, MAP_PRIVATE | MAP_ANON, -1, 0);
+        REQUIRE(page != MAP_FAILED);
+        gap(position_range{1, 1});
+        record(position{2}, std::span(static_cast<std::byte const*>(page), size));
+        ::munmap(page, size);
+    }
+};
 
 } // namespace
 
@@ -420,4 +436,72 @@ TEST_CASE("wal: a segment with a number that no log reaches is refused", "[wal][
                            "the log's");
     std::filesystem::remove(stray);
     CHECK(log.open().recovered == position_range{1, 3});
+}
+
+TEST_CASE("wal: an opening collects no records after a failed write", "[wal][core]")
+{
+    guarded_rewriter rewriter;
+    wal_options const options;
+    group_packer packer(options.packing);
+    error_code ec;
+    int writes = 0;
+    auto const sink = [&](std::span<std::byte const>) {
+        if (++writes == 2)
+            ec = errc::no_space;
+    };
+    write_opening(rewriter, {}, detail::header_for(options, {7, 8}, 0), 0, packer, sink, ec);
+    CHECK(ec == errc::no_space);
+    CHECK(writes == 2);
+}
+
+TEST_CASE("wal: a destroyed log does not read the program's clock", "[wal][asio]")
+{
+    for (int turns = 0; turns != 5; ++turns) {
+        temporary_directory d;
+        asio::io_context io;
+        std::uint64_t reads = 0;
+        auto options = options_in(d / "log");
+        options.retention.age_max = std::chrono::hours(1);
+        options.unix_time_ms = [&] { return ++reads; };
+        std::optional<wal> log(std::in_place, io, options);
+        log->open();
+        io.run();
+        io.restart();
+        log->async_append(as_bytes("record"), [](error_code, position) {});
+        for (int i = 0; i != turns; ++i)
+            io.run_one();
+        log.reset();
+        auto const before = reads;
+        io.run();
+        CHECK(reads == before);
+    }
+}
+
+TEST_CASE("wal: a truncation ends a replay at the cut", "[wal][asio]")
+{
+    position const last = GENERATE(1U, 52U, 55U);
+    temporary_directory d;
+    fill(d / "log", 70);
+    asio::io_context io;
+    wal log(io, options_in(d / "log"));
+    log.open();
+    bool is_cut = false;
+    position visited = 0;
+    std::optional<error_code> result;
+    log.async_replay(
+        1,
+        [&](position p, std::span<std::byte const>) {
+            CHECK((!is_cut || p <= last));
+            visited = p;
+            if (p == 2)
+                log.async_truncate(last, [&](error_code ec) { is_cut = !ec; });
+        },
+        [&](error_code ec, position next) {
+            result = ec;
+            CHECK(next == visited + 1);
+        });
+    io.run();
+    CHECK(is_cut);
+    CHECK(visited >= last);
+    CHECK(result.value() == (visited > last ? make_error_code(errc::log_truncated) : error_code()));
 }

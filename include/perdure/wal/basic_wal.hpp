@@ -394,10 +394,12 @@ public:
     /** The same as replay() off the loop; `f` is called on get_executor(), for up to half a MiB at a time.
      *
      *  Records that are appended meanwhile are not read. A hold keeps the unread ones from being trimmed.
+     *  If async_truncate drops some of them, the replay ends at the cut.
      *
      *  @par Completion signature        void(error_code, position): behind the last record passed.
      *  @par Errors                      as replay; operation_aborted if the log is destroyed meanwhile, or
      *                                   if `f` throws. The exception leaves the loop's run().
+     *                                   log_truncated if the replay had already passed the cut.
      *  @par Per-operation cancellation  none.
      */
     template <std::invocable<position, std::span<std::byte const>> F,

@@ -56,6 +56,8 @@ chain_segment write_opening(Rewriter& rewriter, recovered_log const& log,
     error_code read_ec;
     rewriter.for_each_rewritten(
         [&]([[maybe_unused]] position p, std::span<std::byte const> bytes) {
+            if (ec) // The group is never written, and would grow to the size of the log.
+                return;
             BOOST_ASSERT(p == group.last() + 1);
             if (group.size() + bytes.size() + wal_format::frame_bytes + 8 > group_bytes)
                 finish();
@@ -63,6 +65,8 @@ chain_segment write_opening(Rewriter& rewriter, recovered_log const& log,
         },
         [&](position_range lost) {
             finish(); // Records are packed, gaps are not.
+            if (ec)
+                return;
             group.add_gap(lost);
             finish();
         },

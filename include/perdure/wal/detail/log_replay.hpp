@@ -35,6 +35,7 @@ public:
           visitor_(std::move(visitor)),
           handler_(std::move(handler)),
           executor_(std::move(executor)),
+          cuts_(log_->locked()->keeping().cuts()),
           reader_(log_->chain(), from, log_->packing()),
           unwritten_(log_->unwritten()),
           next_(from)
@@ -88,6 +89,7 @@ private:
 
     void pass_on(error_code ec, bool more)
     {
+        uncut_ = log_->locked()->keeping().last_uncut(cuts_);
         if (more && !ec) {
             abort_guard guard{this};
             reader_.visit([this](position at, std::span<std::byte const> r) { visit(at, r); });
@@ -98,8 +100,14 @@ private:
         }
         if (log_->is_stopped())
             return finish(asio::error::operation_aborted);
+        if (next_ > uncut_ && next_ - 1 > uncut_)
+            return finish(errc::log_truncated);
         if (!ec)
             next_ = (std::max)({next_, reader_.next_position(), salvaged_.last + 1});
+        if (next_ > uncut_) { // The rest is cut off, so an error in reading it does not count.
+            next_ = uncut_ + 1;
+            return finish({});
+        }
         // Only the system's cache held those records. The next opening ends before them.
         if (ec == condition::corruption && unwritten_ && next_ > unwritten_->log().proven.last)
             ec = make_error_code(boost::system::errc::resource_unavailable_try_again);
@@ -112,7 +120,7 @@ private:
     void visit(position at, std::span<std::byte const> record)
     {
         // The objects that the visitor uses may be gone with the log, even by its own doing.
-        if (log_->is_stopped())
+        if (log_->is_stopped() || at > uncut_)
             return;
         visitor_->visit(at, record);
         next_ = at + 1;
@@ -129,6 +137,8 @@ private:
     std::unique_ptr<record_visitor> visitor_;
     log_engine::position_handler handler_;
     asio::any_io_executor executor_;
+    std::size_t cuts_;             // The number of truncations that reader_'s chain reflects.
+    position uncut_ = ~position{}; // The last position that later ones have left.
     log_reader reader_;
     std::shared_ptr<log_reading<any_files>> unwritten_; // Only between the steps of an opening.
     record_copies salvaged_;

@@ -275,7 +275,11 @@ public:
     {
         run_on(executor_, [alive = this->shared_from_this(), f = std::move(f)] { f(); });
     }
-    std::uint64_t now_ms() const { return options.unix_time_ms ? options.unix_time_ms() : 0; }
+    /// 0 without a clock. The objects that the clock uses may be gone with the log's owner.
+    std::uint64_t now_ms() const
+    {
+        return options.unix_time_ms && !stopped_ ? options.unix_time_ms() : 0;
+    }
 
     wal_options options;
     log_watch<log_state> watch{*this};
