@@ -250,3 +250,24 @@ TEST_CASE("closed log: damage before its first opening does not pass for a torn 
         check_damage_is_noticed(d, large, 20);
     }
 }
+
+TEST_CASE("closed log: a record above the limit is refused, and leaves no log", "[wal][core]")
+{
+    simulation::disk d;
+    disk_files files(d);
+    auto o = small();
+    o.record_bytes_max = 100;
+    auto const write = [&](std::string const& record) {
+        error_code ec;
+        auto const records = [&](auto&& add, error_code& failed) {
+            add(as_bytes(record));
+            add(as_bytes("next"));
+            failed = {};
+        };
+        write_log(files, o, {7, 8}, 1, 99, records, ec);
+        return ec;
+    };
+    REQUIRE(write(std::string(101, 'x')) == errc::record_too_large);
+    REQUIRE(!write(std::string(100, 'x')));
+    CHECK(read(d, "log").size() == 2);
+}

@@ -32,16 +32,23 @@ template <class Records>
 struct given_records {
     Records& records;
     position next;
+    std::uint32_t record_bytes_max;
     void for_each_rewritten(auto&& record, auto&& gap, error_code& ec)
     {
+        bool is_too_large = false; // Not in `ec`, which `records` may clear.
         records(
             [&](std::span<std::byte const> bytes, position at = 0) {
+                is_too_large = is_too_large || bytes.size() > record_bytes_max;
+                if (is_too_large)
+                    return;
                 if (at > next)
                     gap(position_range{next, at - 1});
                 next = (std::max)(next, at);
                 record(next++, bytes);
             },
             ec);
+        if (is_too_large)
+            ec = errc::record_too_large;
     }
 };
 
@@ -56,13 +63,15 @@ struct given_records {
  *
  *  @param id    the id of the original log, so that snapshots fit both
  *  @param salt  drawn at random
- *  @par Errors  file_exists, wrong_key, no_space, or the system's.
+ *  @par Errors  record_too_large for a record above options.record_bytes_max; file_exists,
+ *               wrong_key, no_space, or the system's.
  */
 template <world_file_operations Files, class Records>
 void write_log(Files& files, wal_options const& options, wal_format::log_id id, position first,
                std::uint64_t salt, Records&& records, error_code& ec)
 {
-    detail::given_records<std::remove_reference_t<Records>> all{records, first};
+    detail::given_records<std::remove_reference_t<Records>> all{records, first,
+                                                                options.record_bytes_max};
     auto header = detail::header_for(options, id, 0, {.salt = salt});
     header.optional_flags |= wal_format::born_linked;
     if (detail::lacks_key(header)) {
