@@ -4,6 +4,7 @@
 #include "support/catch.hpp"
 #include "support/memory_files.hpp"
 #include "support/temporary_directory.hpp"
+#include "wal/faulty_log.hpp"
 #include "wal/plain_log.hpp"
 #include <perdure/wal/log_scrubber.hpp>
 
@@ -14,6 +15,7 @@
 #include <boost/asio/post.hpp>
 
 #include <chrono>
+#include <filesystem>
 #include <fstream>
 #include <optional>
 #include <string>
@@ -164,4 +166,34 @@ TEST_CASE("scrub: a pass keeps to its rate, misses nothing, and does not miss wh
               auto const gone = std::move(scrubber);
           }) == asio::error::operation_aborted);
     CHECK_THROWS_AS(log_scrubber(log, {10}), std::invalid_argument);
+}
+
+TEST_CASE("scrub: a pass reports unreadable and missing segments, and continues", "[wal][asio]")
+{
+    temporary_directory const directory;
+    faulty_log f(directory, 16384);
+    f.log.open();
+    for (int i = 0; i != 4; ++i) // One in each segment.
+        f.appended(std::string(7000, 'x'));
+    std::filesystem::remove(directory / ("log/" + wal_format::segment_name(2)));
+    basic_log_scrubber<faulty_world> scrubber(f.log);
+    scrub_report report;
+    auto const pass_with = [&](int error) {
+        error_code result;
+        f.faults->fail(system_call::preadv, error, 2);
+        scrubber.async_pass([&](error_code ec, scrub_report r) {
+            result = ec;
+            report = std::move(r);
+        });
+        f.run();
+        return result;
+    };
+    CHECK(!pass_with(EIO));
+    CHECK(report.segments == 3);
+    std::vector<scrub_damage> const expected{
+        {wal_format::segment_name(1), 4096, wal_damage::unreadable, {1, 1}},
+        {wal_format::segment_name(2), 0, wal_damage::missing, {2, 2}}};
+    CHECK(report.damages == expected);
+    CHECK(pass_with(ENOMEM) == boost::system::errc::not_enough_memory);
+    CHECK(report.damages.empty());
 }

@@ -75,6 +75,7 @@ public:
      *  @par Completion signature        void(error_code, scrub_report): what was found, also with an
      *                                   error, up to there.
      *  @par Errors                      closed; or the system's. Damage is not one: it is reported.
+     *                                   A missing segment and an I/O error count as damage.
      *  @par Per-operation cancellation  terminal, partial, total: the pass ends.
      *  @par Executor                    the handler's associated executor, else get_executor().
      *  Precondition: no other pass is under way.
@@ -171,7 +172,7 @@ private:
             ec = this->unless_stopped(ec);
             // A segment that was trimmed meanwhile is not missed.
             if (ec && ec != asio::error::operation_aborted && me->log->is_open() &&
-                me->pass.give_up(me->view.chain()))
+                (me->pass.give_up(me->view.chain()) || me->pass.report_unreadable(ec)))
                 ec = {};
             if (!ec && me->cancelled)
                 ec = asio::error::operation_aborted;

@@ -4,10 +4,13 @@
 #ifndef PERDURE_WAL_SCRUB_HPP
 #define PERDURE_WAL_SCRUB_HPP
 
+#include <perdure/fwd.hpp>
 #include <perdure/wal/chain.hpp>
 #include <perdure/wal/recovery_report.hpp>
 #include <perdure/wal/segment_scanner.hpp>
 #include <perdure/wal/segment_source.hpp>
+
+#include <boost/system/errc.hpp>
 
 #include <algorithm>
 #include <cstdint>
@@ -137,6 +140,22 @@ public:
     scrub_report const& report() const noexcept { return report_; }
 
 private:
+    template <class World>
+    friend class basic_log_scrubber;
+
+    // Reports the segment and leaves it, if that error of read() means damage.
+    bool report_unreadable(error_code const& ec)
+    {
+        bool const is_missing = ec == boost::system::errc::no_such_file_or_directory;
+        if (!is_missing && ec != boost::system::errc::io_error)
+            return false;
+        if (is_missing)
+            scanner_.emplace(segment_.header); // The verified records are gone too.
+        damaged(is_missing ? wal_damage::missing : wal_damage::unreadable,
+                is_missing || !header_read_ ? 0 : scanner_->offset());
+        return true;
+    }
+
     static bool find(std::vector<chain_segment> const& chain, std::uint64_t sequence)
     {
         return std::any_of(chain.begin(), chain.end(), [&](chain_segment const& s) {
