@@ -119,3 +119,23 @@ TEST_CASE("reading: backward passes intact records only, and stops at the first 
     }
     CHECK(met > 20'000);
 }
+
+TEST_CASE("reading: backward continues after a failed read", "[wal][core]")
+{
+    memory_files files(std::make_shared<memory_files::disk>());
+    std::mt19937 random(13);
+    test_log log(files);
+    log.open();
+    auto const all = fill(log, random, 40);
+    detail::directory_source<memory_files> source(files, std::string("log"));
+    detail::directory_source<memory_files> failing(files, std::string("unmounted"));
+    backward_reader reader(log.chain, log.next(), log.front);
+    contents read;
+    error_code ec;
+    while (!reader.advance(failing, ec) && ec && reader.advance(source, ec))
+        reader.visit([&](position p, std::span<std::byte const> b) {
+            read.emplace_back(p, std::string(as_text(b)));
+        });
+    CHECK(!ec);
+    CHECK((read == contents(all.rbegin(), all.rend())));
+}

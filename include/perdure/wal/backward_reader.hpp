@@ -220,7 +220,7 @@ private:
         if (!ec && n < size)
             std::fill(data_.get() + n, data_.get() + size, std::byte{});
         window_at_ = begin;
-        window_size_ = size;
+        window_size_ = ec ? 0 : size; // The next call reads again.
     }
 
     std::vector<chain_segment> chain_; ///< Up to the segment that is being read.
