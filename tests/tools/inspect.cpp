@@ -274,15 +274,25 @@ void states()
     // Only the manifest knows of the later openings' segments.
     make_state("shortened", 5);
     fs::copy(root / "shortened/log", root / "first_log");
-    for (int i = 0; i != 4; ++i)
+    make_state("shortened", 1);
+    fs::copy(root / "shortened/log", root / "second_log");
+    for (int i = 0; i != 3; ++i)
         make_state("shortened", 1);
-    fs::remove_all(root / "shortened/log");
+    fs::rename(root / "shortened/log", root / "whole_log");
     fs::rename(root / "first_log", root / "shortened/log");
     fs::remove(root / "shortened/log/wal-lock");
     for (std::string const command :
          {"verify shortened", "backup shortened rest", "restore shortened rest --position 6",
-          "repair shortened --apply", "cut shortened --position 6 --apply"})
+          "repair shortened --apply", "cut shortened --position 6 --apply", "dump shortened",
+          "tail shortened", "tail shortened --follow --seconds 0"})
         check(expect(command, 2).says("ends at 5"), command + " reports the lost end", {});
+    expect("dump shortened --to 5", 0);
+    fs::copy(root / "shortened", root / "mended", fs::copy_options::recursive);
+    for (std::string const from : {"shortened --apply", "second_log --apply", "whole_log"})
+        check(expect("repair mended --from " + from, 2).says("lost its end"),
+              "a repair from " + from + " reports the lost end", {});
+    r = expect("repair mended --from whole_log --apply", 0);
+    check(value_in("mended") == 9, "a repair fetches the lost end", r);
     expect("restore shortened rest --position 5", 0);
     r = expect("cut shortened --position 5 --apply", 0);
     check(value_in("rest") == 5 && value_in("shortened") == 5, "the loss can be accepted", r);
@@ -542,6 +552,10 @@ void damaged()
     expect("cut bad --position 100 --apply", 0);
     r = expect("tail bad --last 1 --json", 0);
     check(r.says("\"text\":\"record 100\""), "the end is cut off", r);
+    r = expect("backup bad cut_copy", 0);
+    check(inspect("dump cut_copy").text == inspect("dump bad").text, "a copy has the last gap", r);
+    r = expect("restore bad in_gap --position 150 --json", 0);
+    check(r.says("\"last\":150"), "a copy may end inside a gap", r);
 }
 
 /// The records without the time at which they were written.
@@ -573,6 +587,34 @@ void pair()
     make_log("stranger", 10, true);
     r = expect("repair one --from stranger", 3);
     check(r.says("another log"), "another log is no copy", r);
+}
+
+/// Copies that have diverged, or that do not reach back to the log's end.
+void unfit_copies()
+{
+    make_log("own_way", 10, true);
+    for (auto const* copy : {"other_way", "lagging"})
+        fs::copy(root / "own_way", root / copy);
+    make_log("own_way", 30, true);
+    make_log("other_way", 1, true);
+    make_log("other_way", 29, true);
+    fs::copy(root / "own_way", root / "same_way");
+    for (auto const& [name, bytes] : contents(root / "own_way"))
+        if (auto const at = bytes.find("record 15"); at != bytes.npos)
+            flip(root / "own_way" / name, static_cast<std::streamoff>(at));
+    auto const before = contents(root / "own_way");
+    for (std::string const apply : {"", " --apply"}) {
+        auto const r = expect("repair own_way --from other_way" + apply, 2);
+        check(r.says("other records") && contents(root / "own_way") == before,
+              "a diverged copy is refused, and leaves nothing", r);
+    }
+    auto r = expect("repair own_way --from same_way --apply", 0);
+    check(records("own_way") == records("same_way"), "the right copy still repairs it", r);
+
+    trim("same_way", 20);
+    r = expect("repair lagging --from same_way --apply", 2);
+    check(r.says("both have lost"), "a repair makes no gap unasked", r);
+    expect("repair lagging --from same_way --apply --mode salvage", 0);
 }
 
 struct total {
@@ -842,6 +884,7 @@ int main(int argc, char** argv)
     torn();
     damaged();
     pair();
+    unfit_copies();
     group(false);
     for (auto const* m : {"member1", "member2", "member3"})
         fs::remove_all(root / m);

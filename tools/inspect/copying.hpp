@@ -44,26 +44,27 @@ inline position last_written_by(asked_time const& to, log_directory& source,
     std::optional<std::uint64_t> limit;
     position last = 0, unknown = 0;
     std::uint64_t later = 0; // When the next one was written.
-    ec = read_log(
-             source, mode,
-             [&](position p, std::span<std::byte const>, std::uint64_t ms) {
-                 if (later != 0)
-                     return;
-                 if (ms == 0) {
-                     unknown = unknown == 0 ? p : unknown;
-                     return;
-                 }
-                 if (!limit) // The clock may be another one than people have; then only a number says something.
-                     limit = ms < oldest_unix_ms ? to.number.value_or(0) : to.unix_ms;
-                 if (ms > *limit) {
-                     later = ms;
-                     return;
-                 }
-                 last = p;
-                 unknown = 0;
-             },
-             [](perdure::position_range) {})
-             .error;
+    ec =
+        read_log(
+            source, mode,
+            [&](position p, std::span<std::byte const>, std::uint64_t ms) {
+                if (later != 0)
+                    return;
+                if (ms == 0) {
+                    unknown = unknown == 0 ? p : unknown;
+                    return;
+                }
+                if (!limit) // The clock may be another one than people have; then only a number says something.
+                    limit = ms < oldest_unix_ms ? to.number.value_or(0) : to.unix_ms;
+                if (ms > *limit) {
+                    later = ms;
+                    return;
+                }
+                last = p;
+                unknown = 0;
+            },
+            [](perdure::position_range) {})
+            .error;
     if (ec)
         return 0;
     if (unknown != 0)
@@ -128,12 +129,16 @@ inline copied_log copy_log(places const& from, std::string const& to, copy_range
                 [](position_range) {});
             if (!c.error)
                 c.error = again.error;
-            if (!c.error && range.ends_with_gap)
+            // Without its last gap, the copy would hide a loss, and give those positions out again.
+            auto const end = std::max(last, std::min(range.last, again.report.recovered.last));
+            if (!c.error && end > last)
+                out.gap({last + 1, end}, c.error);
+            else if (!c.error && range.ends_with_gap)
                 out.gap({last + 1, last + 1}, c.error);
             if (!c.error)
                 out.finish(c.error);
             c.records = out.records();
-            c.positions = {first, last};
+            c.positions = {first, end};
             if (log_directory copy(to, {}); !c.error)
                 c.entries = entries_of(from, c.source.log, copy, mode);
         }

@@ -435,7 +435,7 @@ private:
             });
         if (log.error)
             print("log", log);
-        return code_of(log);
+        return worse(code_of(log), check_end(log, to));
     }
 
     int tail()
@@ -462,6 +462,8 @@ private:
             for (auto const& [p, text, ms] : kept)
                 print_record(p, text, ms);
             out_.flush();
+            if (check_end(log) != clean)
+                return corruption;
             // The moving end of a log in use may look torn, and a file may be trimmed meanwhile.
             if (!args_.follow && log.error)
                 print("log", log);
@@ -698,8 +700,7 @@ private:
     // New segments name a compression only if the log has one, because its program may lack the codec.
     perdure::log_packing packing_of_log() const
     {
-        auto source = at_.open_log();
-        auto const log = judge_log(source, recovery_mode::salvage);
+        auto const log = salvaged();
         for (auto const& segment : log.readable)
             if (segment.header.compression != perdure::wal_format::compression_kind::none)
                 return packing();
@@ -747,6 +748,42 @@ private:
         return ec != perdure::errc::locked;
     }
 
+    // Runs one repair, and passes the records that `mine` lacks to `keep`, unless that is empty.
+    static perdure::repair_report
+    fetch(perdure::repair_copy& mine, perdure::repair_copy& theirs, bool compares,
+          std::function<void(perdure::repair_item const&, error_code&)> const& keep, error_code& ec)
+    {
+        perdure::repair all(mine,
+                            {.bytes_per_second = 0, .answer_bytes = 8u << 20, .compare = compares});
+        error_code unkept;
+        auto const take = [&](perdure::repair_item const& item) {
+            if (keep && !unkept)
+                keep(item, unkept);
+        };
+        while (auto const question = ec ? std::nullopt : all.next()) {
+            auto const answer = perdure::answer_repair(theirs, *question, ec);
+            if (!ec)
+                all.take(answer, take, ec);
+            if (!ec)
+                ec = unkept;
+        }
+        return all.report();
+    }
+
+    perdure::recovered_log salvaged() const
+    {
+        auto source = at_.open_log();
+        return judge_log(source, recovery_mode::salvage);
+    }
+
+    // Whether the other copy continues a log that ends at `last` without a loss, up to `noted` at least.
+    static bool continues(perdure::recovery_report const& other, position last, position noted)
+    {
+        return other.recovered.first <= last + 1 &&
+               (other.lost.empty() || other.lost.back().last <= last) &&
+               std::max(last, other.recovered.last) >= noted;
+    }
+
     // Fills in what the log lost from another copy, and what that has behind its end.
     int mend()
     {
@@ -756,6 +793,8 @@ private:
             return input_output;
         if (!other.log)
             return failed(*args_.from, perdure::errc::segment_missing);
+        bool const lacks_end = at_.identity && at_.lacks_end(salvaged());
+        position const noted = lacks_end ? at_.identity->end.durable : 0;
         perdure::wal_options o;
         o.packing = packing_of_log();
         o.read_only = !args_.apply;
@@ -781,29 +820,21 @@ private:
         }
         out_.item("log", {{"report", to_string(before)}});
         out_.item("other", {{"report", to_string(there)}});
+        if (lacks_end)
+            out_.item("manifest", {{"state", "the log has lost its end"}, {"durable", noted}});
 
-        // Without --apply nothing is kept, and what is lost would differ once more.
-        perdure::repair all(mine, {.bytes_per_second = 0,
-                                   .answer_bytes = 8u << 20,
-                                   .compare = args_.apply || before.lost.empty()});
-        error_code kept;
+        // Later repairs trust the fetched records, so none is kept before the copies are compared.
+        auto found = fetch(mine, theirs, true, {}, ec);
         std::uint64_t given_up = 0;
-        while (auto const question = ec ? std::nullopt : all.next()) {
-            auto const answer = perdure::answer_repair(theirs, *question, ec);
-            if (!ec)
-                all.take(
-                    answer,
-                    [&](perdure::repair_item const& i) {
-                        if (args_.apply && !kept)
-                            given_up += !mine.keep(i, kept) && !kept;
-                    },
-                    ec);
-            if (!ec)
-                ec = kept;
-        }
+        auto const keep = [&](perdure::repair_item const& item, error_code& unkept) {
+            if (args_.apply)
+                given_up += !mine.keep(item, unkept) && !unkept;
+        };
+        // Without --apply, a comparison counts the lost records twice.
+        if (!ec && found.undecided == 0 && found.items != 0)
+            found = fetch(mine, theirs, args_.apply || before.lost.empty(), keep, ec);
         if (ec)
             return failed(*at_.log, ec);
-        auto const& found = all.report();
         auto const done = [&](std::string const& what, int code) {
             out_.item("repair", {{"done", what},
                                  {"fetched", found.items},
@@ -813,7 +844,12 @@ private:
                                  {"undecided", found.undecided}});
             return code;
         };
-        bool const damaged = before.outcome == recovery_outcome::damaged;
+        bool const damaged = before.outcome == recovery_outcome::damaged || lacks_end;
+        if (error_code none;
+            found.undecided != 0 && !files().list(*at_.log + "/found", none).empty())
+            std::cerr << "perdure-inspect: " << *at_.log
+                      << "/found has records from an earlier repair; delete it if that used a "
+                         "wrong copy\n";
         if (found.undecided != 0)
             return done("nothing: both have other records at the same positions", corruption);
         if (!damaged && found.items == given_up)
@@ -821,7 +857,8 @@ private:
         if (!args_.apply)
             return done("nothing: --apply does it, and copies the log first",
                         damaged ? corruption : clean);
-        if (!mine.lost().empty() && args_.mode != recovery_mode::salvage)
+        bool const is_whole = mine.lost().empty() && continues(there, before.recovered.last, noted);
+        if (!is_whole && args_.mode != recovery_mode::salvage)
             return done("nothing: both have lost some records. What was fetched is kept; repair it "
                         "from a third "
                         "copy too, or give up the rest with --mode salvage",
@@ -833,7 +870,10 @@ private:
         out_.item("opened", {{"report", to_string(after)}});
         if (ec)
             return failed(*at_.log, ec);
-        return done("what was lost is there again; the files as they were are in " + copy, clean);
+        return done(std::string(is_whole ? "what was lost is there again"
+                                         : "the records that both have lost are given up") +
+                        "; the files as they were are in " + copy,
+                    lacks_end ? check_end(salvaged()) : int{clean});
     }
 
     int repair()
@@ -988,19 +1028,17 @@ private:
             return input_output;
         auto const records = member.go_on_alone(std::random_device()() |
                                                 std::uint64_t(std::random_device()()) << 32);
-        return change(
-            recovery_mode::salvage,
-            [&](perdure::wal& log, boost::asio::io_context&) {
-                std::vector<std::span<std::byte const>> const group(records.begin(), records.end());
-                error_code failure;
-                log.append_group(std::span(group), perdure::durability::disk, failure);
-                if (failure)
-                    return failed(*at_.log, failure);
-                out_.item("alone", {{"done", "it goes on alone. Start it, empty the directories of "
-                                             "the others, and add them"},
-                                    {"copy", copy}});
-                return int{clean};
-            });
+        return change(recovery_mode::salvage, [&](perdure::wal& log, boost::asio::io_context&) {
+            std::vector<std::span<std::byte const>> const group(records.begin(), records.end());
+            error_code failure;
+            log.append_group(std::span(group), perdure::durability::disk, failure);
+            if (failure)
+                return failed(*at_.log, failure);
+            out_.item("alone", {{"done", "it goes on alone. Start it, empty the directories of "
+                                         "the others, and add them"},
+                                {"copy", copy}});
+            return int{clean};
+        });
     }
 
     arguments args_;
