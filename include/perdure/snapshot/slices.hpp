@@ -348,10 +348,14 @@ private:
     bool first_done_ = false;
 };
 
-/// Reads what one of the generators above wrote into an empty container.
+/// Replaces a container's elements with those that one of the generators above wrote. Consecutive
+/// calls with the same archive and container add to it.
 template <class Container>
 void load_slices_of(portable_iarchive& ar, Container& elements)
 {
+    if constexpr (requires { elements.clear(); })
+        if (begins_container(ar, std::addressof(elements)))
+            elements.clear(); // The state's constructor may have filled it.
     // Raw pointers that are read later may name the elements, so the archive must know their final places.
     [[maybe_unused]] auto const first_part = count_parts(ar);
     while (true) {
