@@ -10,6 +10,7 @@
 #include <boost/serialization/array_wrapper.hpp>
 
 #include <algorithm>
+#include <array>
 #include <chrono>
 #include <concepts>
 #include <cstddef>
@@ -17,6 +18,7 @@
 #include <iterator>
 #include <memory>
 #include <optional>
+#include <span>
 #include <stdexcept>
 #include <type_traits>
 #include <utility>
@@ -127,6 +129,41 @@ void save_element(portable_oarchive& ar, Element const& e)
         ar << e;
 }
 
+/// Recognises a deque's first element. Its address alone does not, because a queue reuses its memory.
+struct front_mark {
+    void const* address = nullptr;
+    std::array<std::byte, 256> first_bytes{}; ///< Of its encoding.
+    friend bool operator==(front_mark const&, front_mark const&) = default;
+};
+
+/// Takes the start of an archive, and stops it there with an exception.
+class prefix_sink final : public byte_sink {
+public:
+    explicit prefix_sink(std::span<std::byte> room) : room_(room) {}
+    std::span<std::byte> exchange(std::size_t) override
+    {
+        if (room_.empty())
+            throw std::length_error("the prefix is complete");
+        return std::exchange(room_, {});
+    }
+
+private:
+    std::span<std::byte> room_;
+};
+
+template <class T>
+front_mark mark_of_front(T const& element)
+{
+    front_mark mark{std::addressof(element)};
+    prefix_sink sink(mark.first_bytes);
+    try {
+        portable_oarchive ar(sink);
+        ar << element;
+    } catch (std::exception const&) { // The snapshot's own archive reports the type's errors.
+    }
+    return mark;
+}
+
 /// The place in any range that does not change.
 template <class Range>
 class range_cursor {
@@ -215,7 +252,8 @@ private:
     bool front_has_moved()
     {
         if constexpr (detail::plain_sequence<Sequence>) {
-            void const* const front = sequence_->empty() ? nullptr : std::addressof(sequence_->front());
+            auto const front =
+                sequence_->empty() ? detail::front_mark() : detail::mark_of_front(sequence_->front());
             return std::exchange(front_, front) != front && at_ != 0;
         } else {
             return false;
@@ -246,7 +284,7 @@ private:
     Sequence const* sequence_;
     std::size_t step_;
     std::size_t at_ = 0;
-    void const* front_ = nullptr; ///< Of a deque, whose elements stay in place when its ends change.
+    detail::front_mark front_; ///< Of a deque, whose elements stay in place when its ends change.
 };
 
 /** Elements of an ordered map or set, in slices; load_slices_of reads them.
