@@ -369,6 +369,7 @@ private:
     template <class T, std::size_t N>
     void get(std::array<T, N>& v)
     {
+        remember(v);
         get_array(v.data(), N);
     }
 

@@ -317,6 +317,7 @@ private:
     template <class T, std::size_t N>
     void put(std::array<T, N> const& v)
     {
+        remember(v);
         put_array(v.data(), N);
     }
 
