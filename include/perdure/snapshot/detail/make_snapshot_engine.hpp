@@ -106,24 +106,32 @@ public:
     snapshot_info load_newest(snapshot_loader& loader, snapshot_report& report,
                               error_code& ec) override
     {
+        auto const held = hold();
         return open(ec) ? state_->catalogue.load_newest_of(refusal(loader), decoder(loader, {}),
                                                            report, ec)
                         : snapshot_info();
     }
     std::vector<std::uint64_t> ids(error_code& ec) override
     {
+        auto const held = hold();
         return open(ec) ? state_->catalogue.ids(ec) : std::vector<std::uint64_t>();
     }
     snapshot_content read(std::uint64_t id, error_code& ec) override
     {
+        auto const held = hold();
         return open(ec) ? state_->catalogue.read(id, ec) : snapshot_content();
     }
     void put_aside(std::uint64_t id, error_code& ec) override
     {
+        auto const held = hold();
         if (open(ec))
             state_->catalogue.put_aside(id, ec);
     }
-    snapshot_counters counters() const override { return idle().catalogue.counters(); }
+    snapshot_counters counters() const override
+    {
+        auto const held = hold();
+        return state_->catalogue.counters();
+    }
 
 protected:
     std::shared_ptr<state> const& shared() const noexcept { return state_; }
@@ -134,14 +142,15 @@ private:
         return new_shared<load_operation<state>>(state_, std::move(work));
     }
 
-    state& idle() const
+    /// For blocking functions. A cancelled operation's file job may outlast its handler.
+    [[nodiscard]] auto hold() const
     {
-        BOOST_ASSERT(state_->idle() && "this function blocks: nothing else may be under way");
-        return *state_;
+        error_code released; // Never: an owner that closes the store makes no such calls.
+        return state_->lock(released);
     }
     bool open(error_code& ec) const
     {
-        idle().open(state_->predecessors(), ec);
+        state_->open(state_->predecessors(), ec);
         return !ec;
     }
 
