@@ -207,7 +207,7 @@ public:
     {
         store_.end_trial(info.id, !ec);
         if (ec) {
-            if (ec == condition::corruption && ec != errc::cannot_decode)
+            if ((ec == condition::corruption && ec != errc::cannot_decode) || detail::is_read_error(ec))
                 share_nothing_ = true; // A chunk rots that later snapshots would share.
             info = {};
             info.detail = std::move(why);

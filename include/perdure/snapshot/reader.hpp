@@ -31,6 +31,12 @@ namespace perdure {
 
 namespace detail {
 
+/// Whether the device could not return the bytes, as with a bad sector.
+inline bool is_read_error(error_code const& ec) noexcept
+{
+    return ec == boost::system::errc::io_error;
+}
+
 template <class Object>
 void read_exactly(Object& object, std::uint64_t offset, std::span<std::byte> bytes, error_code& ec)
 {

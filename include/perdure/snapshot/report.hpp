@@ -55,7 +55,7 @@ inline snapshot_info describe(snapshot_header const& header, snapshot_format::fo
 struct passed_over {
     /// Of the snapshot.
     std::uint64_t id = 0;
-    error_code reason{}; ///< A code of condition::corruption, or errc::cannot_decode.
+    error_code reason{}; ///< A code of condition::corruption, errc::cannot_decode, or for a state `io_error`.
     bool put_aside =
         false; ///< Renamed, so that no later load meets it. Otherwise it is tried again next time.
     bool crashed_before =

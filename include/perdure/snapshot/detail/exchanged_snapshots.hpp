@@ -58,7 +58,7 @@ public:
                         error_code& ec) const
     {
         auto const n = from.read_at(offset, out, ec);
-        if (ec == condition::corruption) {
+        if (ec == condition::corruption || is_read_error(ec)) {
             auto const lock = this->shared()->lock(ec);
             this->shared()->catalogue.share_nothing();
         }

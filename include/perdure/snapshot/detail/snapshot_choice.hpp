@@ -98,7 +98,7 @@ private:
                 at != verdicts_.end() && !at->second.passed.crashed_before)
                 continue;
             auto const content = (store_->*read)(id, ec);
-            if (ec == condition::corruption) {
+            if (is_damage(ec)) {
                 pass(id, std::exchange(ec, {}), false);
                 continue;
             }
@@ -107,6 +107,8 @@ private:
             // Another program or a later attempt may read it, so an older one would lose data.
             if (ec || !confirm_damage(ec))
                 return {};
+            if (read_error_ && content.header().position < log_start_.value_or(0))
+                continue;
             begin_decoding(id);
             decode(content, ec);
             // With a log, a fallback has only worked once the state is recovered. If that fails
@@ -115,7 +117,7 @@ private:
                 store_->remove_marks(id, std::exchange(all_.ids[id].marks, {}));
             // Intact bytes stay in place for the right program. With a log, `decode` reads the
             // file again, so it may find damage too.
-            if (ec == errc::cannot_decode || (log_start_ && ec == condition::corruption)) {
+            if (ec == errc::cannot_decode || (log_start_ && is_damage(ec))) {
                 pass(id, std::exchange(ec, {}), false);
                 continue;
             }
@@ -126,7 +128,11 @@ private:
             store_->damaged.erase(id);
             return content.info();
         }
-        if (confirm_damage(ec))
+        if (!confirm_damage(ec))
+            return {};
+        if (read_error_) // The whole disk may be failing for a while.
+            ec = read_error_;
+        else
             ec = all_.aside != 0 || !verdicts_.empty() ? errc::no_good_snapshot : errc::no_snapshot;
         return {};
     }
@@ -150,6 +156,11 @@ private:
         return ids;
     }
 
+    /// Only a log makes up for a snapshot that may become readable again.
+    bool is_damage(error_code const& ec) const
+    {
+        return ec == condition::corruption || (log_start_ && is_read_error(ec));
+    }
     bool is_suspected(std::uint64_t id) const
     {
         return all_.has(id) && all_.ids.at(id).marks.size() >= store_->options.load_attempts;
@@ -178,13 +189,15 @@ private:
                 continue;
             error_code again;
             store_->verified(id, again);
-            if (again != condition::corruption) {
+            if (!is_damage(again)) {
                 ec = again;
                 auto const acquitted = id;
                 store_->unusable.erase(acquitted);
                 verdicts_.erase(acquitted);
                 return false;
             }
+            if (is_read_error(again))
+                read_error_ = again;
             v.damaged = true;
             store_->damaged.insert(id);
             v.wrong_checksum = again == errc::checksum_mismatch && again == v.passed.reason;
@@ -232,6 +245,7 @@ private:
     std::optional<std::uint64_t> log_start_;
     snapshot_listing all_;
     std::map<std::uint64_t, verdict> verdicts_;
+    error_code read_error_; ///< Of a damaged snapshot.
     std::uint64_t loaded_ = 0;
 };
 
