@@ -89,6 +89,18 @@ struct portable_codec {
 
 namespace detail {
 
+/// Copies a loaded value that has pointers to its own members, which an assignment would not correct.
+template <class T>
+void copy_through_archive(T const& from, T& to)
+{
+    portable_codec const codec{{UINT32_MAX}}; // Its depth was checked when it was loaded.
+    memory_sink sink;
+    codec.encode(from, sink);
+    memory_source source(sink.bytes());
+    to = T{};
+    codec.decode(source, to);
+}
+
 // Copies memory into a sink and back; the ends of sinks and sources are arbitrary.
 inline void copy_to(byte_sink& sink, std::span<std::byte const> bytes)
 {

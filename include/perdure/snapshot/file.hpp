@@ -173,16 +173,19 @@ template <class T, class Codec = portable_codec, world_file_operations Files = p
         ec = errc::unsupported_version;
     if (ec)
         return T();
-    T fresh{};
-    detail::translate_decode(
-        [&] {
-            segmented_source source(content.bytes());
-            codec.decode(source, fresh);
-        },
-        ec);
-    if (ec)
-        return T();
-    return fresh;
+    // With a single return, compilers do not move the value, so pointers to its members stay valid.
+    auto const decoded = [&]() -> T {
+        T fresh{};
+        segmented_source source(content.bytes());
+        codec.decode(source, fresh);
+        return fresh;
+    };
+    try {
+        return decoded();
+    } catch (...) {
+        detail::translate_decode([] { throw; }, ec);
+    }
+    return T();
 }
 
 /// The same; throws boost::system::system_error.

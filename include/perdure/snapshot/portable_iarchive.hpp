@@ -761,6 +761,12 @@ private:
             ar.relocate(from, to, size, since);
     }
     void relocate(void const* from, void const* to, std::size_t size, std::size_t since);
+    // Whether a pointer was read that a move of this object would leave dangling.
+    friend bool has_pointer_into(portable_iarchive const& ar, void const* object, std::size_t size) noexcept
+    {
+        return ar.is_named(object, size);
+    }
+    bool is_named(void const* object, std::size_t size) const noexcept;
     void own_alone(std::uint32_t id);
     void abandon(std::uint32_t id);
     std::shared_ptr<void> const& shared_by(std::uint32_t id);
@@ -909,6 +915,10 @@ PERDURE_DECL void portable_iarchive::relocate(void const* from, void const* to, 
                                     "a raw pointer names an element of a vector that still grows: "
                                     "use an index or a deque");
     objects_->moved(from, to, size, since);
+}
+PERDURE_DECL bool portable_iarchive::is_named(void const* object, std::size_t size) const noexcept
+{
+    return objects_ && objects_->is_named(object, size, 0);
 }
 PERDURE_DECL void portable_iarchive::own_alone(std::uint32_t id)
 {

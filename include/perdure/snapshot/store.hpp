@@ -253,10 +253,9 @@ public:
         requires snapshot_codec<Codec, T> && std::default_initializable<T>
     [[nodiscard]] loaded_snapshot<T> load_newest(error_code& ec, Codec const& codec = {})
     {
-        detail::value_loader<T, Codec> loader(codec);
         loaded_snapshot<T> result;
+        detail::value_loader<T, Codec> loader(codec, result.value);
         result.info = engine_->load_newest(loader, result.report, ec);
-        result.value = loader.take();
         return result;
     }
 

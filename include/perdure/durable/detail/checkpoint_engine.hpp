@@ -37,6 +37,21 @@ struct encoded_portable_codec : bytes_codec {
     static constexpr auto version() noexcept { return portable_codec::version(); }
 };
 
+/// A portable_codec that notes whether the loaded value has pointers to its own members.
+struct pointer_noting_codec : portable_codec {
+    bool* points_into_itself = nullptr;
+
+    template <class T>
+    void decode(byte_source& source, T& value) const
+    {
+        portable_iarchive ar(source, limits);
+        ar >> value;
+        if (ar.remaining() != 0)
+            throw_archive_error(errc::malformed, "bytes are left over behind the value");
+        *points_into_itself = has_pointer_into(ar, std::addressof(value), sizeof value);
+    }
+};
+
 /// Implements checkpointer, whose comments describe these functions.
 ///
 /// Invariants:
@@ -101,7 +116,8 @@ public:
         options_.log_id = hash128{log->id().high, log->id().low};
         basic_snapshot_store<any_world> store(world_, directory_, options_);
         error_code ec;
-        auto loaded = store.load_newest<State>(ec);
+        bool points_into_itself = false;
+        auto loaded = store.load_newest<State>(ec, pointer_noting_codec{{}, &points_into_itself});
         // The log alone may still have everything. But an empty one cannot be the log that these snapshots were taken of.
         if (ec == errc::no_good_snapshot && log->next() == 1)
             refuse(errc::acknowledged_data_lost, "no snapshot can be loaded, and the log is empty");
@@ -114,7 +130,9 @@ public:
                    "the replay must start at position " + std::to_string(from) +
                        ", but the log starts at " + std::to_string(log->front()) +
                        " and ends before " + std::to_string(log->next()));
-        if (loaded.value)
+        if (loaded.value && points_into_itself)
+            copy_through_archive(*loaded.value, state);
+        else if (loaded.value)
             state = std::move(*loaded.value);
         replay(*log, from, visitor);
 

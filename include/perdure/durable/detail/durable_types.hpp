@@ -69,7 +69,7 @@ public:
     /// For a rehearsal: additional lines that describe the state before this command. A null
     /// command means after the last one.
     virtual std::vector<std::string> rehearsed(any_command const*) const { return {}; }
-    /// Swaps in another state of the same type. `other` gets the old contents and is not used
+    /// Swaps in another state of the same type. `other` may get the old contents, and is not used
     /// again.
     virtual void take(any_state& other) = 0;
 };

@@ -9,6 +9,7 @@
 #include <perdure/durable/state_machine.hpp>
 #include <perdure/durable/versions.hpp>
 #include <perdure/error.hpp>
+#include <perdure/snapshot/codec.hpp>
 #include <perdure/snapshot/portable_iarchive.hpp>
 #include <perdure/snapshot/portable_oarchive.hpp>
 #include <perdure/snapshot/slices.hpp>
@@ -88,12 +89,27 @@ public:
     void load(portable_iarchive& ar, std::uint16_t version, bool sliced) override
     {
         state_reader const read{ar, sliced};
-        this->value = read_version<State>(version, read);
+        if (version == version_of<State>())
+            read(this->value);
+        else
+            this->value = read_version<State>(version, read);
+        points_into_itself_ =
+            !sliced && has_pointer_into(ar, std::addressof(this->value), sizeof(State));
     }
     void take(any_state& other) override
     {
-        std::swap(this->value, static_cast<state_of&>(other).value);
+        auto& incoming = static_cast<state_of&>(other);
+        if (incoming.points_into_itself_)
+            copy(incoming.value);
+        else
+            std::swap(this->value, incoming.value);
     }
+
+private:
+    /// An exception would leave a live state that is half replaced.
+    void copy(State const& incoming) noexcept { copy_through_archive(incoming, this->value); }
+
+    bool points_into_itself_ = false; ///< After load().
 };
 
 template <class State>

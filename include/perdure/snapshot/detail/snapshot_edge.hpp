@@ -44,7 +44,11 @@ private:
 template <class T, class Codec>
 class value_loader final : public snapshot_loader {
 public:
-    explicit value_loader(Codec codec) : codec_(std::move(codec)) {}
+    explicit value_loader(Codec codec) : codec_(std::move(codec)), value_(own_) {}
+    /// Loads into `place`, so that pointers to the value's members stay valid.
+    value_loader(Codec codec, std::optional<T>& place) : codec_(std::move(codec)), value_(place) {}
+    value_loader(value_loader const&) = delete;
+    value_loader& operator=(value_loader const&) = delete;
 
     std::uint32_t codec() const override { return codec_.id(); }
     bool reads(std::uint32_t version) const override { return codec_.reads(version); }
@@ -63,7 +67,8 @@ public:
 
 private:
     Codec codec_;
-    std::optional<T> value_;
+    std::optional<T> own_;
+    std::optional<T>& value_;
 };
 
 template <class T>
