@@ -1,6 +1,7 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
+#include "snapshot/support.hpp"
 #include "support/catch.hpp"
 #include "support/depth.hpp"
 #include "support/temporary_directory.hpp"
@@ -480,4 +481,24 @@ TEST_CASE("checkpointer: a log that trims itself is refused", "[durable]")
     boost::asio::io_context io;
     wal log(io, {.directory = "never opened", .retention = {.records_max = 10}});
     CHECK_THROWS_AS(checkpointer<applied_positions>(log, "snapshots"), std::invalid_argument);
+}
+
+TEST_CASE("checkpointer: pointers to the state's members survive a recovery", "[durable]")
+{
+    disk d;
+    for (int life = 0; life != 2; ++life) {
+        service s{disk_files(d)};
+        s.log->open();
+        checkpointer<test::kiosk> checkpoints(*s.log, "kiosk");
+        test::kiosk kiosk;
+        checkpoints.recover(kiosk, [](position, std::span<std::byte const>) {});
+        if (life == 0) {
+            s.append(1);
+            kiosk.apply(5);
+            checkpoints.async_save(kiosk, 1,
+                                   [](error_code ec, snapshot_info const&) { CHECK(!ec); });
+            s.run();
+        }
+        CHECK(kiosk.has(5));
+    }
 }

@@ -3,6 +3,7 @@
 
 // A state's directory: the decisions of an opening, the manifest, and the records that are kept.
 
+#include "snapshot/support.hpp"
 #include "support/catch.hpp"
 #include "support/temporary_directory.hpp"
 #include <perdure/durable/detail/manifest.hpp>
@@ -638,4 +639,58 @@ TEST_CASE("durable: a trim that fails is reported, and the next snapshot repeats
     CHECK(failures.size() == 1);
     CHECK(!state.snapshot_error());
     CHECK(!std::filesystem::exists(oldest));
+}
+
+TEST_CASE("durable: pointers to the state's members survive a restart", "[durable]")
+{
+    disk d;
+    for (int life = 0; life != 2; ++life) {
+        boost::asio::io_context io;
+        perdure::basic_durable<test::kiosk, int, process::world> state(
+            process::world(io, disk_files(d), ++process::lives), options());
+        auto const done = [](error_code ec, auto const&...) { CHECK(!ec); };
+        auto const run = [&] {
+            io.restart();
+            io.run();
+        };
+        state.async_open(done);
+        run();
+        if (life == 0) {
+            state.async_execute(5, done);
+            run();
+            state.async_snapshot(done);
+            run();
+        }
+        CHECK(state.state().has(5));
+        state.async_close(done);
+        run();
+    }
+}
+
+TEST_CASE("durable: the log replaces a snapshot that the disk cannot read", "[durable]")
+{
+    bool const loses_both = GENERATE(false, true);
+    disk d;
+    {
+        process p(d);
+        REQUIRE(!p.open());
+        for (int i = 0; i != 2; ++i) {
+            p.write(20);
+            REQUIRE(!p.snapshot());
+        }
+        REQUIRE(!p.close());
+    }
+    auto const snapshots = paths_with(d, ".snap");
+    d.spoil(snapshots.at(1), 0);
+    if (loses_both)
+        d.spoil(snapshots.at(0), 0);
+    process p(d);
+    auto const ec = p.open();
+    if (loses_both) {
+        CHECK(ec == boost::system::errc::io_error);
+    } else {
+        CHECK(!ec);
+        CHECK(p.entries() == 40);
+    }
+    CHECK(paths_with(d, ".corrupt").size() == (loses_both ? 0U : 1U));
 }

@@ -6,9 +6,11 @@
 #include <perdure/snapshot/portable_iarchive.hpp>
 #include <perdure/snapshot/portable_oarchive.hpp>
 
+#include <boost/serialization/array.hpp>
 #include <boost/serialization/base_object.hpp>
 #include <boost/serialization/export.hpp>
 
+#include <array>
 #include <memory>
 
 using namespace test;
@@ -387,4 +389,14 @@ TEST_CASE("portable_archive: no changed byte of a graph leaks or crashes", "[sna
         }
     CHECK(zoo::node::alive == 0);
     CHECK(zoo::linked::alive == 0);
+}
+
+TEST_CASE("portable_archive: a pointer names a std::array that was saved by value",
+          "[snapshot][core]")
+{
+    using row = std::array<int, 2>;
+    std::pair<std::vector<row>, row*> table{std::vector<row>(3), nullptr};
+    table.second = &table.first[1];
+    auto const loaded = from_bytes<decltype(table)>(to_bytes(table));
+    CHECK(loaded.second == &loaded.first[1]);
 }

@@ -614,3 +614,36 @@ TEST_CASE("snapshot slices: counts that lie are refused before memory is reserve
                         boost::system::system_error);
     }
 }
+
+TEST_CASE("snapshot slices: a load replaces the elements that a constructor made",
+          "[snapshot][core]")
+{
+    using perdure::ordered_slices, perdure::slices_in_turn;
+    std::vector<int> const stock{7, 8};
+    std::set<int> const first{1}, second{2};
+    auto const bytes =
+        save_slices(slices_in_turn(perdure::sequence_slices(stock),
+                                   slices_in_turn(ordered_slices(first), ordered_slices(second))),
+                    [](perdure::portable_oarchive&) {});
+    std::vector<int> loaded_stock(2);
+    std::set<int> joined{0};
+    load_all(bytes, loaded_stock, joined, joined);
+    CHECK(loaded_stock == stock);
+    CHECK(joined == std::set<int>{1, 2});
+}
+
+TEST_CASE("snapshot slices: a queue's new front may have the address of the old one",
+          "[snapshot][core]")
+{
+    std::deque<int> queue{1, 2, 3}, loaded;
+    auto const* const front = &queue.front();
+    auto const work = [&](perdure::portable_oarchive&) {
+        // Allocators reuse freed blocks, except under a sanitizer.
+        while (queue.front() == 1 || (&queue.front() != front && queue.front() < 10'000)) {
+            queue.push_back(queue.back() + 1);
+            queue.pop_front();
+        }
+    };
+    load_all(save_slices(perdure::sequence_slices(queue, 1), work), loaded);
+    CHECK(loaded == queue);
+}

@@ -3,6 +3,7 @@
 
 #include "snapshot/support.hpp"
 #include "support/catch.hpp"
+#include <perdure/snapshot/file.hpp>
 #include <perdure/snapshot/store.hpp>
 #include <perdure/world/posix_calls.hpp>
 #include <perdure/world/system_world.hpp>
@@ -924,4 +925,37 @@ TEST_CASE("snapshot_store: a type that is short of descriptors condemns no snaps
     auto const loaded = snapshot_store(s.io, s.dir.path()).load_newest<state>(ec, opens_files{});
     CHECK(ec == boost::system::errc::too_many_files_open);
     CHECK(!loaded.report.fell_back());
+}
+
+TEST_CASE("snapshot_store: blocking loads keep pointers to the value's members", "[snapshot][asio]")
+{
+    temporary_directory const dir;
+    asio::io_context io;
+    snapshot_store store(io, dir.path());
+    kiosk saved;
+    saved.apply(5);
+    store.async_save(saved, [](error_code ec, snapshot_info const&) { CHECK(!ec); });
+    io.run();
+    CHECK(store.load_newest<kiosk>().value.value().has(5));
+    CHECK(perdure::load<kiosk>(dir / file_of(1)).has(5));
+}
+
+TEST_CASE("snapshot_store: a blocking call may follow a cancellation at once", "[snapshot][asio]")
+{
+    temporary_directory const dir;
+    asio::io_context io;
+    snapshot_store store(io, dir.path());
+    REQUIRE(!save(io, store, {{"a", 1}}, 1));
+    asio::cancellation_signal signal;
+    std::uint64_t loaded = 0;
+    store.async_save_bytes(
+        bytes(10), 2,
+        asio::bind_cancellation_slot(signal.slot(), [&](error_code ec, snapshot_info const&) {
+            CHECK(ec == asio::error::operation_aborted);
+            loaded = store.load_newest<state>().info.id;
+        }));
+    signal.emit(asio::cancellation_type::terminal);
+    io.restart();
+    io.run();
+    CHECK(loaded == 1);
 }

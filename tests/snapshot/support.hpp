@@ -23,6 +23,28 @@ namespace test {
 
 using bytes = std::vector<std::byte>;
 
+/// A value that points to its own member, from a member and from the heap.
+struct kiosk {
+    struct till {
+        int cash = 0;
+        void serialize(auto& archive, unsigned) { archive& cash; }
+    };
+    till front;
+    till* current = nullptr;
+    std::vector<till*> sales;
+
+    void apply(int price)
+    {
+        front.cash += price;
+        sales.push_back(current = &front);
+    }
+    bool has(int cash) const
+    {
+        return front.cash == cash && current == &front && sales.at(0) == &front;
+    }
+    void serialize(auto& archive, unsigned) { archive& front& current& sales; }
+};
+
 template <class T>
 bytes to_bytes(T const& value, perdure::archive_limits limits = {})
 {
