@@ -413,6 +413,79 @@ TEST_CASE("replica: entries that a disk lost come back from the others (F1, F3, 
     CHECK(g.works(1));
 }
 
+TEST_CASE("replica: a hole that the only other voter can fill costs no vote", "[replicated][core]")
+{
+    // The hole is committed; or not, in a log that is longer than the other one; or not longer.
+    int committed = 0, longer = 0, not_longer = 0;
+    for (std::uint64_t seed = 1; seed <= 100; ++seed) {
+        INFO("seed " << seed);
+        random_stream random(seed, "holes");
+        auto o = of(3, seed);
+        o.core.message_bytes = random.chance(0.5) ? 1 : 1000;
+        running g(o);
+        auto damaged = g.leader(), intact = g.follower(0);
+        g.crash(g.follower(1));
+        for (int i = 0; i != 8; ++i) {
+            if (i == 6 && random.chance(0.5))
+                g.cut(damaged, intact);
+            g.execute(damaged);
+            g.run_for(random.exponential(1500us));
+        }
+        g.crash(damaged);
+        g.crash(intact);
+        g.heal();
+        if (random.chance(0.2))
+            std::swap(damaged, intact);
+        auto& records = g.at(damaged).records;
+        records[records.size() - 2 - random.below(3)].clear();
+        auto const own = g.kept(damaged), other = g.kept(intact);
+        auto hole = own.length(); // The last one.
+        while (hole != 0 && own[hole].kind != entry_kind::lost)
+            --hole;
+        if (hole <= other.chosen() || hole > other.length())
+            continue;
+        ++(hole <= own.chosen() ? committed : own.length() > other.length() ? longer : not_longer);
+        g.start(damaged);
+        g.start(intact);
+        CHECK(g.works(damaged, 10 * timeout));
+    }
+    CHECK(committed >= 3);
+    CHECK(longer >= 3);
+    CHECK(not_longer >= 3);
+}
+
+TEST_CASE("replica: an earlier leader's entry fills no hole", "[replicated][core]")
+{
+    bool const knows_commit = GENERATE(false, true);
+    running g(3);
+    auto const stale = g.leader();
+    g.isolate(stale);
+    g.execute(stale);
+    g.run_for(20ms);
+    g.crash(stale);
+    g.heal();
+    auto const damaged = g.wait_for_leader(), intact = 6 - stale - damaged;
+    g.run_for(timeout);
+    auto const record = g.at(damaged).records.size();
+    g.cut(intact, damaged, !knows_commit);
+    for (int i = 0; i != 2; ++i) {
+        g.execute(damaged);
+        g.run_for(20ms);
+    }
+    g.crash(damaged);
+    g.crash(intact);
+    g.heal();
+    g.at(damaged).records.at(record).clear();
+    REQUIRE(g.kept(damaged)[g.kept(stale).length()].kind == entry_kind::lost);
+    REQUIRE(g.kept(damaged).tells_all() == knows_commit);
+    g.start(damaged);
+    g.start(stale);
+    CHECK(g.wait_for_leader(10 * timeout) == 0);
+    CHECK_FALSE(g.core(damaged).log().whole());
+    g.start(intact);
+    CHECK(g.works(damaged));
+}
+
 TEST_CASE("replica: with one disk that lost its end and one member down, nothing is decided until "
           "a third helps (F1, F7, F9)",
           "[replicated][core]")

@@ -68,11 +68,17 @@ public:
         auto const leader = log.promised().member;
         if (std::exchange(owes_promise_, false) && leader != out.self()) {
             detail::promise_response promise{.accepted_ballot = log.accepted()};
-            promise.only_requests_sync = !std::exchange(has_prepare_, false) || !log.tells_all();
+            promise.only_requests_sync = !std::exchange(has_prepare_, false);
+            bool const is_better = std::pair(promise.accepted_ballot, log.length()) > candidate_log_;
+            if (!promise.only_requests_sync && is_better && !log.tells_all()) {
+                promise.only_requests_sync = true;
+                promise.hole = log.chosen() + 1;
+                while (log.at(promise.hole).kind() != entry_kind::lost)
+                    ++promise.hole;
+            }
             auto m = promise.into(out.make(message_kind::promise, log));
             m.first = log.chosen() + 1;
-            if (!promise.only_requests_sync &&
-                std::pair(promise.accepted_ballot, m.length) > candidate_log_)
+            if (!promise.only_requests_sync && is_better)
                 m.entries = log.entries(m.first, m.length);
             BOOST_ASSERT(m.entries.empty() || m.entries.size() == m.length - m.chosen);
             out.send_stored(leader, std::move(m), log);

@@ -187,6 +187,11 @@ public:
     /// The highest commit index among the promises. A candidate must apply the log up to there
     /// before it leads.
     log_index known_chosen() const { return highest_commit_; }
+    /// For perdure's own use: whether a quorum has promised, with no log of a later ballot than this.
+    bool has_newest_log(quorum_system const& quorum, member_id self, replicated_log const& log) const
+    {
+        return best_log_.first == log.accepted() && quorum.enough_promises(promised_members(self));
+    }
 
     /** Becomes the leader if a quorum has promised, including this member. Adopts the best log.
      *
@@ -195,11 +200,7 @@ public:
      */
     bool lead(quorum_system const& quorum, member_id self, replicated_log& log)
     {
-        member_set promises;
-        promises.insert(self);
-        for (auto const& f : followers_)
-            if (f.promised)
-                promises.insert(f.id);
+        auto const promises = promised_members(self);
         if (!quorum.enough_promises(promises))
             return true;
         if (best_first_ == 0) {
@@ -390,6 +391,16 @@ private:
                 return 2;
         }
         return 0;
+    }
+
+    member_set promised_members(member_id self) const
+    {
+        member_set promises;
+        promises.insert(self);
+        for (auto const& f : followers_)
+            if (f.promised)
+                promises.insert(f.id);
+        return promises;
     }
 
     follower_progress* progress(member_id id, std::uint64_t disk)

@@ -53,8 +53,8 @@ struct message {
     /// ask, answer, prepare, promise, accepted: the last index of the sender's log.
     log_index length = 0;
     log_index chosen = 0; ///< All but submit: the sender's commit index.
-    /// promise, sync, accept, learned: the index of the first of `entries`. learn: the first index
-    /// wanted. answer: 1 more than the commit index on the sender's disk; 0 up to release 0.3.0.
+    /// The index of the first of `entries`. learn: the first index wanted. answer: 1 more than the
+    /// commit index on the sender's disk; 0 up to release 0.3.0.
     log_index first = 0;
     std::uint64_t round = 0; ///< ask, answer: the heartbeat's round, which is never reused.
     /// ask, answer: when the heartbeat was sent, in nanoseconds of its sender's clock.
@@ -69,7 +69,7 @@ struct message {
     /// answer: nanoseconds since that leader was certainly in contact with a quorum.
     std::int64_t silence = 0;
     /// learned: the requested entries are only in the snapshot at this index. answer: the group
-    /// that sends heartbeats to the sender, which has no group yet.
+    /// that sends heartbeats to the sender, which has no group yet. promise: a lost entry.
     log_index snapshot = 0;
     /// answer: the sender leads, and has committed every entry that earlier leaders may have
     /// committed. promise: it only requests a sync, and counts for no quorum. learned: sender and
@@ -77,7 +77,7 @@ struct message {
     /// tail, so it takes no part yet.
     bool flag = false;
     bool leased = false;              ///< answer: the sender leads, and holds a read lease.
-    std::vector<log_entry> entries{}; ///< The entries of promise, sync, accept, learned and submit.
+    std::vector<log_entry> entries{}; ///< Of prepare, promise, sync, accept, learned and submit.
     /// Private to perdure's own driver, whose accepts have their entries here. Otherwise empty.
     detail::entry_batch batch{};
 

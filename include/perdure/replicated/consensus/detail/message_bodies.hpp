@@ -123,17 +123,19 @@ struct prepare_request {
 struct promise_response {
     ballot accepted_ballot{}; ///< The ballot at which the sender accepted its log.
     /// The promise only asks the leader for its log, and counts for no quorum. Either no prepare
-    /// requested it, or the sender's disk has lost accepted entries.
+    /// requested it, or the sender's disk has lost entries that it must carry.
     bool only_requests_sync = false;
+    log_index hole = 0; ///< The first of those entries, or 0; see hole_repair.
 
     static promise_response of(message const& m)
     {
-        return {.accepted_ballot = m.accepted, .only_requests_sync = m.flag};
+        return {.accepted_ballot = m.accepted, .only_requests_sync = m.flag, .hole = m.snapshot};
     }
     message into(message m) const
     {
         m.accepted = accepted_ballot;
         m.flag = only_requests_sync;
+        m.snapshot = hole;
         return m;
     }
 };

@@ -15,6 +15,7 @@
 #include <perdure/replicated/consensus/detail/command_forwarder.hpp>
 #include <perdure/replicated/consensus/detail/discovery.hpp>
 #include <perdure/replicated/consensus/detail/disk_watch.hpp>
+#include <perdure/replicated/consensus/detail/hole_repair.hpp>
 #include <perdure/replicated/consensus/detail/log_retention.hpp>
 #include <perdure/replicated/consensus/detail/member_view.hpp>
 #include <perdure/replicated/consensus/detail/message_bodies.hpp>
@@ -702,6 +703,7 @@ private:
         promise(highest.next(options_.self), now);
         role_.prepare(log_, applied_.members, options_.self, transferred_by);
         role_.queue().set_limits(options_);
+        holes_.on_campaign(me());
         role_.ask_for_promises(log_, outbox_);
         if (log_.length() == 1) // The others may not know yet that there is a group.
             for (auto const& r : heartbeats_.reports())
@@ -717,6 +719,7 @@ private:
             return;
         promise(m.attempt, now);
         follower_.promised(m);
+        hole_repair::on_prepare(m, log_);
     }
 
     // Paxos phase 1b. A promise carries no committed entries, so the candidate fetches those.
@@ -726,6 +729,7 @@ private:
             return;
         if (role_.preparing() && m.chosen > log_.chosen())
             follower_.ask(m.from, applied_.index, log_, outbox_);
+        hole_repair::on_promise(me(), m, outbox_);
         // The promise has waited for a disk. Its sender has learned more entries meanwhile, and
         // this leader has dropped them, so under load no sync would ever fit. The index only says
         // where the sync begins: a member that has less refuses it, and only acceptances count.
@@ -744,6 +748,8 @@ private:
     void try_to_become_leader(time_point now)
     {
         BOOST_ASSERT(role_.preparing() && role_.attempt() == log_.promised());
+        if (applied_.index == log_.chosen() && applied_.index < role_.known_chosen())
+            log_.choose(holes_.proven_commit(me()));
         if (applied_.index < (std::max)(role_.known_chosen(), log_.chosen()))
             return; // Those entries may change the members, and so the quorum.
         if (!role_.lead(*quorum_, options_.self, log_))
@@ -1020,6 +1026,7 @@ private:
     time_point transfer_deadline_{};
     ballot transferred_by_{}; // the leader that has asked this member to campaign, in this step
     following follower_;
+    hole_repair holes_;
     catch_up catch_up_;
     catch_up_streams streams_;
     discovery discovery_;

@@ -76,6 +76,9 @@ inline std::string why_no_leader(replica_core const& r, member_id self, std::siz
     if (reachable - lost < quorum.sizes().promises + stalled)
         return "no quorum: " + of + "answer, but the disk is stalled or full on " +
                std::to_string(stalled) + " of them";
+    if (!r.log().whole())
+        return "this disk has lost entries, and no member has supplied them yet; start the others, "
+               "or see `perdure-inspect alone`";
     return "an election is under way";
 }
 
