@@ -114,9 +114,10 @@ private:
         } else if constexpr (std::is_same_v<T, follower_progress>) {
             auto const& [a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p] = v;
             io(a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p);
-        } else if constexpr (
-            requires { v.change, v.promised; } || requires { v.window; }) {
-            // The outbox's hard state, or a stream of catch_up_streams.
+        } else if constexpr (requires { v.filled; }) { // The outbox's hard state.
+            auto const& [a, b, c, d, e, f, g] = v;
+            io(a, b, c, d, e, f, g);
+        } else if constexpr (requires { v.window; }) { // A stream of catch_up_streams.
             auto const& [a, b, c, d, e, f] = v;
             io(a, b, c, d, e, f);
         } else if constexpr (std::is_same_v<T, configuration>) {

@@ -824,7 +824,7 @@ private:
         for (auto record = n.records.begin();
              record != n.records.end() && scan.found.size() < enough; ++record)
             scan.take(*record);
-        require(!scan.found.empty() || n.damaged || o_.mistake != planted::nothing, n.id,
+        require(!scan.found.empty() || o_.mistake != planted::nothing, n.id,
                 "an entry has left memory, and is not on the disk");
         ++disk_reads;
         if (scan.found.empty() || random_.chance(o_.read_failure))

@@ -486,6 +486,28 @@ TEST_CASE("replica: an earlier leader's entry fills no hole", "[replicated][core
     CHECK(g.works(damaged));
 }
 
+TEST_CASE("replica: an entry that fills a hole stays in memory until it is stored",
+          "[replicated][core]")
+{
+    auto o = of(3);
+    o.core.bytes_kept = 0;
+    running g(o);
+    auto const id = g.follower();
+    g.run_for(timeout);
+    auto const record = g.at(id).records.size();
+    auto const hole = g.chosen() + 1;
+    for (int i = 0; i != 5; ++i)
+        REQUIRE(g.works(id));
+    g.run_for(timeout);
+    g.crash(id);
+    g.at(id).records.at(record).clear();
+    REQUIRE(g.kept(id)[hole].kind == entry_kind::lost);
+    g.options().disk_min = timeout;
+    g.start(id);
+    REQUIRE(g.run(2s, [&] { return g.core(id).log().base() >= hole; }));
+    CHECK(g.kept(id).whole());
+}
+
 TEST_CASE("replica: with one disk that lost its end and one member down, nothing is decided until "
           "a third helps (F1, F7, F9)",
           "[replicated][core]")

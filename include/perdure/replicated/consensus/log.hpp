@@ -118,6 +118,8 @@ public:
     std::size_t memory() const { return entries_.memory(); }
     /// Whether there are changes to write.
     bool changed() const { return changed_; }
+    /// For perdure's own use: the next records have the entries from here on.
+    log_index first_unwritten() const { return first_unwritten_; }
 
     // -- promising, accepting and committing
 

@@ -14,6 +14,7 @@
 #include <perdure/replicated/consensus/on_disk.hpp>
 #include <perdure/replicated/consensus/replica_effects.hpp>
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <utility>
@@ -127,12 +128,13 @@ public:
             BOOST_ASSERT(log.promised() >=
                          (in_flight_.empty() ? stored_ : in_flight_.back()).promised);
             BOOST_ASSERT(log.chosen() >= (in_flight_.empty() ? stored_ : in_flight_.back()).chosen);
+            note_unwritten(log.first_unwritten());
             next_.begins_anew = log.begins_anew();
             next_.trim = planned ? planned->take(log, size, part)
                                  : log.take_records(size, next_.records, part);
             next_.change = ++change_;
             in_flight_.push_back(
-                {change_, log.promised(), log.accepted(), log.length(), log.chosen(), log.boot()});
+                {change_, log.promised(), log.accepted(), log.length(), log.chosen(), log.chosen(), log.boot()});
         }
         auto held = held_.begin();
         for (; held != held_.end() && held->message(written_); ++held)
@@ -153,8 +155,18 @@ private:
         ballot accepted{};
         log_index length = 0;
         log_index chosen = 0;
+        log_index filled = 0; // as `chosen`, but before any hole that a later change fills
         std::uint32_t boot = 0;
     };
+
+    // The applied entries up to here are on disk.
+    log_index stored_entries() const { return stored_.filled; }
+    void note_unwritten(log_index first)
+    {
+        for (auto s = in_flight_.rbegin(); s != in_flight_.rend() && s->filled >= first; ++s)
+            s->filled = first - 1;
+        stored_.filled = (std::min)(stored_.filled, first - 1);
+    }
 
     void free_lists(replica_effects& spent)
     {

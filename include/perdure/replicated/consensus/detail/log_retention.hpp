@@ -85,7 +85,7 @@ public:
         log.drop_through(log.base() + 1);
     }
 
-    /// Call it in each step. @param stored  the commit index on this member's disk
+    /// Call it in each step. @param stored  this member's disk has the entries up to here
     void drop_stored(member_view const& me, replicated_log& log, log_index stored,
                      time_point last_heartbeat)
     {

@@ -345,7 +345,7 @@ public:
             resign(now);
         if (retention_.is_unfinished())
             retention_.compact(me(), log_, last_heartbeat_);
-        retention_.drop_stored(me(), log_, outbox_.stored_chosen(), last_heartbeat_);
+        retention_.drop_stored(me(), log_, outbox_.stored_entries(), last_heartbeat_);
         // A member is silent until its disk has stored a new start, or the founding of the group.
         if (!outbox_.silent()) {
             if (now >= next_tick_)
