@@ -447,3 +447,36 @@ TEST_CASE("memory budget: a group that cannot commit does not block the others",
     c.machines.run_for(10s);
     CHECK(outcomes[error_code()] == admitted);
 }
+
+TEST_CASE("shared_connections: each group watches the certificate that is in use")
+{
+    struct certificate final : stream_security {
+        explicit certificate(std::string e) : error(std::move(e)) {}
+        using streams = std::shared_ptr<perdure::detail::streams_inside const>;
+        streams over(streams plain) const override { return plain; }
+        std::string renewal_error() const override { return error; }
+        std::string error;
+    };
+    simulation::cluster machines(1);
+    std::vector<shard*> groups;
+    auto const address = machines.address("a").to_string() + ":7000";
+    machines.add("a", [&](simulation::world const& w) {
+        auto all = std::make_shared<std::vector<std::unique_ptr<shard>>>();
+        replicated_options o{.directory = {}, .self = 1, .members = {{1, address}}};
+        o.connections = std::make_shared<shared_connections>();
+        for (auto const* const name : {"first", "second", "none"}) {
+            o.directory = o.group = name;
+            o.network.security = o.group == "none" ? nullptr : std::make_shared<certificate>(name);
+            groups.push_back(all->emplace_back(std::make_unique<shard>(w, o)).get());
+            groups.back()->async_open([](error_code, replicated_report const&) {});
+        }
+        return all;
+    });
+    machines.run_for(10s);
+    REQUIRE(groups.size() == 3);
+    for (auto* const g : groups) {
+        auto const problems = g->status().problems;
+        REQUIRE(problems.size() == 1);
+        CHECK_THAT(problems[0].text, Catch::Contains("(first)"));
+    }
+}

@@ -72,6 +72,7 @@ public:
                                                       options_.listen + "'");
         require(!options_.security || first->security,
                 "network.security must be given to the first group, too");
+        options_.security = first->security;
         require(options_.message_bytes_max <= first->message_bytes_max,
                 "network.message_bytes_max of the first group must be at least " +
                     std::to_string(options_.message_bytes_max));

@@ -43,6 +43,8 @@ struct member_parts {
           peers(make_group_peers(world, options, listener)),
           forms(std::make_shared<forms_file<World>>(world, options.directory))
     {
+        // Health and metrics must watch the certificates that shared connections really use.
+        options.network.security = peers->options().security;
         if (options.log)
             log_share<World>::check(options);
     }
