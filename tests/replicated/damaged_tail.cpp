@@ -4,6 +4,7 @@
 #include "support/catch.hpp"
 #include <perdure/replicated/consensus/detail/tail_recovery.hpp>
 #include <perdure/replicated/consensus/replica.hpp>
+#include <perdure/replicated/group/detail/released_members.hpp>
 
 #include <cstddef>
 #include <cstdint>
@@ -44,10 +45,10 @@ struct inquiry {
     message const* ask(std::vector<message> all)
     {
         for (auto const& m : all)
-            tail.on_response(m, {});
+            tail.on_response(m, {}, detail::overlooks_holes(m));
         for (auto const attempt = tail.attempt(); auto& m : all) {
             m.attempt = attempt;
-            tail.on_response(m, {});
+            tail.on_response(m, {}, detail::overlooks_holes(m));
             m.entries.clear();
             tail.on_promise(m);
         }

@@ -85,8 +85,8 @@ inline message with_configuration(message m, configuration const& list)
  *    this one gets it with the best log. From then on, is_known_member() refuses that leader. A
  *    member that has followed it before reports its ballot, and this disk promises more.
  *
- * No step depends on a time. perdure 0.4 and older overlook configurations in holes, which breaks
- * steps 4 and 5. So there is no proof while an intact member runs one of them.
+ * No step depends on a time. Steps 4 and 5 need members that notice a configuration in a hole, so
+ * there is no proof while an intact member runs a release that does not.
  *
  * Source: Alagappan et al., "Protocol-Aware Recovery for Consensus-Based Storage", FAST 2018.
  */
@@ -99,7 +99,7 @@ public:
     }
 
     /// Precondition: it responds to a heartbeat of this process.
-    void on_response(message const& m, time_point now)
+    void on_response(message const& m, time_point now, bool is_old_release = false)
     {
         highest_ = (std::max)(highest_, m.attempt);
         auto& r = reports_[m.from];
@@ -111,8 +111,7 @@ public:
              .promised = m.attempt,
              .at = now,
              .stored_commit = heartbeat_response::of(m).stored_commit,
-             // 0.3 reports no stored commit index, and 0.4 only one configuration.
-             .is_old_release = m.first == 0 || m.entries.size() == 1,
+             .is_old_release = is_old_release,
              .promise = std::move(r.promise)};
         for (error_code ec; auto const& e : m.entries)
             if (auto list = decode_configuration(e.bytes.view(), ec);

@@ -11,6 +11,7 @@
 #include <perdure/replicated/consensus/message_codec.hpp>
 #include <perdure/replicated/group/detail/group_effects.hpp>
 #include <perdure/replicated/group/detail/group_message.hpp>
+#include <perdure/replicated/group/detail/released_members.hpp>
 #include <perdure/replicated/group/options.hpp>
 #include <perdure/time.hpp>
 
@@ -164,7 +165,7 @@ private:
 
     void on_response(message const& m, time_point now)
     {
-        tail_->on_response(m, now);
+        tail_->on_response(m, now, overlooks_holes(m));
         auto const response = heartbeat_response::of(m);
         bool const is_led = response.known_leader && response.since_quorum_contact <= timeout() &&
                             response.known_leader.member != options_.self;

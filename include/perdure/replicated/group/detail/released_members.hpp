@@ -8,6 +8,7 @@
 #include <perdure/bytes/crc32c.hpp>
 #include <perdure/detail/fields.hpp>
 #include <perdure/durable/detail/command_forms.hpp>
+#include <perdure/replicated/consensus/message.hpp>
 #include <perdure/replicated/group/detail/group_settings.hpp>
 
 #include <algorithm>
@@ -33,6 +34,13 @@ inline member_abilities abilities_of(std::optional<announcement> const& a)
 {
     bool const since_0_4 = a && a->limits;
     return {since_0_4, since_0_4, since_0_4, since_0_4 && a->limits->tombstones};
+}
+
+/// Whether the release that responds to a damaged member overlooks configurations in holes.
+/// perdure 0.3 reports no stored commit index, and 0.4 only one configuration.
+inline bool overlooks_holes(message const& response)
+{
+    return response.first == 0 || response.entries.size() == 1;
 }
 
 /* The schema versions of a group whose log has no settings, because it has, or just had, members
