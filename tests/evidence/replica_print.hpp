@@ -224,9 +224,9 @@ template struct fields<
     &r::effects_, &r::applied_, &r::quorum_, &r::starts_at_snapshot_, &r::is_member_,
     &r::was_just_removed_, &r::recent_commit_indexes_, &r::heartbeats_, &r::last_heartbeat_,
     &r::next_tick_, &r::ticks_, &r::election_, &r::no_campaign_before_, &r::role_, &r::delay_,
-    &r::transfer_deadline_, &r::transferred_by_, &r::follower_, &r::holes_, &r::catch_up_, &r::streams_,
-    &r::discovery_, &r::first_settings_, &r::command_memory_, &r::commands_, &r::forwarder_,
-    &r::reads_>;
+    &r::transfer_deadline_, &r::transferred_by_, &r::follower_, &r::holes_, &r::catch_up_,
+    &r::streams_, &r::discovery_, &r::first_settings_, &r::command_memory_, &r::commands_,
+    &r::forwarder_, &r::reads_>;
 
 } // namespace test::print
 

@@ -116,7 +116,6 @@ public:
         std::multiset<log_index> saving; // the snapshots that are not safe yet
         std::set<member_id> reading;     // the members for which a read is in flight
         log_index unreadable = 0;
-        bool damaged = false;
         std::uint64_t name = 0;
         log_index checked = 0;
         std::map<member_id, message> heard; // for mistakes
@@ -290,7 +289,6 @@ public:
             n.records[i].clear();
         log(id,
             "loses records " + std::to_string(first) + ".. of " + std::to_string(n.records.size()));
-        n.damaged = true;
         ++damaged;
     }
 

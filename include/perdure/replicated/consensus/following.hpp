@@ -69,7 +69,8 @@ public:
         if (std::exchange(owes_promise_, false) && leader != out.self()) {
             detail::promise_response promise{.accepted_ballot = log.accepted()};
             promise.only_requests_sync = !std::exchange(has_prepare_, false);
-            bool const is_better = std::pair(promise.accepted_ballot, log.length()) > candidate_log_;
+            bool const is_better =
+                std::pair(promise.accepted_ballot, log.length()) > candidate_log_;
             if (!promise.only_requests_sync && is_better && !log.tells_all()) {
                 promise.only_requests_sync = true;
                 promise.hole = log.chosen() + 1;

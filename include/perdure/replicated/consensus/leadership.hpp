@@ -188,7 +188,8 @@ public:
     /// before it leads.
     log_index known_chosen() const { return highest_commit_; }
     /// For perdure's own use: whether a quorum has promised, with no log of a later ballot than this.
-    bool has_newest_log(quorum_system const& quorum, member_id self, replicated_log const& log) const
+    bool has_newest_log(quorum_system const& quorum, member_id self,
+                        replicated_log const& log) const
     {
         return best_log_.first == log.accepted() && quorum.enough_promises(promised_members(self));
     }

@@ -133,8 +133,8 @@ public:
             next_.trim = planned ? planned->take(log, size, part)
                                  : log.take_records(size, next_.records, part);
             next_.change = ++change_;
-            in_flight_.push_back(
-                {change_, log.promised(), log.accepted(), log.length(), log.chosen(), log.chosen(), log.boot()});
+            in_flight_.push_back({change_, log.promised(), log.accepted(), log.length(),
+                                  log.chosen(), log.chosen(), log.boot()});
         }
         auto held = held_.begin();
         for (; held != held_.end() && held->message(written_); ++held)
