@@ -189,7 +189,7 @@ using aq = detail::append_queue;
 template struct fields<aq, &aq::queued_, &aq::filtered_, &aq::filtered_bytes_, &aq::end_,
                        &aq::pending_, &aq::pending_bytes_, &aq::pending_max_, &aq::queued_max_>;
 using dw = detail::disk_watch;
-template struct fields<dw, &dw::timed_, &dw::began_, &dw::delay_, &dw::is_stalled_>;
+template struct fields<dw, &dw::timed_, &dw::began_, &dw::delay_, &dw::is_stalled_, &dw::is_blocked_>;
 using ls = leadership;
 template struct fields<ls, &ls::phase_, &ls::ballot_, &ls::transferred_by_, &ls::followers_,
                        &ls::highest_commit_, &ls::best_log_, &ls::best_first_, &ls::best_entries_,

@@ -1066,6 +1066,27 @@ TEST_CASE("group core: the leader's refusal reaches the member that asked", "[re
     CHECK(m.changes.at(change) == asio::error::invalid_argument);
 }
 
+TEST_CASE("group core: a leader whose state takes no entries makes way", "[replicated][core]")
+{
+    group g;
+    auto& blocked = g.leader();
+    auto& caller = g.follower();
+    blocked.core.on_state_load(true);
+    REQUIRE(!g.propose(caller));
+    g.run(10 * election_timeout);
+    CHECK(caller.commands == outcomes(1));
+    CHECK(blocked.core.consensus().is_stalled());
+    for (bool const is_overloaded : {true, false}) {
+        for (member_id id = 1; id <= 3; ++id)
+            g.at(id).core.on_state_load(is_overloaded);
+        g.run(10 * election_timeout);
+        CHECK(!caller.core.consensus().is_stalled());
+    }
+    REQUIRE(!g.propose(blocked));
+    g.run(patience);
+    CHECK(blocked.commands == outcomes(1));
+}
+
 TEST_CASE("group core: a waiting request does not undo a later change", "[replicated][core]")
 {
     group g;

@@ -30,13 +30,16 @@ public:
     /// The time that the last timed write took, or that the present one has taken if that is more.
     std::chrono::nanoseconds delay() const { return delay_; }
 
+    /// A state that takes no entries, such as a database that hangs, counts as a write in flight.
+    void set_blocked(bool yes) { is_blocked_ = yes; }
+
     /// Call it at the beginning of each step.
     void update(member_view const& me, outbox const& out, time_point now)
     {
         if (timed_ == 0)
             return;
         auto const waited = now - began_;
-        if (out.is_stored(timed_))
+        if (out.is_stored(timed_) && !is_blocked_)
             *this = {};
         else if (waited > patience * me.options.election_timeout && !is_stalled_)
             is_stalled_ = others_store_within(waited / patience, me, now);
@@ -46,7 +49,7 @@ public:
     /// Call it at the end of each step.
     void time_next_write(outbox const& out, time_point now)
     {
-        if (timed_ != 0 || out.is_stored(out.last_change()))
+        if (timed_ != 0 || (out.is_stored(out.last_change()) && !is_blocked_))
             return;
         timed_ = out.last_change();
         began_ = now;
@@ -70,6 +73,7 @@ private:
     time_point began_{};
     std::chrono::nanoseconds delay_{0};
     bool is_stalled_ = false;
+    bool is_blocked_ = false;
 };
 
 } // namespace perdure::detail

@@ -208,6 +208,8 @@ public:
     }
 
     void stored(on_disk written) { outbox_.stored(written); }
+    /// Whether the state takes no more entries. If that lasts, the member is stalled.
+    void set_blocked(bool yes) { disk_.set_blocked(yes); }
     /// Reports which entries the driver can read from its disk. At first there are none.
     void set_readable(readable_entries r) { retention_.set_readable(r); }
     /// Answers one of disk_requests::reads. Any run of committed entries will do.

@@ -471,6 +471,7 @@ private:
         writer_.trim(disk_is_full ? snapshots_.needed() : older_.needed(snapshots_.needed()),
                      next_);
         older_.limit_dropping(snapshots_.next_beginning());
+        replica_.set_blocked(is_state_overloaded_);
         auto const& todo = replica_.step(now, disk_);
         if (auto const ec = writer_.check(todo, snapshots_.newest()))
             return fail({ec, "the records of this member"});
