@@ -1087,6 +1087,25 @@ TEST_CASE("group core: a leader whose state takes no entries makes way", "[repli
     CHECK(blocked.commands == outcomes(1));
 }
 
+TEST_CASE("group core: a probe does not end a change that was proved for the same members",
+          "[replicated][core]")
+{
+    group g;
+    auto& asking = g.follower();
+    auto const proved_for = asking.core.consensus().members().index;
+    g.delays_changes = true;
+    auto const remove = asking.core.change({.what = change_request::kind::remove,
+                                            .who = asking.options.self % 3 + 1,
+                                            .based_on = proved_for},
+                                           g.now);
+    g.leader().core.change({.what = change_request::kind::remove}, g.now);
+    g.run(election_timeout);
+    REQUIRE(asking.core.consensus().members().index > proved_for);
+    g.delays_changes = false;
+    g.run(patience);
+    CHECK(!asking.changes.at(remove));
+}
+
 TEST_CASE("group core: a waiting request does not undo a later change", "[replicated][core]")
 {
     group g;

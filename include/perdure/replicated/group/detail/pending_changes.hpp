@@ -49,6 +49,8 @@ public:
                         .barrier = replica_.read(),
                         .began = now,
                         .deadline = deadline});
+        if (all_.back().forwarded.request.based_on == replica_.members().index)
+            all_.back().proved_for = replica_.members().members;
         plan_round(all_.back(), now);
         return last_number_;
     }
@@ -144,6 +146,7 @@ private:
         bool is_sent = false;                  ///< The leader may have begun it.
         /// The configuration has shown it. A repetition could now undo a later change.
         bool has_begun = false;
+        std::vector<configured_member> proved_for{}; ///< The members of change_request::based_on.
     };
 
     std::chrono::nanoseconds retry_interval() const { return replica_.options().election_timeout; }
@@ -205,6 +208,8 @@ private:
         bool const is_late = now >= p.deadline;
         bool const is_current = p.barrier <= confirmed_;
         auto const configuration = replica_.members().index;
+        if (is_outdated(request) && p.proved_for == replica_.members().members)
+            p.forwarded.request.based_on = configuration; // A probe changes only the index.
         if (is_current && !p.at_barrier)
             p.at_barrier = configuration;
         bool const is_fenced = configuration != p.at_barrier || !changes_members(request) ||
