@@ -232,3 +232,23 @@ TEST_CASE("replica: a learner that reaches the leader's memory gets its sync at 
         CHECK(leader.lead().followers().at(0).synced == (has == 5));
     }
 }
+
+TEST_CASE("replica: a learner that cannot get its vote keeps no other one out",
+          "[replicated][core]")
+{
+    running g(1);
+    // Member 2 takes entries, but the leader soon hears no more heartbeat responses from it.
+    g.on_message = [&g](member_id, message const& m) {
+        auto const* const known = g.core(1).members().find(2);
+        if (m.from != 2 || !known || known->disk == 0)
+            return true;
+        return m.kind != message_kind::answer &&
+               g.core(1).others().find(2)->asked < g.clock(g.at(1)) - timeout;
+    };
+    for (member_id const id : {2U, 3U}) {
+        REQUIRE(g.core(1).add(id, "new", g.clock(g.at(1))) == change_outcome::begun);
+        g.add_node(id);
+        g.run_for(20 * timeout);
+        CHECK(g.voter(id) == (id == 3));
+    }
+}

@@ -17,6 +17,7 @@
 #include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 // Computes a group's next configuration. The caller checks that it may follow the present one, and
 // commits it.
@@ -81,28 +82,28 @@ inline configuration without_member(configuration c, member_id id)
 
 namespace detail {
 
-/// As tended(), but returns nothing if there is nothing to do.
-inline std::optional<configuration> next_promotion(configuration const& c, leadership const& lead,
-                                                   log_index chosen, pulse const& others,
-                                                   time_point now, std::chrono::nanoseconds timeout)
+/// As tended(), but returns each change that is due.
+inline std::vector<configuration> due_promotions(configuration const& c, leadership const& lead,
+                                                 log_index chosen, pulse const& others,
+                                                 time_point now, std::chrono::nanoseconds timeout)
 {
+    std::vector<configuration> due;
     for (auto const& m : c.members) {
-        auto const with = [&](std::uint64_t disk, member_role role) {
-            auto next = c;
+        auto const add = [&](std::uint64_t disk, member_role role) {
+            auto& next = due.emplace_back(c);
             *next.find(m.id) = {.id = m.id, .disk = disk, .role = role, .address = m.address};
-            return next;
         };
         auto const* const r = others.find(m.id);
         auto const* const f = lead.find(m.id, m.disk);
-        if (r && r->disk != m.disk && r->asked >= now - timeout &&
-            (m.disk == 0 || r->known < now - 4 * timeout))
-            return with(r->disk, m.role == member_role::voter ? member_role::joining : m.role);
         bool const has_caught_up =
             m.id == lead.attempt().member || (f && f->synced && f->through >= chosen);
-        if (m.role == member_role::joining && has_caught_up)
-            return with(m.disk, member_role::voter);
+        if (r && r->disk != m.disk && r->asked >= now - timeout &&
+            (m.disk == 0 || r->known < now - 4 * timeout))
+            add(r->disk, m.role == member_role::voter ? member_role::joining : m.role);
+        else if (m.role == member_role::joining && has_caught_up)
+            add(m.disk, member_role::voter);
     }
-    return std::nullopt;
+    return due;
 }
 
 } // namespace detail
@@ -119,7 +120,8 @@ inline std::optional<configuration> next_promotion(configuration const& c, leade
 inline configuration tended(configuration const& c, leadership const& lead, log_index chosen,
                             pulse const& others, time_point now, std::chrono::nanoseconds timeout)
 {
-    return detail::next_promotion(c, lead, chosen, others, now, timeout).value_or(c);
+    auto const due = detail::due_promotions(c, lead, chosen, others, now, timeout);
+    return due.empty() ? c : due.front();
 }
 
 } // namespace perdure

@@ -646,9 +646,10 @@ private:
             (std::max)(std::exchange(oldest, log_.chosen()), applied_.members.index);
         if (!role_.settled(log_))
             return;
-        if (auto next = next_promotion(applied_.members, role_, caught_up_at, heartbeats_, now,
-                                       options_.election_timeout))
-            propose_configuration(std::move(*next), now);
+        for (auto& next : due_promotions(applied_.members, role_, caught_up_at, heartbeats_, now,
+                                         options_.election_timeout))
+            if (propose_configuration(std::move(next), now) == change_outcome::begun)
+                return;
     }
 
     // Handles this member's removal. Commands that were never sent have no effect. The outcome of
