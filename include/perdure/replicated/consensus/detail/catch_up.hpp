@@ -34,9 +34,27 @@ public:
             unknown_peer_ = m.from;
     }
 
+    /// The sender of a snapshot keeps the entries after it, which the others may have dropped. So
+    /// their snapshots are declined while that member supplies entries.
+    void on_response(member_view const& me, message const& m, following& follower,
+                     replicated_log& log, outbox& out, time_point now)
+    {
+        auto const* const source = source_ticks_ != 0 ? me.heartbeats.find(source_) : nullptr;
+        if (source && m.from != source_ && m.snapshot != 0 && me.is_active(*source, now))
+            return follower.ask(source_, me.applied.index, log, out);
+        if (source && m.from == source_)
+            source_ticks_ = m.snapshot > me.applied.index ? 0 : source_patience;
+        follower.learned(m, me.applied.index, log, out);
+        if (out.next().fetch != 0)
+            source_ = out.next().fetch_from;
+    }
+    void on_installed() { source_ticks_ = source_patience; }
+
     void tick(member_view const& me, std::uint64_t group, following& follower, outbox& out,
               time_point now)
     {
+        if (source_ticks_ != 0)
+            --source_ticks_;
         auto const applied = me.applied.index;
         if (std::exchange(applied_at_tick_, applied) != applied || me.role.leading() ||
             group == 0 || me.is_stalled)
@@ -49,6 +67,10 @@ public:
     }
 
 private:
+    static constexpr unsigned source_patience = 4 * ticks_per_election_timeout;
+
+    member_id source_ = 0;      // of the last snapshot
+    unsigned source_ticks_ = 0; // for so long it is preferred
     log_index applied_at_tick_ = 0;
     member_id unknown_peer_ = 0; // sends heartbeats and is ahead, but is not in the configuration
 };

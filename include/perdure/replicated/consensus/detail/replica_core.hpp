@@ -242,6 +242,7 @@ public:
         applied_ = std::move(p);
         apply_configuration(applied_.members);
         follower_.installed(log_);
+        catch_up_.on_installed();
         return true;
     }
     void rewrite_log() { log_.rewrite(); }
@@ -460,7 +461,7 @@ private:
         case message_kind::learn:
             return on_catch_up_request(m, now);
         case message_kind::learned:
-            return on_catch_up_response(m);
+            return on_catch_up_response(m, now);
         case message_kind::submit:
             return on_forwarded_commands(std::move(m));
         case message_kind::hand_over:
@@ -919,11 +920,11 @@ private:
             role_.promised(promise_response{.only_requests_sync = true}.into(m));
     }
 
-    void on_catch_up_response(message const& m)
+    void on_catch_up_response(message const& m, time_point now)
     {
         // A leader commits only by itself, because its followers trust its commit index.
         if (!role_.leading() && !is_stalled())
-            follower_.learned(m, applied_.index, log_, outbox_);
+            catch_up_.on_response(me(), m, follower_, log_, outbox_, now);
     }
 
     // A follower that has caught up with dropped entries counts again only after a sync, which it does not

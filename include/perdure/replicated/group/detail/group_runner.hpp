@@ -421,6 +421,7 @@ private:
         if (what == kind::snapshot_ask) {
             if (auto a = group_message::decode_ask(body)) {
                 a->reaching = (std::max)(a->reaching, core_.snapshots().lowest_to_send());
+                core_.older().on_fetch(from, a->reaching, parts_.now());
                 exchange_->serve(from, *a);
             }
         } else if (what == kind::snapshot_part) {

@@ -51,7 +51,8 @@ struct entry_stream {
  * is repeated a tick later instead.
  *
  * The disk keeps the entries that a backup lacks, unless it reads none from one snapshot to the next,
- * or has not caught up after several.
+ * or has not caught up after several. It also keeps those after a snapshot that a member fetches from
+ * here. Under load, that member would otherwise need the next snapshot as soon as it has this one.
  *
  * Invariant: each reader has at most one read in flight.
  */
@@ -72,10 +73,10 @@ public:
 
     log_index first() const { return replica_.first_readable(); }
     bool is_only_on_disk(log_index i) const { return i >= first() && i <= replica_.log().base(); }
-    /// Whether step() must repeat a read, or a trim waits for a backup.
-    bool is_busy() const noexcept { return retry_at_.has_value() || holds_log_; }
+    /// Whether step() must repeat a read, or a trim waits for a reader.
+    bool is_busy() const noexcept { return retry_at_.has_value() || holds_log_ || !fetches_.empty(); }
 
-    /// Lowers `last` to the entry after which backups need the disk's entries.
+    /// Lowers `last` to the entry after which readers need the disk's entries.
     log_index needed(log_index last)
     {
         holds_log_ = false;
@@ -85,11 +86,26 @@ public:
                 last = s->end() - 1;
                 holds_log_ = true;
             }
+        for (auto const& f : fetches_)
+            last = (std::min)(last, f.reached);
         return last;
+    }
+    /// A member asks for a part of a snapshot at this entry or a later one.
+    void on_fetch(member_id by, log_index reaching, time_point now)
+    {
+        if (!is_enabled_)
+            return;
+        auto f = std::ranges::find(fetches_, by, &fetch::member);
+        if (f == fetches_.end())
+            f = fetches_.insert(f, fetch());
+        if (f->member != by || f->snapshot != reaching)
+            *f = {.member = by, .snapshot = reaching, .reached = reaching};
+        f->advanced_at = now;
     }
     void on_snapshot()
     {
-        constexpr unsigned snapshots_behind_max = 8;
+        for (auto& f : fetches_) // The entries may take four times as long as the snapshot did.
+            f.snapshots_left += f.reached == f.snapshot ? 4 : -1;
         for (auto const& weak : backups_)
             if (auto const s = weak.lock()) {
                 s->snapshots_behind = is_only_on_disk(s->end()) ? s->snapshots_behind + 1 : 0;
@@ -130,6 +146,7 @@ public:
             retry_at_ = now + replica_.options().election_timeout / ticks_per_election_timeout;
         else if (retry_at_ && now >= *retry_at_)
             retry_at_.reset();
+        follow_fetches(now);
         for (auto const& r : wanted) {
             auto& s = members_[r.member];
             s.first = r.first;
@@ -181,6 +198,34 @@ public:
     }
 
 private:
+    static constexpr unsigned snapshots_behind_max = 8;
+
+    struct fetch {
+        member_id member = 0;
+        log_index snapshot = 0;
+        log_index reached = 0; ///< The member needs the entries after this one.
+        time_point advanced_at{};
+        int snapshots_left = snapshots_behind_max;
+    };
+
+    /// Forgets the members that have caught up, are silent, or do not advance.
+    void follow_fetches(time_point now)
+    {
+        auto const timeout = replica_.options().election_timeout;
+        for (auto f = fetches_.begin(); f != fetches_.end();) {
+            auto const* const r = replica_.others().find(f->member);
+            if (r && r->chosen > f->reached) {
+                f->reached = r->chosen;
+                f->advanced_at = now;
+            }
+            // A large snapshot takes long to load.
+            bool const lasts = r && r->chosen < (std::max)(f->snapshot, replica_.log().base()) &&
+                               r->asked >= now - 10 * timeout &&
+                               f->advanced_at >= now - 200 * timeout && f->snapshots_left > 0;
+            f = lasts ? f + 1 : fetches_.erase(f);
+        }
+    }
+
     void read(entry_stream& s, group_effects& out)
     {
         if (s.is_reading || retry_at_ || !is_only_on_disk(s.end()))
@@ -208,6 +253,7 @@ private:
     replica_core& replica_;
     entry_positions const& positions_;
     log_beginnings const& beginnings_;
+    std::vector<fetch> fetches_;
     bool is_enabled_ = false;
     bool holds_log_ = false;        ///< For a backup.
     bool is_short_ = false;         ///< The last read has met a shortage.
