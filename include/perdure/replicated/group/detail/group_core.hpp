@@ -317,6 +317,7 @@ public:
             fail({ec, "the snapshot of this member"});
     }
     void on_not_saved() noexcept { snapshots_.on_not_saved(); }
+    void on_unusable_snapshot(error_code ec, time_point now) { snapshots_.on_unusable(ec, now); }
     /// See snapshot_points::on_fetched.
     log_index on_fetched(bytes resume)
     {
@@ -471,6 +472,7 @@ private:
         writer_.trim(disk_is_full ? snapshots_.needed() : older_.needed(snapshots_.needed()),
                      next_);
         older_.limit_dropping(snapshots_.next_beginning());
+        snapshots_.step(now);
         replica_.set_blocked(is_state_overloaded_);
         auto const& todo = replica_.step(now, disk_);
         if (auto const ec = writer_.check(todo, snapshots_.newest()))

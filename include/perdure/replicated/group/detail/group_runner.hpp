@@ -381,7 +381,9 @@ private:
             peers_.send(to, group_message::bulk_channel, message);
         });
         c.fetched = this->on_loop([this](std::shared_ptr<durable_image> const& image) {
-            if (auto const at = core_.on_fetched(image ? bytes(image->resume) : bytes()))
+            if (auto const ec = exchange_ ? exchange_->take_failure() : error_code())
+                core_.on_unusable_snapshot(ec, parts_.now());
+            else if (auto const at = core_.on_fetched(image ? bytes(image->resume) : bytes()))
                 parts_.owner->install(std::move(*image), at);
             run_later();
         });

@@ -90,6 +90,10 @@ private:
             out.push_back(make_problem(problem_kind::not_a_member,
                                        "was removed from its group, or is not added yet",
                                        "stop it, or add it"));
+        if (auto const ec = core_.snapshots().fetch_error())
+            out.push_back(make_problem(problem_kind::snapshot_failed,
+                                       "cannot store or load the snapshot that it needs",
+                                       "remove the cause, and it catches up", ec));
         if (s.leader == 0)
             out.push_back(
                 make_problem(problem_kind::no_leader, "knows no leader: " + s.why_no_leader, {}));

@@ -77,6 +77,9 @@ public:
         }
     }
 
+    /// Why this member could not store or load the last snapshot. Each error is returned once.
+    error_code take_failure() noexcept { return std::exchange(failure_, {}); }
+
     /// Whether expire() still has something to end.
     bool is_busy() const noexcept { return from_ != 0 || served_ || opening_; }
 
@@ -195,6 +198,7 @@ private:
                 if (attempt_ != attempt)
                     return;
                 BOOST_ASSERT(fetching()); // A fetch ends once.
+                failure_ = ec;
                 stop_fetching();
                 calls_.fetched(ec ? nullptr : image);
             }));
@@ -249,6 +253,7 @@ private:
     std::chrono::nanoseconds timeout_;
     calls calls_;
 
+    error_code failure_;
     member_id from_ = 0; ///< 0: nothing is fetched.
     log_index reaching_ = 0;
     log_index index_ = 0;        ///< The last entry of the snapshot that arrives.

@@ -10,6 +10,7 @@
 #include <perdure/replicated/consensus/detail/replica_core.hpp>
 #include <perdure/replicated/consensus/log_point.hpp>
 
+#include <algorithm>
 #include <cstddef>
 #include <span>
 #include <utility>
@@ -93,6 +94,27 @@ public:
         return point.index;
     }
 
+    /// A snapshot has arrived, but could not be stored or loaded. Each failure doubles the pause.
+    void on_unusable(error_code ec, time_point now)
+    {
+        pause_ = fetch_error() ? (std::min)(2 * pause_ + 1, pause_max) : 0;
+        fetch_error_ = ec;
+        failed_at_ = replica_.point().index;
+        retry_at_ = now + pause_ * replica_.options().election_timeout;
+    }
+    /// That cause, until the member advances.
+    error_code fetch_error() const
+    {
+        return failed_at_ == replica_.point().index ? fetch_error_ : error_code();
+    }
+    void step(time_point now)
+    {
+        if (now < retry_at_)
+            return;
+        retry_at_ = (time_point::max)();
+        replica_.fetch_failed();
+    }
+
     /// The entry that a snapshot for another member must reach. One from before a forced restart
     /// names another group, and is of no use: see lone_member.
     log_index lowest_to_send() const
@@ -101,6 +123,8 @@ public:
     }
 
 private:
+    static constexpr int pause_max = 16;
+
     /// If a snapshot rots, other voters have its entries. A lone voter keeps them on its own disk.
     bool is_alone() const { return replica_.members().voters().size() <= 1; }
 
@@ -109,6 +133,10 @@ private:
     log_index needed_ = 0;
     log_point saving_{};
     bool is_saving_ = false;
+    error_code fetch_error_;
+    log_index failed_at_ = 0; ///< The applied index at that error.
+    int pause_ = 0;           ///< In election timeouts.
+    time_point retry_at_ = (time_point::max)();
 };
 
 } // namespace perdure::detail
