@@ -164,6 +164,11 @@ public:
         return log() ? log()->trouble() : std::nullopt;
     }
     bool is_full() const override { return log() && log()->is_full(); }
+    void release_spare() override
+    {
+        if (log())
+            log()->release_spare();
+    }
     bool has_failed() const override { return user_->failure.failed(); }
     bool has_damaged_tail() const override { return user_->has_damaged_tail; }
 
