@@ -1099,3 +1099,56 @@ TEST_CASE("operation: a damaged tail does not cost the vote that a group of two 
     s.pass(15s);
     CHECK(s.result(s.execute(2, 5)) == 5);
 }
+
+TEST_CASE("operation: a member catches up although each fetch outlasts several snapshots")
+{
+    std::function<void()> slow_down;
+    site s(3, [](replicated_options& o) {
+        o.storage.snapshot_every_bytes = o.self == 3 ? 1'000'000 : 1000;
+        o.consensus.bytes_kept = 0;
+        o.consensus.command_bytes_max = 1000;
+        o.consensus.bytes_waiting_max = 2000;
+    });
+    auto const work = [&s] {
+        s.result(s.execute(1, 200));
+        s.pass(20ms);
+    };
+    s.wipe(3);
+    for (int i = 0; i != 50; ++i)
+        work();
+    s.start(3);
+    s[3];
+    slow_down = [&] { s.occupy_disk(3, 150, slow_down); };
+    slow_down();
+    // A snapshot is far older than that when it has arrived.
+    bool follows = false;
+    for (int i = 0; i != 500 && !follows; ++i) {
+        work();
+        follows = s[3].state().count + 600 >= s[1].state().count;
+    }
+    CHECK(follows);
+}
+
+TEST_CASE("operation: a member that cannot load a fetched snapshot says so, and tries rarely")
+{
+    site s(3, [](replicated_options& o) {
+        o.storage.snapshot_every_bytes = 1000;
+        o.consensus.bytes_kept = 0;
+    });
+    s.machines.isolate("3");
+    s.pass(30s); // Its connections end.
+    for (int i = 0; i != 20; ++i)
+        s.result(s.execute(1, 500));
+    s.pass(1s);
+    auto failures = std::make_shared<int>();
+    letters::failures = failures;
+    s.machines.heal();
+    s.pass(20s);
+    CHECK(*failures < 20);
+    auto const problems = s[3].status().problems;
+    CHECK(std::ranges::count(problems, problem_kind::snapshot_failed, &health_problem::kind) == 1);
+    failures = nullptr;
+    s.pass(6s);
+    CHECK(s.result(s.query(3)) == 10'000);
+    CHECK(s[3].status().problems.empty());
+}

@@ -16,6 +16,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <stdexcept>
 #include <string>
 #include <utility>
 #include <vector>
@@ -30,7 +31,13 @@ struct letters {
     static constexpr bool exactly_once = true;
     long count = 0;
     long apply(std::string const& text) { return count += static_cast<long>(text.size()); }
-    void serialize(auto& archive, unsigned) { archive& count; }
+    void serialize(auto& archive, unsigned)
+    {
+        if (auto const n = failures.lock())
+            throw std::runtime_error("failure " + std::to_string(++*n));
+        archive& count;
+    }
+    static inline std::weak_ptr<int> failures; ///< While it exists, saves and loads fail.
 };
 
 struct ending {
