@@ -189,7 +189,8 @@ using aq = detail::append_queue;
 template struct fields<aq, &aq::queued_, &aq::filtered_, &aq::filtered_bytes_, &aq::end_,
                        &aq::pending_, &aq::pending_bytes_, &aq::pending_max_, &aq::queued_max_>;
 using dw = detail::disk_watch;
-template struct fields<dw, &dw::timed_, &dw::began_, &dw::delay_, &dw::is_stalled_, &dw::is_blocked_>;
+template struct fields<dw, &dw::timed_, &dw::began_, &dw::delay_, &dw::is_stalled_,
+                       &dw::is_blocked_>;
 using ls = leadership;
 template struct fields<ls, &ls::phase_, &ls::ballot_, &ls::transferred_by_, &ls::followers_,
                        &ls::highest_commit_, &ls::best_log_, &ls::best_first_, &ls::best_entries_,
@@ -211,7 +212,8 @@ using lr = detail::log_retention;
 template struct fields<lr, &lr::previous_snapshot_, &lr::reclaims_until_, &lr::readable_,
                        &lr::ballots_, &lr::waits_for_member_, &lr::is_unfinished_>;
 using cu = detail::catch_up;
-template struct fields<cu, &cu::source_, &cu::source_ticks_, &cu::applied_at_tick_, &cu::unknown_peer_>;
+template struct fields<cu, &cu::source_, &cu::source_ticks_, &cu::applied_at_tick_,
+                       &cu::unknown_peer_>;
 using cf = detail::command_forwarder;
 template struct fields<cf, &cf::has_caught_up_, &cf::last_route_, &cf::relay_,
                        &cf::applied_at_tick_, &cf::stalled_ticks_>;

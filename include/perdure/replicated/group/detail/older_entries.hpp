@@ -74,7 +74,10 @@ public:
     log_index first() const { return replica_.first_readable(); }
     bool is_only_on_disk(log_index i) const { return i >= first() && i <= replica_.log().base(); }
     /// Whether step() must repeat a read, or a trim waits for a reader.
-    bool is_busy() const noexcept { return retry_at_.has_value() || holds_log_ || !fetches_.empty(); }
+    bool is_busy() const noexcept
+    {
+        return retry_at_.has_value() || holds_log_ || !fetches_.empty();
+    }
 
     /// Lowers `last` to the entry after which readers need the disk's entries.
     log_index needed(log_index last)
