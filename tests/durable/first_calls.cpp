@@ -15,6 +15,7 @@
 #include <functional>
 #include <map>
 #include <string>
+#include <thread>
 #include <unistd.h>
 #include <utility>
 
@@ -162,4 +163,25 @@ TEST_CASE("durable: a snapshot that apply asks for has the whole command")
         io.run();
         CHECK(s.state().stock.size() == 1);
     }
+}
+
+TEST_CASE("durable: a query that starts inside apply sees the whole command")
+{
+    temporary_directory const directory;
+    asio::io_context io;
+    perdure::durable<notifying_shelves, delivery> s(io, {.directory = directory.path()});
+    std::string seen;
+    auto const count = [&] {
+        s.async_query([](shelves const& all) { return std::to_string(all.stock.size()); },
+                      [&](perdure::error_code, std::string const& kinds) { seen += kinds; });
+    };
+    notifying_shelves::notify = [&] {
+        std::thread(count).join();
+        count(); // Any call on the loop first starts those of other threads.
+    };
+    s.async_open([&](perdure::error_code, perdure::durable_report const&) {
+        s.async_execute("lamp", 2)([](perdure::error_code, int) {});
+    });
+    io.run();
+    CHECK(seen == "11");
 }

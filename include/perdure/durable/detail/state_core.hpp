@@ -140,10 +140,11 @@ public:
     }
     /// Returns true if the read may run at once. Otherwise it is queued.
     /// @param index  the log's read index; 0 for a local read, which waits for earlier requests
-    bool read(std::uint64_t index)
+    /// @param is_applying  a command is half applied, so the read waits for the next step()
+    bool read(std::uint64_t index, bool is_applying = false)
     {
         waiting_read const r{index, last_number_};
-        if (may_run(r))
+        if (!is_applying && may_run(r))
             return true;
         reads_.push_back(r);
         return false;

@@ -233,7 +233,7 @@ public:
     void when_current(callback f) override
     {
         auto const ec = core_.read_refusal();
-        if (ec || core_.read(log()->read_index()))
+        if (ec || core_.read(log()->read_index(), is_applying_))
             return f(ec);
         reads_.push_back(std::move(f));
     }
