@@ -2,11 +2,13 @@
 // SPDX-License-Identifier: BSL-1.0
 
 #include "support/catch.hpp"
+#include "support/sanitized.hpp"
 #include <perdure/world/system_world.hpp>
 
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/thread_pool.hpp>
 
+#include <chrono>
 #include <sys/wait.h>
 
 namespace asio = boost::asio;
@@ -70,4 +72,35 @@ TEST_CASE("fork: the parent's jobs on a borrowed pool go on", "[world][asio]")
     io.notify_fork(asio::execution_context::fork_parent);
     io.run();
     CHECK(completed == 101);
+}
+
+TEST_CASE("fork: long jobs work in the child, although the parent has started their threads",
+          "[world][asio]")
+{
+    if (sanitized) {
+        WARN("skipped: sanitizers allow no new threads in the child of a process with threads");
+        return;
+    }
+    asio::io_context io;
+    auto const world = perdure::detail::erase(system_world(io)).apart();
+    auto const runs_a_job = [&] {
+        bool has_run = false;
+        world.file_job([](perdure::any_files&, error_code&) {},
+                       [&](error_code ec) { has_run = !ec; });
+        io.restart();
+        io.run_for(std::chrono::seconds(30));
+        return has_run;
+    };
+    REQUIRE(runs_a_job());
+
+    io.notify_fork(asio::execution_context::fork_prepare);
+    pid_t const child = ::fork();
+    if (child == 0) {
+        io.notify_fork(asio::execution_context::fork_child);
+        ::_exit(runs_a_job() ? 0 : 1);
+    }
+    io.notify_fork(asio::execution_context::fork_parent);
+    int status = -1;
+    REQUIRE(::waitpid(child, &status, 0) == child);
+    CHECK(status == 0);
 }

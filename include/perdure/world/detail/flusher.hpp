@@ -17,6 +17,8 @@
 
 #include <boost/asio/any_io_executor.hpp>
 #include <boost/asio/execution_context.hpp>
+#include <boost/asio/system_context.hpp>
+#include <boost/asio/system_executor.hpp>
 
 #include <atomic>
 #include <chrono>
@@ -390,12 +392,23 @@ private:
     void notify_fork(asio::execution_context::fork_event event) override
     {
         forks_under_way() += event == asio::execution_context::fork_prepare ? 1 : -1;
+        if (event == asio::execution_context::fork_child)
+            renew_system_threads();
         for_each_lane([event](lane& l) {
             if (event == asio::execution_context::fork_prepare)
                 l.pause();
             else
                 l.resume(event == asio::execution_context::fork_child);
         });
+    }
+
+    // Asio's pool has no threads in a child, so jobs would wait forever. Its destructor would join
+    // the parent's threads, which crashes. So a new pool takes its place, and the old one leaks.
+    static void renew_system_threads()
+    {
+        static std::atomic<int> renewed_in{0}; // Each context of the child is notified.
+        if (has_used_system_threads() && renewed_in.exchange(process_id()) != process_id())
+            std::construct_at(&asio::query(asio::system_executor(), asio::execution::context));
     }
 
     template <class F>

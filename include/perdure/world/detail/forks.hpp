@@ -21,6 +21,13 @@ BOOST_SYMBOL_VISIBLE inline std::atomic<int>& forks_under_way() noexcept
     return count;
 }
 
+/// Whether perdure has used the threads of asio::system_executor, which a fork does not copy.
+BOOST_SYMBOL_VISIBLE inline std::atomic<bool>& has_used_system_threads() noexcept
+{
+    static std::atomic<bool> flag{false};
+    return flag;
+}
+
 } // namespace perdure::detail
 
 #endif

@@ -11,6 +11,7 @@
 #include <perdure/world/any_datagrams.hpp>
 #include <perdure/world/any_streams.hpp>
 #include <perdure/world/concepts.hpp>
+#include <perdure/world/detail/forks.hpp>
 #include <perdure/world/detail/world_edge.hpp>
 
 #include <boost/asio/any_io_executor.hpp>
@@ -50,6 +51,7 @@ struct system_threads {
     template <class F>
     void execute(F f) const
     {
+        has_used_system_threads() = true;
         asio::require(asio::system_executor(), asio::execution::blocking.never)
             .execute(std::move(f));
     }
