@@ -861,3 +861,50 @@ TEST_CASE("retry: a few slow timeouts do not cut off a service that answers", "[
     s.machines.run_for(1s);
     CHECK(next->ec == error_code());
 }
+
+namespace {
+
+/// Made from a number. It counts its instances, so that a test need not read a dead one.
+struct ticket {
+    static inline int living = 0;
+    ticket(int) { ++living; }
+    ticket(ticket const&) = delete;
+    ~ticket() { --living; }
+};
+asio::awaitable<void> use_references(attempt const& a, service* s, ticket const&)
+{
+    co_await ask(s, 0);
+    CHECK(a.number == 1);
+    CHECK(a.deadline == time_point::max());
+    CHECK(ticket::living == 1);
+}
+struct ticket_office {
+    asio::awaitable<void> use(service* s, ticket&&, service const& same) const
+    {
+        co_await ask(s, 0);
+        CHECK(ticket::living == 1);
+        CHECK(&same == s);
+    }
+};
+
+} // namespace
+
+TEST_CASE("retry: reference parameters stay valid until the attempt ends", "[retry][sim]")
+{
+    service s;
+    s.replies = {{1ms}};
+    sim_retry bank(*s.here, {});
+    auto const finish = [&](asio::awaitable<void> work) {
+        asio::co_spawn(s.here->get_executor(), std::move(work), asio::detached);
+        s.machines.run_for(1s);
+        CHECK(ticket::living == 0);
+    };
+    ticket_office const office;
+    auto const lambda = [](attempt const& a, service* to, ticket const& t, int = 0) {
+        return use_references(a, to, t);
+    };
+    finish(bank.async_call(use_references, &s, 7));
+    finish(bank.async_call(lambda, &s, 7));
+    finish(bank.async_call(&ticket_office::use, &office, &s, 7, std::cref(s)));
+    CHECK(bank.counters().succeeded == 3);
+}

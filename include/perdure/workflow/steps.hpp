@@ -441,7 +441,8 @@ private:
             try {
                 if constexpr (!std::same_as<made, result>)
                     detail::spawn_step<result>(info.home->executor,
-                                               detail::call_step(info, f, args...), a);
+                                               detail::call_lasting_step(a->lent, info, f, args...),
+                                               a);
                 else if constexpr (std::is_void_v<result>)
                     detail::call_step(info, f, args...), a->end({});
                 else

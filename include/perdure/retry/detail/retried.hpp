@@ -8,6 +8,7 @@
 // Qt's macros are hidden until the end of this file.
 
 #include <perdure/retry/attempt.hpp>
+#include <perdure/retry/detail/lasting_call.hpp>
 #include <perdure/retry/detail/retry_engine.hpp>
 #include <perdure/world/detail/run_on.hpp>
 
@@ -22,7 +23,7 @@
 #include <concepts>
 #include <cstddef>
 #include <exception>
-#include <functional>
+#include <memory>
 #include <optional>
 #include <system_error>
 #include <tuple>
@@ -66,16 +67,17 @@ struct attempt_result<asio::awaitable<void, Executor>> {
 };
 
 template <class F, class... Args>
-auto call_with(attempt const& a, F& f, Args const&... args)
+auto call_with(std::shared_ptr<void>& lent, attempt const& a, F& f, Args const&... args)
 {
     if constexpr (std::invocable<F&, attempt, Args const&...>)
-        return std::invoke(f, a, args...);
+        return detail::lasting_call(lent, f, keep_as<attempt>(lent, a), args...);
     else
-        return std::invoke(f, args...);
+        return detail::lasting_call(lent, f, args...);
 }
 template <class F, class... Args>
-using made_by = decltype(call_with(std::declval<attempt const&>(), std::declval<F&>(),
-                                   std::declval<Args const&>()...));
+using made_by =
+    decltype(call_with(std::declval<std::shared_ptr<void>&>(), std::declval<attempt const&>(),
+                       std::declval<F&>(), std::declval<Args const&>()...));
 
 inline error_code code_of_attempt(error_code ec)
 {
@@ -174,7 +176,9 @@ public:
         std::optional<made> operation;
         try {
             std::apply(
-                [&](auto const&... args) { operation.emplace(call_with(a, what_->f, args...)); },
+                [&](auto const&... args) {
+                    operation.emplace(call_with(begun->lent, a, what_->f, args...));
+                },
                 what_->args);
         } catch (...) { // The function threw before it returned an operation.
             return end_with(begun, std::current_exception());

@@ -98,6 +98,7 @@ struct step_attempt : attempt_status {
     asio::cancellation_signal stop{};
     std::unique_ptr<remote_attempt> remote{}; ///< Null if it runs in this process.
     std::shared_ptr<void> watcher{};          ///< The timer that checks its heartbeats.
+    std::shared_ptr<void> lent{};             ///< See lasting_call.
     bool is_final = false;                    ///< Another attempt would fail in the same way.
     bool is_noted = false;                    ///< The journal lists it as queued: see task_note.
 

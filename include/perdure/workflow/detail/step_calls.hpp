@@ -7,12 +7,14 @@
 #include <perdure/detail/hide_qt_macros.hpp>
 // Qt's macros are hidden until the end of this file.
 
+#include <perdure/retry/detail/lasting_call.hpp>
 #include <perdure/workflow/detail/step_values.hpp>
 
 #include <boost/asio/awaitable.hpp>
 
 #include <concepts>
 #include <cstddef>
+#include <memory>
 #include <tuple>
 #include <type_traits>
 #include <utility>
@@ -58,6 +60,16 @@ auto call_step(step_info const& info, F const& f, Args const&... args)
         return f(info, args...);
     else
         return f(args...);
+}
+/// The same for a coroutine. `lent` keeps the arguments that the call converts.
+template <class F, class... Args>
+auto call_lasting_step(std::shared_ptr<void>& lent, step_info const& info, F const& f,
+                       Args const&... args)
+{
+    if constexpr (std::invocable<F const&, step_info, Args const&...>)
+        return detail::lasting_call(lent, f, info, args...);
+    else
+        return detail::lasting_call(lent, f, args...);
 }
 
 /// The type of a function's last parameter.
