@@ -187,3 +187,16 @@ TEST_CASE("workflow: it waits for the program that keeps its state", "[workflow]
     s.crash();
     CHECK(s.result("1").failed()); // -1 is odd.
 }
+
+TEST_CASE("workflow: an empty id does not repeat a change at each start", "[workflow][sim]")
+{
+    shop s(add_accounts);
+    s.now()->async_apply<accounts>(deposit{"a", 100})([](error_code) {});
+    s.now()->async_start("", move_money, 1)(ignore);
+    for (int start = 0; start != 3; ++start) {
+        s.machines.run_for(100ms);
+        CHECK(s.now()->state<accounts>().all.at("a") == 100);
+        CHECK(s.now()->list().at(0).parked.starts_with("its id is empty"));
+        s.crash();
+    }
+}

@@ -504,3 +504,98 @@ TEST_CASE("workflow: parked workflows are reported in the order of their ids", "
         ids += w.id;
     CHECK(ids == "abcdef");
 }
+
+namespace {
+
+/// Made from a number. It counts its instances, so that a test need not read a dead one.
+struct ticket {
+    static inline int living = 0;
+    ticket(int) { ++living; }
+    ticket(ticket const&) = delete;
+    ~ticket() { --living; }
+};
+asio::awaitable<int> count_tickets(step_info const&, ticket const&)
+{
+    co_await pause(1ms);
+    co_return ticket::living;
+}
+workflow<int> converts(steps& run)
+{
+    co_return co_await run("count", count_tickets, 7);
+}
+
+workflow<std::string> echo_text(steps& run)
+{
+    co_return co_await run.signal<std::string>("text");
+}
+
+template <int N>
+workflow<int> numbered(steps&)
+{
+    co_return N;
+}
+
+} // namespace
+
+TEST_CASE("workflow: a converted argument lives as long as its step", "[workflow][sim]")
+{
+    shop s([](sim_workflows& f) { f.add("converts", 1, converts); });
+    s.now()->async_start("1", converts)(ignore);
+    s.machines.run_for(1s);
+    CHECK(s.result("1").get<int>() == 1);
+    CHECK(ticket::living == 0);
+}
+
+TEST_CASE("workflow: the list can be read in pages", "[workflow][sim]")
+{
+    shop s([](sim_workflows& f) { f.add("echo", 1, echo_text); });
+    for (auto const* const id : {"c", "", "ab", "a", "b"})
+        s.now()->async_start(id, echo_text)(ignore);
+    s.machines.run_for(1s);
+    std::string seen;
+    for (auto page = s.now()->list_from("", 2); !page.empty();
+         page = s.now()->list_from(page.back().id + '\0', 2)) {
+        for (auto const& status : page)
+            seen += status.id + ',';
+        seen += '|';
+    }
+    CHECK(seen == ",a,|ab,b,|c,|");
+}
+
+TEST_CASE("workflow: a start never runs another function of the same name", "[workflow][sim]")
+{
+    shop s([](sim_workflows& f) {
+        f.add("f", 2, numbered<2>);
+        f.add("f", 1, numbered<1>);
+        f.add("f", 2, numbered<3>);
+    });
+    error_code hidden;
+    s.now()->async_start("1", numbered<1>)(ignore);
+    s.now()->async_start("2", numbered<2>)(ignore);
+    s.now()->async_start("3", numbered<3>)([&](error_code ec, bool) { hidden = ec; });
+    s.machines.run_for(1s);
+    CHECK(s.result("1").get<int>() == 1);
+    CHECK(s.result("2").get<int>() == 2);
+    CHECK(hidden == asio::error::invalid_argument);
+}
+
+TEST_CASE("workflow: a waiting caller gets its result, however many end at once", "[workflow][sim]")
+{
+    shop s([](sim_workflows& f) { f.add("echo", 1, echo_text); }, false, 2);
+    for (int i = 0; i != 20; ++i)
+        s.now()->async_start(std::to_string(i), echo_text)(ignore);
+    s.machines.run_for(1s);
+    int right = 0;
+    for (int i = 0; i != 20; ++i) {
+        auto const id = std::to_string(i);
+        s.now()->async_result(id, [&right, id](error_code ec, workflow_result const& r) {
+            right += !ec && (r.failed() ? r.error().ends_with(id) : r.get<std::string>() == id);
+        });
+        if (i % 2 == 0)
+            s.now()->async_signal(id, "text", id, ignore);
+        else
+            s.now()->async_terminate(id, id, ignore);
+    }
+    s.machines.run_for(1s);
+    CHECK(right == 20);
+}

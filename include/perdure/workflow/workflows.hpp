@@ -314,6 +314,25 @@ public:
         e.type = detail::fingerprint_of<Value>();
         return tell(std::move(id), std::move(e), std::forward<Token>(token));
     }
+    /// @cond
+    template <std::size_t N,
+              asio::completion_token_for<void(error_code, bool)> Token = asio::deferred_t>
+    [[nodiscard, deprecated("no wait for text takes an array of char: send a std::string")]] auto
+    async_signal(std::string id, std::string name, char const (&value)[N], Token&& token = {})
+    {
+        return async_signal_once<char[N]>({}, std::move(id), std::move(name), value,
+                                          std::forward<Token>(token));
+    }
+    template <std::size_t N,
+              asio::completion_token_for<void(error_code, bool)> Token = asio::deferred_t>
+    [[nodiscard, deprecated("no wait for text takes an array of char: send a std::string")]] auto
+    async_signal_once(std::string key, std::string id, std::string name, char const (&value)[N],
+                      Token&& token = {})
+    {
+        return async_signal_once<char[N]>(std::move(key), std::move(id), std::move(name), value,
+                                          std::forward<Token>(token));
+    }
+    /// @endcond
 
     /** Cancels a workflow: its steps under way are stopped, and its next `co_await` throws
      *  workflow_cancelled. If the exception leaves the workflow, its steps are undone. A workflow
@@ -410,7 +429,13 @@ public:
 
     /// The status of all live workflows, including those that are parked. In a group, only the
     /// member that runs them lists them. It replays each one that waits, and blocks the loop meanwhile.
-    std::vector<workflow_status> list() const { return engine_->list(); }
+    std::vector<workflow_status> list() const { return list_from({}, ~std::size_t{}); }
+    /// One page of list(): at most `count_max` workflows in the order of their ids, from `first_id`
+    /// on. It replays only these. For the next page, append a zero byte to the last id.
+    std::vector<workflow_status> list_from(std::string const& first_id, std::size_t count_max) const
+    {
+        return engine_->list(first_id, count_max);
+    }
 
     /// This process's counters since opening. In a group, the leader counts ends, steps and undos.
     workflow_counters counters() const { return engine_->counters(); }

@@ -12,6 +12,7 @@
 
 #include <cstddef>
 #include <map>
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -23,11 +24,20 @@ public:
     void add(workflow_journals const& journals, std::string const& id, waiting<workflow_result> who)
     {
         if (waiters_.size() >= sweep_at_) { // A cancelled caller leaves an empty queue.
-            std::erase_if(waiters_, [](auto const& w) { return w.second->empty(); });
+            std::erase_if(waiters_, [](auto const& w) { return w.second.who->empty(); });
             sweep_at_ = 2 * waiters_.size() + 16;
         }
-        waiters_.emplace(id, std::move(who));
+        waiters_.emplace(id, waiter{std::move(who)});
         check(journals, id);
+    }
+
+    /// The workflow has just ended. One batch of commands may end so many others that the journals
+    /// forget its result before check() runs.
+    void keep_outcome(workflow_journals const& journals, std::string const& id)
+    {
+        for (auto [at, last] = waiters_.equal_range(id); at != last; ++at)
+            if (auto const end = journals.ended().find(id); end != journals.ended().end())
+                at->second.outcome = end->second;
     }
 
     /// The workflow may have ended.
@@ -36,36 +46,45 @@ public:
         if (!waiters_.contains(id) || journals.living().contains(id))
             return;
         auto const end = journals.ended().find(id);
-        while (auto const who = waiters_.extract(id))
-            if (end == journals.ended().end())
-                who.mapped()->complete_all(
+        while (auto const node = waiters_.extract(id))
+            if (auto& w = node.mapped(); w.outcome)
+                w.who->complete_all({}, workflow_result(std::move(*w.outcome)));
+            else if (end == journals.ended().end())
+                w.who->complete_all(
                     explained(
                         errc::result_forgotten,
                         "async_result: no workflow has this id, or its result is forgotten; "
                         "wait for async_start first, or raise workflow_options::results_kept"),
                     {});
             else
-                who.mapped()->complete_all({}, workflow_result(end->second));
+                w.who->complete_all({}, workflow_result(end->second));
     }
     void check_all(workflow_journals const& journals)
     {
-        for (auto const& [id, who] : std::exchange(waiters_, {}))
-            add(journals, id, who);
+        for (auto& [id, w] : std::exchange(waiters_, {})) {
+            waiters_.emplace(id, std::move(w));
+            check(journals, id);
+        }
     }
 
     void fail_all(error_code const& ec)
     {
-        for (auto const& [id, who] : std::exchange(waiters_, {}))
-            who->complete_all(ec, {});
+        for (auto const& [id, w] : std::exchange(waiters_, {}))
+            w.who->complete_all(ec, {});
     }
     void cancel_all()
     {
-        for (auto const& [id, who] : std::exchange(waiters_, {}))
-            who->cancel_all();
+        for (auto const& [id, w] : std::exchange(waiters_, {}))
+            w.who->cancel_all();
     }
 
 private:
-    std::multimap<std::string, waiting<workflow_result>> waiters_;
+    struct waiter {
+        waiting<workflow_result> who;
+        std::optional<workflow_outcome> outcome{};
+    };
+
+    std::multimap<std::string, waiter> waiters_;
     std::size_t sweep_at_ = 0; ///< It doubles, so that sweeps cost constant time for each wait.
 };
 

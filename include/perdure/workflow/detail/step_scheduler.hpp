@@ -290,6 +290,9 @@ private:
     void start(workflow_run& run, asked_step& s)
     {
         BOOST_ASSERT(s.work && s.attempt == 0);
+        if (s.is_change && run.id().empty()) // The format takes that for a change without a step.
+            return run.park("its id is empty, so it cannot change a state; terminate it, and start "
+                            "it with another id");
         if (s.is_change)
             return write_change(run, s);
         auto const a = std::make_shared<step_attempt>();

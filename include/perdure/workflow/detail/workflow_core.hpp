@@ -472,7 +472,8 @@ private:
     {
         w.run = std::make_shared<workflow_run>(id, j, home_);
         std::chrono::nanoseconds const wait = suspects::pause(j);
-        if (has_waited || wait == wait.zero())
+        // The journals blame the empty id whenever there is no suspect.
+        if (has_waited || id.empty() || wait == wait.zero())
             return w.run->begin(state_.program().maker_for(j));
         w.run->park("the process died each time that its steps began; they begin again " +
                     std::to_string(wait / std::chrono::seconds(1)) +

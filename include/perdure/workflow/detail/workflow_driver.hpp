@@ -97,10 +97,12 @@ public:
                 "the workflows are closed, so they keep no state; read it before async_close");
         return journals_->state().own(program_->name_of(type)).value();
     }
-    std::vector<workflow_status> list() const override
+    std::vector<workflow_status> list(std::string const& first_id,
+                                      std::size_t count_max) const override
     {
-        return has_core() && core_->runs_workflows() ? list_of(*core_, journals_->state())
-                                                     : std::vector<workflow_status>();
+        return has_core() && core_->runs_workflows()
+                   ? list_of(*core_, journals_->state(), first_id, count_max)
+                   : std::vector<workflow_status>();
     }
     workflow_census census() const override
     {
@@ -173,7 +175,8 @@ public:
         if (!journal)
             return who->complete_all(explained(asio::error::invalid_argument,
                                                "async_start: the workflow's function was not "
-                                               "added; call add() for it before async_open"),
+                                               "added; call add() for it before async_open, with "
+                                               "a name or version of its own"),
                                      false);
         if (!refusal() && !rules().remembers_ids && old_ids_.updated(state()).contains(id))
             return who->complete_all({}, false);
@@ -308,6 +311,11 @@ private:
         life_.opened();
         core_.emplace(journals_->state(), observer_, options_, world_.entropy());
         is_halted_ = life_.failure().failed();
+        journals_->state().on_end = [weak = this->weak_from_this()](workflow_journals const& all,
+                                                                    std::string const& id) {
+            if (auto const self = weak.lock())
+                self->results_.keep_outcome(all, id);
+        };
         results_.check_all(state()); // Callers may have asked during the replay.
         if (life_.is(phase::open) && !journals_->is_shared()) {
             ask_to_lead(kind::lead);

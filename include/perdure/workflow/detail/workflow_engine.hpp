@@ -74,7 +74,8 @@ public:
     virtual void result(std::string id, waiting<workflow_result>) = 0;
     virtual void close(waiting<>) = 0;
     virtual void abandon() = 0;
-    virtual std::vector<workflow_status> list() const = 0;
+    virtual std::vector<workflow_status> list(std::string const& first_id,
+                                              std::size_t count_max) const = 0;
     virtual workflow_census census() const = 0;
     virtual workflow_counters counters() const noexcept = 0;
 };

@@ -61,11 +61,13 @@ inline workflow_status status_of(workflow_core const& core, workflow_program con
     return s;
 }
 
-inline std::vector<workflow_status> list_of(workflow_core const& core, workflow_state const& state)
+inline std::vector<workflow_status> list_of(workflow_core const& core, workflow_state const& state,
+                                            std::string const& first_id, std::size_t count_max)
 {
     std::vector<workflow_status> all;
-    for (auto const& [id, journal] : state.journals.living())
-        if (id != ended_ids_journal)
+    auto const& living = state.journals.living();
+    for (auto at = living.lower_bound(first_id); at != living.end() && all.size() < count_max; ++at)
+        if (auto const& [id, journal] = *at; id != ended_ids_journal)
             all.push_back(status_of(core, state.program(), id, journal));
     return all;
 }

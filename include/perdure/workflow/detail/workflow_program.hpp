@@ -61,10 +61,7 @@ struct workflow_program {
     /// Null if this program lacks the function, or has an older version of it.
     workflow_function const* function_of(workflow_journal const& journal) const
     {
-        for (auto const& f : functions)
-            if (f.name == journal.function && f.version >= journal.version)
-                return &f;
-        return nullptr;
+        return function_of(journal.function, journal.version);
     }
 
     workflow_maker maker_for(workflow_journal const& journal) const
@@ -78,12 +75,13 @@ struct workflow_program {
         };
     }
 
-    /// The journal of a round that begins now. Nothing if its function was not added.
+    /// The journal of a round that begins now. Nothing if its function was not added, or if
+    /// another one has its name and version.
     std::optional<workflow_journal> new_journal(next_round const& r, std::uint64_t seed,
                                                 std::int64_t now) const
     {
         for (auto const& f : functions)
-            if (f.address == r.function)
+            if (f.address == r.function && function_of(f.name, f.version) == &f)
                 return workflow_journal{.function = f.name,
                                         .version = f.version,
                                         .seed = seed,
@@ -140,6 +138,16 @@ struct workflow_program {
     }
 
 private:
+    /// If several functions have this name, the one with the nearest version runs the workflow.
+    workflow_function const* function_of(std::string const& name, std::uint32_t version) const
+    {
+        workflow_function const* found = nullptr;
+        for (auto const& f : functions)
+            if (f.name == name && f.version >= version && (!found || f.version < found->version))
+                found = &f;
+        return found;
+    }
+
     static std::string name_of_forms(std::string const& state, std::size_t command)
     {
         return state + ' ' + std::to_string(command);

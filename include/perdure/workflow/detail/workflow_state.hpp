@@ -16,6 +16,7 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <string>
@@ -47,6 +48,8 @@ public:
     workflow_journals journals;
     mutable end_watchers ends;                   ///< Of this process; not stored.
     mutable std::weak_ptr<delivery_inbox> inbox; ///< Likewise.
+    /// Likewise. It is called as soon as a command has ended a workflow.
+    mutable std::function<void(workflow_journals const&, std::string const& id)> on_end;
 
     applied_own_state const& own(std::string const& name) const
     {
@@ -81,7 +84,7 @@ public:
             if (auto const messages = inbox.lock())
                 messages->emplace_back(c.id, c.entry.result);
         if (c.what != workflow_command::kind::change)
-            return journals.apply(c, c.what == workflow_command::kind::begin && is_shared(c.id));
+            return apply_to_journals(c);
         bool const by_step = !c.id.empty();
         if (by_step && !journals.takes(c))
             return {};
@@ -169,6 +172,15 @@ private:
     /// A snapshot has the fields of format 2 under this name, among the program's own states. So
     /// older releases refuse it as too new, and do not take it for damaged.
     static constexpr char const* format_2 = "perdure workflows/2";
+
+    workflow_applied apply_to_journals(workflow_command const& c)
+    {
+        using kind = workflow_command::kind;
+        auto done = journals.apply(c, c.what == kind::begin && is_shared(c.id));
+        if (on_end && done.taken != 0 && (c.what == kind::end || c.what == kind::terminate))
+            on_end(journals, c.id);
+        return done;
+    }
 
     void reset_journals()
     {
