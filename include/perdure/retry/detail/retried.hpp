@@ -7,8 +7,8 @@
 #include <perdure/detail/hide_qt_macros.hpp>
 // Qt's macros are hidden until the end of this file.
 
+#include <perdure/detail/lasting_call.hpp>
 #include <perdure/retry/attempt.hpp>
-#include <perdure/retry/detail/lasting_call.hpp>
 #include <perdure/retry/detail/retry_engine.hpp>
 #include <perdure/world/detail/run_on.hpp>
 

@@ -7,7 +7,7 @@
 #include <perdure/detail/hide_qt_macros.hpp>
 // Qt's macros are hidden until the end of this file.
 
-#include <perdure/retry/detail/lasting_call.hpp>
+#include <perdure/detail/lasting_call.hpp>
 #include <perdure/workflow/detail/step_values.hpp>
 
 #include <boost/asio/awaitable.hpp>

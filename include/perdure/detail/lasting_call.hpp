@@ -1,8 +1,8 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-#ifndef PERDURE_RETRY_DETAIL_LASTING_CALL_HPP
-#define PERDURE_RETRY_DETAIL_LASTING_CALL_HPP
+#ifndef PERDURE_DETAIL_LASTING_CALL_HPP
+#define PERDURE_DETAIL_LASTING_CALL_HPP
 
 #include <cstddef>
 #include <functional>
