@@ -5,6 +5,7 @@
 #include "coordination_suite.hpp"
 #include "etcd_stand_in.hpp"
 #include "support/catch.hpp"
+#include "support/named_streams.hpp"
 #include "support/thrown.hpp"
 #include <perdure/replicated/etcd.hpp>
 #include <perdure/world/system_world.hpp>
@@ -20,6 +21,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <utility>
@@ -370,6 +372,27 @@ TEST_CASE("etcd: a full database is reported at once", "[replicated][sim]")
     auto const write = g.swap(1, "b", 0, "1");
     REQUIRE(g.ends(write, 1s));
     CHECK(*write->ec == errc::no_space);
+}
+
+TEST_CASE("etcd: a name works if only one of its addresses does", "[replicated][sim]")
+{
+    auto const members = GENERATE(1U, 2U, 3U);
+    auto const working = GENERATE(0U, 1U);
+    CAPTURE(members, working);
+    group g(6);
+    auto const names = std::make_shared<with_names>();
+    names->found.assign(2, {g.machines.address("d"), 1});
+    names->found[working].port(2379);
+    auto const revision = g.set(1, "a", "1");
+    std::optional<error_code> watched;
+    client c(g.machines.world_of("b"),
+             {.members = std::vector<std::string>(members, "etcd.test:2379"), .security = names});
+    c.async_watch("a", revision, [&](error_code ec, coordinated_values const&) { watched = ec; });
+    g.run_for(1s);
+    CHECK(!watched);
+    g.set(1, "a", "2");
+    REQUIRE(g.run_until([&] { return watched.has_value(); }, 30s));
+    CHECK(!*watched);
 }
 
 TEST_CASE("etcd: the next member is asked where one cannot answer yet", "[replicated][sim]")

@@ -94,11 +94,11 @@ public:
         }
         bool only_other_clusters = true;
         for (std::size_t attempt = 0;; ++attempt) {
-            auto const member = member_;
+            auto const turn = turn_;
             auto const round =
                 (std::min)(rule.doublings + attempt / settings_.members.size(), std::size_t(8));
             bool const is_reused = !idle_.empty();
-            auto const c = is_reused ? take_idle() : connection_to(member);
+            auto const c = is_reused ? take_idle() : connection_for(turn);
             // A machine may be slow, so later rounds get more time.
             auto const longest = settings_.call_timeout / (1 << round);
             auto const time = (std::min)(settings_.attempt_timeout, longest) * (1 << round);
@@ -114,10 +114,10 @@ public:
                 reply.ec = errc::unavailable; // Our cluster may answer at another address.
             else
                 only_other_clusters = false;
-            if (c->stream().is_open() && member == member_ && idle_.size() < idle_max)
+            if (c->stream().is_open() && turn == turn_ && idle_.size() < idle_max)
                 idle_.push_back(c);
             if (rule.at_most_once && reply.may_have_applied) {
-                fail_over(member);
+                fail_over(turn);
                 co_return reply;
             }
             if (reply.ec == errc::no_space) // It lasts until an operator ends etcd's alarm.
@@ -129,7 +129,7 @@ public:
                 idle_.clear(); // Members close idle connections, and all when they restart.
                 continue;
             }
-            fail_over(member);
+            fail_over(turn);
             auto const pause =
                 std::chrono::milliseconds(10) * (1 << (std::min)(attempt, std::size_t(5)));
             if (world_.now() + pause >= deadline) {
@@ -152,8 +152,8 @@ public:
         json::object request{{"create_request", keys}};
         request["create_request"].get_object()["start_revision"] = std::to_string(from);
         auto const text = json::serialize(request);
-        auto const member = member_;
-        auto const c = connection_to(member);
+        auto const turn = turn_;
+        auto const c = connection_for(turn);
         etcd_response reply;
         co_await connect(*c, settings_.attempt_timeout, world_.now() + settings_.call_timeout,
                          reply.ec);
@@ -178,16 +178,16 @@ public:
         if (reply.ec == errc::wrong_cluster)
             reply.ec = errc::unavailable;
         if (is_member_specific(reply.ec))
-            fail_over(member);
+            fail_over(turn);
         if (reply.ec == condition::transient && !(reached && c->is_late())) {
-            fail_over(member);
+            fail_over(turn);
             co_await sleep_for(std::chrono::milliseconds(50));
         }
         co_return reply;
     }
 
     /// Moves to the next member, because the current one has stale information.
-    void fail_over() { fail_over(member_); }
+    void fail_over() { fail_over(turn_); }
 
     asio::awaitable<void> sleep_for(std::chrono::nanoseconds d)
     {
@@ -211,13 +211,18 @@ private:
         {
         }
         host_port to;
-        bool is_ours = false; ///< A response on it had our cluster id.
+        std::size_t address = 0; ///< Selects one of the addresses of its name.
+        bool is_ours = false;    ///< A response on it had our cluster id.
     };
     using connection_ptr = std::shared_ptr<connection>;
 
-    connection_ptr connection_to(std::size_t member) const
+    connection_ptr connection_for(std::size_t turn) const
     {
-        return std::make_shared<connection>(world_, settings_.members[member]);
+        auto const count = settings_.members.size();
+        auto c = std::make_shared<connection>(world_, settings_.members[turn % count]);
+        // Neighbours differ too, because a whole address family may be unreachable.
+        c->address = turn / count + turn % count;
+        return c;
     }
     connection_ptr take_idle()
     {
@@ -226,11 +231,11 @@ private:
         return c;
     }
 
-    void fail_over(std::size_t member)
+    void fail_over(std::size_t turn)
     {
-        if (member != member_)
+        if (turn != turn_)
             return; // Another request has already moved on.
-        member_ = (member + 1) % settings_.members.size();
+        ++turn_;
         idle_.clear();
     }
 
@@ -267,9 +272,8 @@ private:
         std::vector<asio::ip::tcp::endpoint> found;
         co_await find_server(world_, c.to.host, port, deadline, found, ec);
         c.allow({.end = (std::min)(world_.now() + time, deadline)});
-        auto const index = found.size() > 1 ? next_address_++ % found.size() : 0;
         if (!ec)
-            co_await c.connect(found[index], ec);
+            co_await c.connect(found[c.address % found.size()], ec);
         if (!ec)
             co_return;
         ec = translate_error(c, ec);
@@ -430,8 +434,8 @@ private:
     any_world world_;
     settings settings_;
     std::shared_ptr<request_slot::pool> slots_ = std::make_shared<request_slot::pool>(requests_max);
-    std::size_t member_ = 0;           ///< The member that gets the requests.
-    std::size_t next_address_ = 0;     ///< Rotates through the addresses of a name.
+    /// Counts the failovers. It selects the member that gets the requests, and its address.
+    std::size_t turn_ = 0;
     std::vector<connection_ptr> idle_; ///< Idle connections to that member.
     std::uint64_t cluster_ = 0;        ///< The cluster_id of the first response.
     std::string token_;
