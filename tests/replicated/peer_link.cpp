@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: BSL-1.0
 
 #include "support/driver_contract.hpp"
+#include "support/named_streams.hpp"
 #include "support/seeds.hpp"
 #include <perdure/bytes/codec.hpp>
 #include <perdure/replicated/link/detail/peer_outbox.hpp>
@@ -189,6 +190,40 @@ TEST_CASE("peer_link: one address is enough for two", "[replicated][sim]")
     CHECK(g.read(1) == texts{"2 and back"});
     CHECK(to_string(g[caller].status().at(0))
               .starts_with("peer " + std::to_string(3 - caller) + " at 10.0.0."));
+}
+
+TEST_CASE("peer_link: a name lookup may take longer than silence_max", "[replicated][sim]")
+{
+    auto const time = GENERATE(50ms, 2050ms, 5050ms);
+    CAPTURE(time.count());
+    group g(2);
+    auto const names = std::make_shared<with_names>();
+    names->found.emplace_back(g.c.address(name(2)), std::uint16_t{7000});
+    // As in the real World, concurrent requests share a lookup.
+    using lookups = std::vector<named_streams::lookup>;
+    names->delay = [&g, time, joint = std::weak_ptr<lookups>()](named_streams::lookup l) mutable {
+        if (auto const waiting = joint.lock())
+            return waiting->push_back(std::move(l));
+        auto const waiting = std::make_shared<lookups>();
+        waiting->push_back(std::move(l));
+        joint = waiting;
+        auto const timer = std::make_shared<world::timer>(g.c.world_of(name(1)));
+        timer->expires_after(time);
+        timer->async_wait([timer, waiting](error_code) {
+            for (auto& each : *waiting)
+                each.release()->complete({});
+        });
+    };
+    g.peers.clear();
+    auto o = g.options(1);
+    o.security = names;
+    g.start(name(1), o);
+    g.c.run_for(1s);
+    g[1].add_peer({2, "m2.test:7000"});
+    g.c.run_for(1min); // The pauses between attempts grow meanwhile.
+    g.peers = {{1, ""}};
+    g.start(2);
+    CHECK(g.c.run_until([&] { return g.connected(1, 2); }, 1min));
 }
 
 TEST_CASE("peer_link: strangers are welcome where the options say so", "[replicated][sim]")

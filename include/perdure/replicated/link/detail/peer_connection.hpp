@@ -22,6 +22,7 @@ namespace perdure::detail {
 
 /// The stages of a connection. Their order matters, because the code compares them.
 enum class peer_stage : std::uint8_t {
+    resolving, ///< It waits for the system's name lookup, which has its own timeout.
     connecting,
     awaiting_greeting,
     /// An incoming connection was accepted. Its first frame proves that the peer still wants it.

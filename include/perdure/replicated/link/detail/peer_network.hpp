@@ -323,6 +323,7 @@ private:
             return connect(c, known);
         host_port name;
         name.parse(c->address);
+        c->stage = stage::resolving;
         resolve(world_, name.host, std::to_string(name.port),
                 [self = this->shared_from_this(), c,
                  round = attempt.round](error_code failed, std::vector<endpoint> const& found) {
@@ -336,6 +337,7 @@ private:
 
     void connect(connection_ptr const& c, endpoint const& to)
     {
+        c->stage = stage::connecting;
         c->stream.async_connect(to, [self = this->shared_from_this(), c](error_code ec) {
             if (c->stage == stage::closed)
                 return;
@@ -842,7 +844,7 @@ private:
         ++tick_;
         accept();
         for (auto const& c : connections()) {
-            if (c->stage == stage::open && !is_reading_)
+            if (c->stage == stage::resolving || (c->stage == stage::open && !is_reading_))
                 c->active_tick = tick_; // We do not read, so silence proves nothing.
             if (c->stage == stage::open && c->outbox.waiting() == 0) {
                 c->outbox.put_heartbeat(handshake_.identity());
