@@ -408,6 +408,40 @@ TEST_CASE("client: it follows members that move, even while it is idle", "[repli
     CHECK(std::ranges::count(c.status(), true, &peer_link_status::connected) == 3);
 }
 
+TEST_CASE("client: it stops dialling a removed member", "[replicated][sim]")
+{
+    bool const shared = GENERATE(false, true);
+    bool const dies_first = GENERATE(false, true);
+    auto const port = [shared] {
+        return shared ? std::make_shared<shared_connections>() : nullptr;
+    };
+    served s(1, [&](replicated_options& o) { o.connections = port(); });
+    auto o = s.options();
+    o.connections = port();
+    client c(s.outside(), o);
+    CHECK(s.wait(c.async_execute(1)) == result(1));
+    if (dies_first)
+        s.machines.kill("c");
+    s.machines.run_for(3s);
+    CHECK(c.status().size() == 3);
+    REQUIRE(!s.wait(s.at(1).async_remove_member(3)).first);
+    s.machines.run_for(1s);
+    if (!dies_first)
+        s.machines.kill("c");
+    s.machines.run_for(3s);
+    CHECK(c.status().size() == 2);
+
+    // A client that has lost all members returns to its seed list.
+    for (auto const* const name : {"a", "b"})
+        s.machines.kill(name);
+    s.machines.run_for(3s);
+    CHECK(c.status().size() == 3);
+    for (auto const* const name : {"a", "b"})
+        s.machines.restart(name);
+    CHECK(s.wait(c.async_execute(2)) == result(2));
+    CHECK(c.status().size() == 2);
+}
+
 TEST_CASE("client: it stays with its group when another one gets an address", "[replicated][sim]")
 {
     bool const shared = GENERATE(false, true);

@@ -293,6 +293,8 @@ private:
         set_aside_.erase(who);
         readers_.erase(who);
         calls_.disconnected(who);
+        named_by_.erase(who);
+        update_peers();
         step();
     }
     void message_received(member_id from, std::span<std::byte const> all) override
@@ -323,16 +325,39 @@ private:
             if (w.configuration->index < newest_configuration_)
                 return;
             newest_configuration_ = w.configuration->index;
+            newest_members_ = w.members;
         }
-        for (auto const& m : w.members) {
-            if (m.id == 0 || !host_port().parse(m.address))
-                continue;
-            auto const own = std::ranges::find(listed_, m.id, &member_address::id);
-            if (own == listed_.end() || *own == m)
-                peers_->put_peer(m);
-            else
-                peers_->put_peer(*own, m.address);
-        }
+        for (auto const& m : w.members)
+            dial(m);
+    }
+    void dial(member_address const& m)
+    {
+        if (m.id == 0 || !host_port().parse(m.address))
+            return;
+        auto const own = std::ranges::find(listed_, m.id, &member_address::id);
+        if (own == listed_.end() || *own == m)
+            peers_->put_peer(m);
+        else
+            peers_->put_peer(*own, m.address);
+    }
+
+    /// Stops dialling removed members. The newest configuration may never be committed, so those of
+    /// all connected members count too. While none is connected, the seed list counts again.
+    void update_peers()
+    {
+        if (newest_configuration_ == 0)
+            return;
+        auto wanted = newest_members_;
+        for (auto const& [by, members] : named_by_)
+            wanted.insert(wanted.end(), members.begin(), members.end());
+        if (named_by_.empty())
+            wanted.insert(wanted.end(), listed_.begin(), listed_.end());
+        for (auto const& p : peers_->status())
+            if (std::erase_if(wanted, [&p](auto const& m) { return m.id == p.peer; }) == 0 &&
+                !p.connected)
+                peers_->remove_peer(p.peer);
+        for (auto const& m : wanted)
+            dial(m);
     }
 
     void welcomed(member_id by, client_message::welcome const& w)
@@ -346,6 +371,8 @@ private:
         }
         set_aside_.erase(by);
         learn_addresses(w);
+        named_by_[by] = w.members;
+        update_peers();
         agree_on_forms(by, w.forms);
         calls_.welcomed(by, w.leader);
     }
@@ -368,6 +395,9 @@ private:
     command_forms const forms_;
     std::vector<member_address> const listed_;
     std::uint64_t newest_configuration_ = 0; ///< The index of the one whose addresses are dialled.
+    std::vector<member_address> newest_members_; ///< The members of that configuration.
+    /// The members in the last welcome of each member that gets requests.
+    std::map<member_id, std::vector<member_address>> named_by_;
     client_group_choice group_;
     /// The welcomes of connected members that are not known to belong to our group.
     std::map<member_id, client_message::welcome> set_aside_;
