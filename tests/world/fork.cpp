@@ -9,7 +9,9 @@
 #include <boost/asio/thread_pool.hpp>
 
 #include <chrono>
+#include <fcntl.h>
 #include <sys/wait.h>
+#include <utility>
 
 namespace asio = boost::asio;
 using perdure::error_code;
@@ -103,4 +105,42 @@ TEST_CASE("fork: long jobs work in the child, although the parent has started th
     int status = -1;
     REQUIRE(::waitpid(child, &status, 0) == child);
     CHECK(status == 0);
+}
+
+TEST_CASE("fork: the parent keeps a job whose World is gone", "[world][asio]")
+{
+    asio::io_context blocking;
+    asio::io_context io;
+    bool has_run = false;
+    system_world(io, blocking.get_executor())
+        .async_file_job([](files&, error_code&) {}, [&](error_code ec) { has_run = !ec; });
+    io.notify_fork(asio::execution_context::fork_prepare);
+    blocking.run();
+    io.notify_fork(asio::execution_context::fork_parent);
+    blocking.restart();
+    blocking.run();
+    io.run();
+    CHECK(has_run);
+}
+
+TEST_CASE("fork: a started program inherits no socket, so it cannot block a restart",
+          "[world][asio]")
+{
+    asio::io_context io;
+    system_world const world(io);
+    auto const here = asio::ip::address_v4::loopback();
+    error_code ec;
+    system_world::datagram_socket datagrams(world);
+    datagrams.open({here, 0}, ec);
+    system_world::acceptor acceptor(world);
+    acceptor.open({here, 0}, ec);
+    REQUIRE(!ec);
+    system_world::stream client(world);
+    system_world::stream server(world);
+    client.async_connect(acceptor.local_endpoint(ec), [](error_code) {});
+    acceptor.async_accept([&](error_code, system_world::stream s) { server = std::move(s); });
+    io.run();
+    for (int const socket : {datagrams.native_handle(), acceptor.native_handle(),
+                             client.native_handle(), server.native_handle()})
+        CHECK(::fcntl(socket, F_GETFD) == FD_CLOEXEC);
 }

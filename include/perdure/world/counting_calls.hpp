@@ -22,7 +22,7 @@ public:
     {
         return calls_[static_cast<std::size_t>(c)].load(std::memory_order_relaxed);
     }
-    /// Successful calls of fsync and fdatasync.
+    /// Calls of fsync and fdatasync.
     std::uint64_t syncs() const noexcept
     {
         return of(system_call::fdatasync) + of(system_call::fsync);

@@ -96,6 +96,7 @@ protected:
         s->open(protocol, ec);
         if (ec)
             return; // It may have been open before, and stays so.
+        make_socket_private(s->native_handle());
         if (((steps(*s, ec), !ec) && ...))
             return;
         error_code ignored;
@@ -215,9 +216,8 @@ public:
     explicit system_stream(asio::ip::tcp::socket socket)
         : system_socket(socket.get_executor(), std::move(socket))
     {
-        error_code ignored;
         if (is_open())
-            this->socket()->set_option(asio::ip::tcp::no_delay(true), ignored);
+            set_up(*this->socket());
     }
 
     lowest_layer_type& lowest_layer() noexcept { return *this; }
@@ -243,7 +243,7 @@ public:
                 if (!s.is_open())
                     s.open(to.protocol(), failed);
                 if (!failed)
-                    s.set_option(asio::ip::tcp::no_delay(true), failed);
+                    set_up(s);
                 s.async_connect(to, std::forward<decltype(handler)>(handler));
             }),
             token, peer);
@@ -273,6 +273,13 @@ public:
 
 private:
     friend detail::stream_access;
+
+    static void set_up(asio::ip::tcp::socket& s)
+    {
+        error_code ignored;
+        s.set_option(asio::ip::tcp::no_delay(true), ignored);
+        detail::make_socket_private(s.native_handle());
+    }
 
     std::size_t write_at_once(std::span<asio::const_buffer const> from, error_code& ec)
     {

@@ -136,6 +136,7 @@ public:
     {
         std::unique_lock lock(mutex_);
         stopped_ = true;
+        kept_.reset();
         join_thread(lock);
         idle_.wait(lock, [this] { return !busy_; });
         job_list pending = std::move(pending_);
@@ -156,6 +157,7 @@ public:
     {
         std::unique_lock lock(mutex_);
         paused_ = true;
+        kept_ = shared_from_this();
         join_thread(lock);
         idle_.wait(lock, [this] { return !busy_; });
     }
@@ -167,6 +169,7 @@ public:
             abort_all();
         std::unique_lock lock(mutex_);
         paused_ = false;
+        kept_.reset();
         if (!pending_.empty() && !std::exchange(awake_, true))
             wake(lock);
     }
@@ -335,6 +338,7 @@ private:
     bool busy_ = false;             // the blocking side is between two locks
     bool paused_ = false;           // a fork is under way
     bool stopped_ = false;          // the context has shut down
+    std::shared_ptr<lane> kept_;    // while paused, because the jobs' World may be gone
     std::thread thread_;
 };
 

@@ -177,7 +177,6 @@ private:
             return;
 #if !defined(_WIN32)
         loop_->descriptor = socket.native_handle();
-        ::fcntl(loop_->descriptor, F_SETFD, FD_CLOEXEC);
         unconfirmed = [descriptor = loop_->descriptor] {
             int n = 0;
 #if defined(SO_NWRITE) // macOS

@@ -81,6 +81,11 @@ inline std::string const& slashes(std::string const& path) noexcept
     return path;
 }
 
+inline void make_socket_private(int socket) noexcept
+{
+    ::fcntl(socket, F_SETFD, FD_CLOEXEC);
+}
+
 class quiet_thread {
 public:
     quiet_thread()

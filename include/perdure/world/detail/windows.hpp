@@ -166,6 +166,12 @@ inline int fill_random(void* bytes, std::size_t size)
     return 0;
 }
 
+inline void make_socket_private(SOCKET socket) noexcept
+{
+    // NOLINTNEXTLINE(performance-no-int-to-ptr): a socket is a handle.
+    ::SetHandleInformation(reinterpret_cast<HANDLE>(socket), HANDLE_FLAG_INHERIT, 0);
+}
+
 struct quiet_thread { // There are no signals.
     quiet_thread() noexcept {}
 };
