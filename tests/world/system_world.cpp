@@ -6,6 +6,8 @@
 
 #include <boost/asio/io_context.hpp>
 
+#include <atomic>
+#include <chrono>
 #include <string>
 #include <thread>
 #include <utility>
@@ -53,4 +55,26 @@ TEST_CASE("system_world: a simulated context is refused with a sentence", "[worl
     } catch (std::invalid_argument const& e) {
         CHECK(std::string(e.what()).find("simulation::world") != std::string::npos);
     }
+}
+
+TEST_CASE("system_world: long jobs do not wait for each other, even if Asio's pool is full",
+          "[world][asio]")
+{
+    auto const jobs = 2 * std::thread::hardware_concurrency() + 3;
+    auto const until = std::chrono::steady_clock::now() + std::chrono::seconds(30);
+    std::atomic<unsigned> started{0};
+    unsigned saw_all = 0;
+    asio::io_context io;
+    auto const world = perdure::detail::erase(perdure::system_world(io));
+    for (unsigned i = 0; i != jobs; ++i)
+        world.apart().file_job(
+            [&](perdure::any_files&, perdure::error_code&) {
+                ++started;
+                while (started != jobs && std::chrono::steady_clock::now() < until)
+                    std::this_thread::sleep_for(std::chrono::milliseconds(1));
+                return started.load();
+            },
+            [&](perdure::error_code, unsigned seen) { saw_all += seen == jobs; });
+    io.run();
+    CHECK(saw_all == jobs);
 }

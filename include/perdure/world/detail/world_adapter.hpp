@@ -12,16 +12,21 @@
 #include <perdure/world/any_streams.hpp>
 #include <perdure/world/concepts.hpp>
 #include <perdure/world/detail/forks.hpp>
+#include <perdure/world/detail/run_on.hpp>
 #include <perdure/world/detail/world_edge.hpp>
 
 #include <boost/asio/any_io_executor.hpp>
 #include <boost/asio/system_executor.hpp>
 
+#include <atomic>
 #include <chrono>
 #include <concepts>
 #include <cstdint>
+#include <cstdlib>
 #include <memory>
 #include <string>
+#include <system_error>
+#include <thread>
 #include <utility>
 
 namespace perdure::detail {
@@ -51,11 +56,37 @@ struct system_threads {
     template <class F>
     void execute(F f) const
     {
-        has_used_system_threads() = true;
-        asio::require(asio::system_executor(), asio::execution::blocking.never)
-            .execute(std::move(f));
+        start(std::make_shared<plain_function>(std::move(f)));
     }
     bool operator==(system_threads const&) const noexcept = default;
+
+private:
+    // Work gets its own thread if the pool is full, because other jobs may block for hours. The same
+    // holds during exit, when Asio may destroy its pool before the program's global objects.
+    static void start(std::shared_ptr<plain_function> f)
+    {
+        static unsigned const pool_size = 2 * std::thread::hardware_concurrency();
+        static std::atomic<unsigned> in_pool{0};
+        static std::atomic<bool> is_exiting{false};
+        [[maybe_unused]] static int const registered = std::atexit([] { is_exiting = true; });
+
+        if (++in_pool > pool_size || is_exiting) {
+            try {
+                std::thread([f] { (*f)(); }).detach();
+                --in_pool;
+                return;
+            } catch (std::system_error const&) { // No thread can start, so it waits for the pool.
+                if (is_exiting)
+                    throw;
+            }
+        }
+        has_used_system_threads() = true;
+        asio::require(asio::system_executor(), asio::execution::blocking.never)
+            .execute([f = std::move(f)] {
+                (*f)();
+                --in_pool;
+            });
+    }
 };
 
 /// Without its files if `Files` is false: then they are not compiled.
