@@ -436,3 +436,26 @@ TEST_CASE("cluster: a main that throws leaves the process down and can be tried 
     c.restart("a");
     CHECK(c.is_up("a"));
 }
+
+TEST_CASE("cluster: waits that were cancelled or lie in the far past end at once", "[simulation]")
+{
+    perdure::simulation::cluster c(1);
+    c.add("a", [](perdure::simulation::world const&) {});
+    perdure::simulation::timer timer(c.world_of("a"));
+    bool has_ended = false;
+    auto const done = [&](perdure::error_code) { has_ended = true; };
+    SECTION("the clock jumps after the cancellation")
+    {
+        timer.expires_after(std::chrono::hours(1));
+        timer.async_wait(done);
+        timer.cancel();
+        c.step_clock("a", std::chrono::seconds(1));
+    }
+    SECTION("the earliest time")
+    {
+        timer.expires_at(perdure::time_point::min());
+        timer.async_wait(done);
+    }
+    c.run_for(std::chrono::seconds(1));
+    CHECK(has_ended);
+}

@@ -112,3 +112,12 @@ TEST_CASE("explore: says when it did not see everything", "[simulation][core]")
     REQUIRE(!lost.trace.empty());
     CHECK(lost.trace.back().find("did not repeat") != std::string::npos);
 }
+
+TEST_CASE("explore: members after `first` and `second` tell states apart", "[simulation]")
+{
+    struct three {
+        int first = 0, second = 0, third = 0;
+    };
+    auto const next = [](three const& s, auto& emit) { emit(three{0, 0, (s.third + 1) % 5}); };
+    CHECK(simulation::explore(three{}, next, nothing_wrong).states == 5);
+}

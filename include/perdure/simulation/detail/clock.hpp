@@ -31,9 +31,9 @@ public:
     /// is now.
     duration when(time_point p, duration t) const noexcept
     {
-        auto const missing = (p.time_since_epoch() - local(t)).count();
-        if (missing <= 0)
+        if (p <= at(t))
             return t;
+        auto const missing = (p.time_since_epoch() - local(t)).count();
         if (suspended_ || missing > (duration::max)().count() / 4)
             return (duration::max)();
         auto const rate = million + drift_ppm_;

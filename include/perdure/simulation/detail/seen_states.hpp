@@ -27,6 +27,13 @@ concept sized_range = requires(T const& v) {
     v.size();
 };
 
+/// A struct of integers may have more members than these two. Then all its bytes count.
+template <class T>
+concept pair_like = requires(T const& v) { v.first, v.second; } && !requires {
+    requires std::has_unique_object_representations_v<T>;
+    requires sizeof(T) > sizeof(T::first) + sizeof(T::second);
+};
+
 /// Writes values as an archive of Boost.Serialization does, and keeps only a hash of them.
 class fingerprint_archive {
 public:
@@ -65,7 +72,7 @@ private:
             add(v.has_value());
             if (v.has_value())
                 add(*v);
-        } else if constexpr (requires { v.first, v.second; }) {
+        } else if constexpr (pair_like<T>) {
             add(v.first);
             add(v.second);
         } else {

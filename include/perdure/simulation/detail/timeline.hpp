@@ -177,12 +177,12 @@ public:
     bool cancel(ticket t) { return complete(t, asio::error::operation_aborted); }
 
     /// Calls `new_time(operation const&)` for each pending operation, which returns when it is due
-    /// or nothing to leave it.
+    /// or nothing to leave it. A cancelled one stays due.
     template <class F>
     void reschedule(F new_time)
     {
         for (auto& [ticket, entry] : pending_)
-            if (std::optional<time> const t = new_time(*entry.op))
+            if (std::optional<time> const t = new_time(*entry.op); t && !entry.result)
                 move(entry, *t);
     }
 
