@@ -44,6 +44,8 @@ asio::awaitable<void> keep_diary(World world, std::string path, char const* note
                 file.write_at(end, std::as_bytes(std::span(text)), ec);
             if (!ec)
                 file.sync(perdure::sync_mode::data, ec);
+            if (!ec)
+                files.sync_directory(".", ec); // or a power cut may lose the file's name
             return end + text.size();
         };
         size = co_await world.async_file_job(std::move(job), asio::use_awaitable);
