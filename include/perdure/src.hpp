@@ -99,6 +99,11 @@ namespace perdure::detail {
 
 template std::shared_ptr<peer_engine> make_peer_engine(any_world, peer_link_options,
                                                        peer_listener&);
+template std::shared_ptr<peer_engine> make_link_share(any_world const&, replicated_options const&,
+                                                      peer_listener&);
+template std::unique_ptr<durable_log> make_log_share(any_world const&, replicated_options const&,
+                                                     log_place const&,
+                                                     shared_function<void()> const&);
 template replicated_engine make_replicated_engine(any_world const&, replicated_options&,
                                                   durable_types const&);
 template std::shared_ptr<client_engine>

@@ -8,6 +8,7 @@
 #include "probe.hpp"
 #include <perdure/replicated/group/detail/admin_message.hpp>
 #include <perdure/replicated/group/detail/link_share.hpp>
+#include <perdure/replicated/group/options.hpp>
 #include <perdure/replicated/link/detail/peer_rights.hpp>
 #include <perdure/replicated/peer_link.hpp>
 #include <perdure/replicated/tls.hpp>
@@ -34,6 +35,9 @@
 #if defined(PERDURE_SEPARATE_COMPILATION)
 extern template std::shared_ptr<perdure::detail::peer_engine>
 perdure::detail::make_peer_engine(perdure::any_world, perdure::peer_link_options, peer_listener&);
+extern template std::shared_ptr<perdure::detail::peer_engine>
+perdure::detail::make_link_share(perdure::any_world const&, perdure::replicated_options const&,
+                                 peer_listener&);
 #endif
 
 namespace ctl {

@@ -5,6 +5,8 @@
 #define PERDURE_REPLICATED_GROUP_SHARED_LOG_HPP
 
 #include <perdure/detail/bad_value.hpp>
+#include <perdure/detail/shared_function.hpp>
+#include <perdure/replicated/group/detail/shared_log_engine.hpp>
 #include <perdure/wal/options.hpp>
 
 #include <memory>
@@ -14,20 +16,22 @@
 
 namespace perdure {
 
+class any_world;
+struct replicated_options;
+
 namespace detail {
 
+class durable_log;
+struct log_place;
 template <class World>
 class log_share;
 
-/// The functions of shared_log, which its engine implements.
-class shared_log_engine {
-public:
-    virtual std::vector<std::string> unused() const = 0;
-    virtual bool forget(std::string const& group) = 0;
-
-protected:
-    ~shared_log_engine() = default;
-};
+using log_share_factory = std::unique_ptr<durable_log>(any_world const&, replicated_options const&,
+                                                       log_place const&,
+                                                       shared_function<void()> const&);
+template <class World>
+std::unique_ptr<durable_log> make_log_share(World const&, replicated_options const&,
+                                            log_place const&, shared_function<void()> const&);
 
 } // namespace detail
 
@@ -56,12 +60,15 @@ class shared_log {
 public:
     /** Touches no file before its first group opens.
      *
+     *  @tparam World   Never given. It keeps the engine out of programs that have no shared log.
      *  @param options  They replace `storage.log` of the members, which only get the log's events.
      *                  Not used: mode, verify_everything, retention, type, waits_for_space, and the
      *                  limits of records and waiting bytes.
      *  @throws std::invalid_argument that names field, value and rule.
      */
-    explicit shared_log(wal_options options) : options_(std::move(options))
+    template <class World = any_world>
+    explicit shared_log(wal_options options)
+        : options_(std::move(options)), make_share_(&detail::make_log_share<World>)
     {
         validate(options_);
         if (options_.read_only)
@@ -97,9 +104,15 @@ private:
     friend class detail::log_share;
 
     wal_options options_;
+    detail::log_share_factory* make_share_;
     std::weak_ptr<detail::shared_log_engine> engine_; ///< While a member uses it.
 };
 
 } // namespace perdure
+
+// The file that constructs one compiles its engine.
+#if !defined(PERDURE_SEPARATE_COMPILATION)
+#include <perdure/replicated/group/detail/log_share.hpp>
+#endif
 
 #endif

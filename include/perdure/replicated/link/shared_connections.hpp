@@ -11,10 +11,23 @@
 
 namespace perdure {
 
+class any_world;
+struct replicated_options;
+
 namespace detail {
+
+class peer_engine;
+class peer_listener;
 template <class World>
 class link_share;
-}
+
+using link_share_factory = std::shared_ptr<peer_engine>(any_world const&, replicated_options const&,
+                                                        peer_listener&);
+template <class World>
+std::shared_ptr<peer_engine> make_link_share(World const&, replicated_options const&,
+                                             peer_listener&);
+
+} // namespace detail
 
 /** Multiplexes several groups (multi-Raft): they use one port, and one connection to each other
  *  process.
@@ -36,13 +49,28 @@ class link_share;
  *                      executor.
  */
 class shared_connections {
+public:
+    /// Opens no port before its first group opens.
+    /// @tparam World  Never given. It keeps the engine out of programs that share no connections.
+    template <class World = any_world>
+    constexpr shared_connections() noexcept : make_share_(&detail::make_link_share<World>)
+    {
+    }
+
+private:
     template <class>
     friend class detail::link_share;
 
+    detail::link_share_factory* make_share_;
     std::optional<peer_link_options> options_; ///< Set by the first group.
     std::weak_ptr<void> link_;                 ///< A shared_link, while a group is open.
 };
 
 } // namespace perdure
+
+// The file that constructs one compiles its engine.
+#if !defined(PERDURE_SEPARATE_COMPILATION)
+#include <perdure/replicated/group/detail/link_share.hpp>
+#endif
 
 #endif

@@ -87,13 +87,13 @@ public:
 
     /// Replaces the member's own log, before it is opened. The shared log guards the directory, so
     /// the snapshots need no lock, which would cost each group a file descriptor.
-    void share_log(log_place place)
+    void share_log(log_place const& place)
     {
-        parts_.log = std::make_unique<log_share<World>>(parts_.world, parts_.options,
-                                                        std::move(place), this->on_loop([this] {
-                                                            core_.on_unreadable();
-                                                            run_later();
-                                                        }));
+        auto& make_share = log_share<World>::factory_of(*parts_.options.log);
+        parts_.log = make_share(parts_.world, parts_.options, place, this->on_loop([this] {
+            core_.on_unreadable();
+            run_later();
+        }));
         store_->do_without_lock();
     }
 

@@ -9,7 +9,6 @@
 
 #include <perdure/error.hpp>
 #include <perdure/replicated/group/detail/shared_link.hpp>
-#include <perdure/replicated/group/options.hpp>
 #include <perdure/replicated/link/detail/make_peer_engine.hpp>
 #include <perdure/replicated/link/detail/peer_engine.hpp>
 #include <perdure/replicated/link/shared_connections.hpp>
@@ -20,6 +19,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <concepts>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -36,12 +36,14 @@ inline constexpr char shared_cluster_name[] = "perdure groups";
 
 /* One group's view of a shared_link. The first group that opens creates the link, and the last one
  * that leaves closes it.
+ *
+ * options.hpp includes this file, so only templates can read replicated_options here.
  */
 template <class World>
 class link_share final : public peer_engine {
 public:
     /// @throws std::invalid_argument if the options conflict with those of the first group.
-    link_share(World world, replicated_options const& o, peer_listener& listener)
+    link_share(World world, std::same_as<replicated_options> auto const& o, peer_listener& listener)
         : world_(std::move(world)),
           executor_(world_.get_executor()),
           options_(o.network),
@@ -82,6 +84,9 @@ public:
     link_share(link_share const&) = delete;
     link_share& operator=(link_share const&) = delete;
     ~link_share() override { stop(); }
+
+    /// Groups create their share through this, so that they do not compile it.
+    static link_share_factory& factory_of(shared_connections const& c) { return *c.make_share_; }
 
     /// The options of the first group; the defaults if there is none yet.
     static peer_link_options options_of(shared_connections const& c)
@@ -191,13 +196,20 @@ private:
     std::shared_ptr<link> link_; ///< From open() to stop().
 };
 
+template <class World>
+std::shared_ptr<peer_engine> make_link_share(World const& world, replicated_options const& o,
+                                             peer_listener& listener)
+{
+    return std::make_shared<link_share<World>>(world, o, listener);
+}
+
 /// The connections of a group: its own, or its share of those of several.
 template <class World>
-std::shared_ptr<peer_engine> make_group_peers(World const& world, replicated_options const& o,
+std::shared_ptr<peer_engine> make_group_peers(World const& world, std::same_as<replicated_options> auto const& o,
                                               peer_listener& listener)
 {
     if (o.connections)
-        return std::make_shared<link_share<World>>(world, o, listener);
+        return link_share<World>::factory_of(*o.connections)(world, o, listener);
     return make_peer_engine(world, o.network, listener);
 }
 

@@ -11,12 +11,12 @@
 #include <perdure/error.hpp>
 #include <perdure/replicated/group/detail/log_place.hpp>
 #include <perdure/replicated/group/detail/shared_log_runner.hpp>
-#include <perdure/replicated/group/options.hpp>
 #include <perdure/replicated/group/shared_log.hpp>
 #include <perdure/world/detail/run_on.hpp>
 
 #include <boost/asio/error.hpp>
 
+#include <concepts>
 #include <cstddef>
 #include <memory>
 #include <optional>
@@ -43,7 +43,7 @@ inline wal_options for_members(wal_options o)
 }
 
 /// One member's view of a shared_log: its stream, with the positions and the promises of a log of
-/// its own.
+/// its own. options.hpp includes this file, so only templates can read replicated_options here.
 template <class World>
 class log_share final : public durable_log {
     using runner = shared_log_runner<World>;
@@ -51,7 +51,7 @@ class log_share final : public durable_log {
 
 public:
     /// @throws std::invalid_argument if the member's options do not fit its shared log.
-    static void check(replicated_options const& o)
+    static void check(std::same_as<replicated_options> auto const& o)
     {
         auto const require = [&o](bool holds, std::string const& what) {
             if (!holds)
@@ -65,8 +65,11 @@ public:
                 "encryption too");
     }
 
+    /// Members create their share through this, so that they do not compile it.
+    static log_share_factory& factory_of(shared_log const& log) { return *log.make_share_; }
+
     /// @param on_unreadable  asks the member to write its records again, and to trim the old ones.
-    log_share(World world, replicated_options const& o, log_place place,
+    log_share(World world, std::same_as<replicated_options> auto const& o, log_place place,
               shared_function<void()> on_unreadable = {})
         : world_(std::move(world)),
           shared_(o.log),
@@ -248,6 +251,14 @@ private:
     std::weak_ptr<log_listener> listener_;
     wal_counters last_counters_;
 };
+
+template <class World>
+std::unique_ptr<durable_log> make_log_share(World const& world, replicated_options const& o,
+                                            log_place const& place,
+                                            shared_function<void()> const& on_unreadable)
+{
+    return std::make_unique<log_share<World>>(world, o, place, on_unreadable);
+}
 
 } // namespace perdure::detail
 

@@ -13,10 +13,10 @@
 #include <perdure/error.hpp>
 #include <perdure/replicated/group/detail/damaged_tail.hpp>
 #include <perdure/replicated/group/detail/log_place.hpp>
+#include <perdure/replicated/group/detail/shared_log_engine.hpp>
 #include <perdure/replicated/group/detail/shared_log_format.hpp>
 #include <perdure/replicated/group/detail/stream_index.hpp>
 #include <perdure/replicated/group/detail/stream_records.hpp>
-#include <perdure/replicated/group/shared_log.hpp>
 #include <perdure/wal/basic_wal.hpp>
 #include <perdure/world/detail/driver.hpp>
 #include <perdure/world/detail/run_on.hpp>
