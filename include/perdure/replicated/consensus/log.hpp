@@ -5,6 +5,7 @@
 #define PERDURE_REPLICATED_CONSENSUS_LOG_HPP
 
 #include <perdure/detail/entry_memory.hpp>
+#include <perdure/detail/id_map.hpp>
 #include <perdure/detail/invariant.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/consensus/ballot.hpp>
@@ -657,7 +658,7 @@ private:
     log_index base_ = 0;
     ballot base_ballot_;
     detail::entry_store entries_;
-    mutable std::map<log_index, log_entry> decoded_; // by operator[], which returns references
+    mutable detail::id_map<log_index, log_entry> decoded_; // by operator[], which returns references
     log_index last_lost_ = 0;                        // the last entry that is lost, or 0
     log_index snapshot_ = 0;
     ballot snapshot_ballot_;

@@ -4,6 +4,7 @@
 #ifndef PERDURE_REPLICATED_GROUP_RESULT_COMPARISON_HPP
 #define PERDURE_REPLICATED_GROUP_RESULT_COMPARISON_HPP
 
+#include <perdure/detail/id_map.hpp>
 #include <perdure/replicated/consensus/configuration.hpp>
 #include <perdure/replicated/consensus/entry.hpp>
 
@@ -179,7 +180,7 @@ private:
     std::size_t history_ = history_max; ///< The most sums that it keeps.
     log_index reported_ = 0;
     /// The ranges in which members differ.
-    std::map<member_id, std::pair<log_index, log_index>> searches_;
+    detail::id_map<member_id, std::pair<log_index, log_index>> searches_;
     std::map<member_id, log_index> differing_;
 };
 

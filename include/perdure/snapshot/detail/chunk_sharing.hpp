@@ -5,6 +5,7 @@
 #define PERDURE_SNAPSHOT_DETAIL_CHUNK_SHARING_HPP
 
 #include <perdure/detail/fifo.hpp>
+#include <perdure/detail/id_map.hpp>
 #include <perdure/detail/new_shared.hpp>
 #include <perdure/detail/shortage.hpp>
 #include <perdure/snapshot/incremental_writer.hpp>
@@ -49,13 +50,13 @@ public:
             snapshot_format::check_pack_header(header, id, ec);
         if (ec)
             return nullptr;
-        return &open_.emplace(id, std::move(object)).first->second;
+        return &open_.try_emplace(id, std::move(object)).first->second;
     }
 
 private:
     Backend* backend_;
     Name name_;
-    std::map<std::uint64_t, typename Backend::object> open_;
+    id_map<std::uint64_t, typename Backend::object> open_;
 };
 
 /* Which packs the snapshots of a store need.
@@ -153,7 +154,7 @@ public:
                 for (auto const& c : chunks)
                     if (c.pack != 0)
                         packs.insert(c.pack);
-                at = references_.emplace(id, std::move(packs)).first;
+                at = references_.try_emplace(id, std::move(packs)).first;
             }
             needed.insert(at->second.begin(), at->second.end());
         }
@@ -181,7 +182,7 @@ private:
 
     std::shared_ptr<shared_chunks const> base_;
     std::uint64_t base_id_ = 0;
-    std::map<std::uint64_t, std::set<std::uint64_t>> references_; // packs by snapshot
+    id_map<std::uint64_t, std::set<std::uint64_t>> references_; // packs by snapshot
     fifo<std::weak_ptr<shared_chunks const>> pins_;
 };
 

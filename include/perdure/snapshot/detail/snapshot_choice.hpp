@@ -4,6 +4,7 @@
 #ifndef PERDURE_SNAPSHOT_DETAIL_SNAPSHOT_CHOICE_HPP
 #define PERDURE_SNAPSHOT_DETAIL_SNAPSHOT_CHOICE_HPP
 
+#include <perdure/detail/id_map.hpp>
 #include <perdure/error.hpp>
 #include <perdure/snapshot/content.hpp>
 #include <perdure/snapshot/detail/snapshot_inventory.hpp>
@@ -13,7 +14,6 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
-#include <map>
 #include <optional>
 #include <utility>
 #include <vector>
@@ -244,7 +244,7 @@ private:
     snapshot_inventory<Backend>* store_;
     std::optional<std::uint64_t> log_start_;
     snapshot_listing all_;
-    std::map<std::uint64_t, verdict> verdicts_;
+    id_map<std::uint64_t, verdict> verdicts_;
     error_code read_error_; ///< Of a damaged snapshot.
     std::uint64_t loaded_ = 0;
 };

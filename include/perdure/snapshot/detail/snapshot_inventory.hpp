@@ -4,6 +4,7 @@
 #ifndef PERDURE_SNAPSHOT_DETAIL_SNAPSHOT_INVENTORY_HPP
 #define PERDURE_SNAPSHOT_DETAIL_SNAPSHOT_INVENTORY_HPP
 
+#include <perdure/detail/id_map.hpp>
 #include <perdure/detail/invariant.hpp>
 #include <perdure/error.hpp>
 #include <perdure/snapshot/backend.hpp>
@@ -16,7 +17,6 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
-#include <map>
 #include <memory>
 #include <optional>
 #include <set>
@@ -347,7 +347,7 @@ private:
     }
 
     std::set<std::uint64_t> seen_; ///< The snapshots that exist, as far as is known.
-    std::map<std::uint64_t, snapshot_header> headers_;
+    id_map<std::uint64_t, snapshot_header> headers_;
     std::uint64_t newest_aside_ = 0; ///< In the last listing.
     error_code broken_;
     bool opened_ = false;

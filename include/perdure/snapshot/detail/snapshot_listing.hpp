@@ -4,6 +4,7 @@
 #ifndef PERDURE_SNAPSHOT_DETAIL_SNAPSHOT_LISTING_HPP
 #define PERDURE_SNAPSHOT_DETAIL_SNAPSHOT_LISTING_HPP
 
+#include <perdure/detail/id_map.hpp>
 #include <perdure/snapshot/backend.hpp>
 
 #include <algorithm>
@@ -27,7 +28,7 @@ struct snapshot_listing {
     /// Greater ids are ignored, so that a foreign file cannot use up the ids.
     static constexpr std::uint64_t id_max = std::uint64_t{1} << 62;
 
-    std::map<std::uint64_t, entry> ids;
+    id_map<std::uint64_t, entry> ids;
     std::map<std::uint64_t, std::uint64_t> packs; ///< With their sizes.
     std::uint32_t aside = 0;
     std::uint64_t newest_aside = 0;

@@ -4,6 +4,7 @@
 #ifndef PERDURE_REPLICATED_CLIENTS_DETAIL_CLIENT_GROUP_CHOICE_HPP
 #define PERDURE_REPLICATED_CLIENTS_DETAIL_CLIENT_GROUP_CHOICE_HPP
 
+#include <perdure/detail/id_map.hpp>
 #include <perdure/detail/invariant.hpp>
 #include <perdure/replicated/clients/client_options.hpp>
 #include <perdure/replicated/consensus/ballot.hpp>
@@ -12,7 +13,6 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
-#include <map>
 #include <set>
 #include <vector>
 
@@ -81,7 +81,7 @@ private:
     std::chrono::nanoseconds wait_;
     std::uint64_t chosen_;
     time_point deadline_ = never;
-    std::map<std::uint64_t, std::set<member_id>> support_; ///< The listed members of each group.
+    id_map<std::uint64_t, std::set<member_id>> support_; ///< The listed members of each group.
 };
 
 } // namespace perdure::detail

@@ -8,6 +8,7 @@
 // Qt's macros are hidden until the end of this file.
 
 #include <perdure/detail/bad_value.hpp>
+#include <perdure/detail/id_map.hpp>
 #include <perdure/detail/invariant.hpp>
 #include <perdure/durable/detail/command_alternatives.hpp>
 #include <perdure/durable/detail/command_forms.hpp>
@@ -400,10 +401,10 @@ private:
     std::map<member_id, std::vector<member_address>> named_by_;
     client_group_choice group_;
     /// The welcomes of connected members that are not known to belong to our group.
-    std::map<member_id, client_message::welcome> set_aside_;
+    id_map<member_id, client_message::welcome> set_aside_;
     client_calls calls_;
     std::shared_ptr<peer_engine> peers_;
-    std::map<member_id, member_reads> readers_; ///< Of the members that get requests.
+    id_map<member_id, member_reads> readers_; ///< Of the members that get requests.
     std::set<member_id> greeted_;               ///< They have not answered our last hello.
     std::map<std::uint64_t, request> requests_;
     member_id leader_ = 0;

@@ -4,6 +4,7 @@
 #ifndef PERDURE_REPLICATED_CONSENSUS_DETAIL_CATCH_UP_HPP
 #define PERDURE_REPLICATED_CONSENSUS_DETAIL_CATCH_UP_HPP
 
+#include <perdure/detail/id_map.hpp>
 #include <perdure/replicated/consensus/detail/member_view.hpp>
 #include <perdure/replicated/consensus/detail/ticks.hpp>
 #include <perdure/replicated/consensus/entry.hpp>
@@ -15,7 +16,6 @@
 #include <algorithm>
 #include <cstdint>
 #include <deque>
-#include <map>
 #include <utility>
 #include <vector>
 
@@ -174,7 +174,7 @@ private:
         }
     }
 
-    std::map<member_id, stream> streams_;
+    id_map<member_id, stream> streams_;
 };
 
 } // namespace perdure::detail

@@ -7,6 +7,7 @@
 #include <perdure/detail/hide_qt_macros.hpp>
 // Qt's macros are hidden until the end of this file.
 
+#include <perdure/detail/id_map.hpp>
 #include <perdure/durable/detail/command_log.hpp>
 #include <perdure/durable/detail/committed_log.hpp>
 #include <perdure/durable/detail/manifest.hpp>
@@ -86,7 +87,7 @@ public:
 
     void release_unused(time_point now)
     {
-        std::erase_if(held_, [now](auto const& h) { return now - h.second->used > unused_max; });
+        held_.erase_if([now](auto const& h) { return now - h.second->used > unused_max; });
     }
     bool holds_files() const noexcept { return !held_.empty(); }
 
@@ -154,7 +155,7 @@ private:
 
     any_world world_;
     std::weak_ptr<state_engine> state_;
-    std::map<member_id, std::shared_ptr<held_files>> held_; ///< By caller.
+    id_map<member_id, std::shared_ptr<held_files>> held_; ///< By caller.
 };
 
 } // namespace perdure::detail

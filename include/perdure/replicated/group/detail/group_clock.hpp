@@ -6,6 +6,7 @@
 
 #include <perdure/bytes/codec.hpp>
 #include <perdure/detail/fields.hpp>
+#include <perdure/detail/id_map.hpp>
 #include <perdure/detail/invariant.hpp>
 #include <perdure/durable/record.hpp>
 #include <perdure/replicated/consensus/ballot.hpp>
@@ -18,7 +19,6 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
-#include <map>
 #include <set>
 #include <span>
 #include <utility>
@@ -106,7 +106,7 @@ private:
         time_point received{};
     };
 
-    std::map<member_id, reading> readings_;
+    id_map<member_id, reading> readings_;
     std::set<member_id> recipients_; ///< Of the next send().
     time_point next_round_ = (time_point::min)();
     std::vector<std::uint64_t> earlier_, later_; ///< They save correct() two allocations.

@@ -7,6 +7,7 @@
 #include <perdure/detail/hide_qt_macros.hpp>
 // Qt's macros are hidden until the end of this file.
 
+#include <perdure/detail/id_map.hpp>
 #include <perdure/detail/shared_function.hpp>
 #include <perdure/durable/detail/state_engine.hpp>
 #include <perdure/replicated/group/detail/group_effects.hpp>
@@ -24,7 +25,6 @@
 
 #include <chrono>
 #include <cstdint>
-#include <map>
 #include <memory>
 #include <string>
 #include <utility>
@@ -108,9 +108,8 @@ public:
     {
         update_leader(now);
         for (auto const& [number, ec] : todo.changes) {
-            auto caller = changes_.extract(number);
-            BOOST_ASSERT(caller);
-            caller.mapped().complete_all(ec);
+            changes_.at(number).complete_all(ec);
+            changes_.erase(number);
         }
     }
     /// The group has no leader for this member any more. Only the first call counts.
@@ -161,7 +160,7 @@ private:
     std::weak_ptr<void> keeper_;
     std::weak_ptr<state_engine> state_;
     leader_watch leaders_{executor_};
-    std::map<std::uint64_t, waiter_queue<void(error_code)>> changes_; ///< By their numbers.
+    id_map<std::uint64_t, waiter_queue<void(error_code)>> changes_; ///< By their numbers.
 };
 
 } // namespace perdure::detail

@@ -4,6 +4,7 @@
 #ifndef PERDURE_REPLICATED_GROUP_DETAIL_MEMBER_LINKS_HPP
 #define PERDURE_REPLICATED_GROUP_DETAIL_MEMBER_LINKS_HPP
 
+#include <perdure/detail/id_map.hpp>
 #include <perdure/replicated/consensus/entry.hpp>
 #include <perdure/replicated/consensus/replica_effects.hpp>
 #include <perdure/replicated/group/detail/group_message.hpp>
@@ -12,7 +13,6 @@
 #include <perdure/replicated/link/detail/peer_engine.hpp>
 
 #include <cstddef>
-#include <map>
 #include <memory>
 #include <span>
 #include <string>
@@ -66,7 +66,7 @@ private:
     }
 
     Peers& peers_;
-    std::map<member_id, queued_entries> queued_;
+    id_map<member_id, queued_entries> queued_;
     std::vector<std::span<std::byte const>> parts_;
     std::unique_ptr<std::byte[]> buffer_;
     std::size_t capacity_ = 0;

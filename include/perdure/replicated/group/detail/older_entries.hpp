@@ -4,6 +4,7 @@
 #ifndef PERDURE_REPLICATED_GROUP_DETAIL_OLDER_ENTRIES_HPP
 #define PERDURE_REPLICATED_GROUP_DETAIL_OLDER_ENTRIES_HPP
 
+#include <perdure/detail/id_map.hpp>
 #include <perdure/detail/invariant.hpp>
 #include <perdure/detail/shared_function.hpp>
 #include <perdure/detail/shortage.hpp>
@@ -21,7 +22,6 @@
 
 #include <algorithm>
 #include <deque>
-#include <map>
 #include <memory>
 #include <optional>
 #include <utility>
@@ -155,7 +155,7 @@ public:
             s.first = r.first;
             read(s, out);
         }
-        std::erase_if(members_, [this](auto const& m) {
+        members_.erase_if([this](auto const& m) {
             return !m.second.is_reading && !replica_.streams_to(m.first);
         });
         std::erase_if(backups_, [](auto const& weak) { return weak.expired(); });
@@ -263,7 +263,7 @@ private:
     log_index unreadable_ = 0;      ///< A read has failed, so the entries up to here count as gone.
     bool has_met_shortage_ = false; ///< Since the last step.
     std::optional<time_point> retry_at_; ///< After a shortage, no read begins before this time.
-    std::map<member_id, entry_stream> members_; ///< The replica holds their entries.
+    id_map<member_id, entry_stream> members_; ///< The replica holds their entries.
     std::vector<std::weak_ptr<entry_stream>> backups_;
 };
 

@@ -4,10 +4,10 @@
 #ifndef PERDURE_REPLICATED_GROUP_DETAIL_PEER_IDENTITIES_HPP
 #define PERDURE_REPLICATED_GROUP_DETAIL_PEER_IDENTITIES_HPP
 
+#include <perdure/detail/id_map.hpp>
 #include <perdure/replicated/consensus/ballot.hpp>
 
 #include <cstdint>
-#include <map>
 #include <utility>
 
 namespace perdure::detail {
@@ -42,7 +42,7 @@ private:
     struct identity {
         std::uint64_t group = 0, disk = 0;
     };
-    std::map<member_id, identity> all_;
+    id_map<member_id, identity> all_;
 };
 
 } // namespace perdure::detail

@@ -4,6 +4,7 @@
 #ifndef PERDURE_REPLICATED_GROUP_DETAIL_QUIESCENCE_HPP
 #define PERDURE_REPLICATED_GROUP_DETAIL_QUIESCENCE_HPP
 
+#include <perdure/detail/id_map.hpp>
 #include <perdure/replicated/consensus/configuration.hpp>
 #include <perdure/replicated/consensus/detail/replica_core.hpp>
 #include <perdure/replicated/group/detail/group_effects.hpp>
@@ -12,7 +13,6 @@
 
 #include <algorithm>
 #include <chrono>
-#include <map>
 #include <memory>
 #include <utility>
 
@@ -181,7 +181,7 @@ private:
     replica_core& replica_;
     std::chrono::nanoseconds configured_;
     std::shared_ptr<process_heartbeats const> heartbeats_;
-    std::map<member_id, idle_point> connected_; ///< The connected peers, and their points.
+    id_map<member_id, idle_point> connected_; ///< The connected peers, and their points.
     idle_point last_{};                         ///< The log at the last step.
     time_point moved_at_{};                     ///< When that last changed.
     idle_point published_{};

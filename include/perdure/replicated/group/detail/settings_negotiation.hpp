@@ -4,6 +4,7 @@
 #ifndef PERDURE_REPLICATED_GROUP_DETAIL_SETTINGS_NEGOTIATION_HPP
 #define PERDURE_REPLICATED_GROUP_DETAIL_SETTINGS_NEGOTIATION_HPP
 
+#include <perdure/detail/id_map.hpp>
 #include <perdure/detail/invariant.hpp>
 #include <perdure/durable/detail/command_forms.hpp>
 #include <perdure/durable/sessions.hpp>
@@ -18,7 +19,6 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
-#include <map>
 #include <optional>
 #include <span>
 #include <utility>
@@ -69,8 +69,7 @@ public:
             members_.push_back(m.id);
         auto const before = std::exchange(recorded_, decode_group_settings(c.settings));
         is_stale_ = is_stale_ && recorded_ == before;
-        std::erase_if(peers_,
-                      [&](auto const& p) { return !p.second.is_connected && !c.find(p.first); });
+        peers_.erase_if([&](auto const& p) { return !p.second.is_connected && !c.find(p.first); });
         update();
     }
     /// Whether on_configuration() had this one last.
@@ -290,7 +289,7 @@ private:
     std::vector<member_id> members_;
     std::optional<group_settings> recorded_;
     bool is_stale_ = false; ///< A released member has taken part since `recorded_` was written.
-    std::map<member_id, peer> peers_;
+    id_map<member_id, peer> peers_;
     time_point announced_at_ = (time_point::min)();
     std::optional<time_point> caught_up_at_;
 

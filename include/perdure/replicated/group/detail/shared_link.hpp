@@ -8,6 +8,7 @@
 // Qt's macros are hidden until the end of this file.
 
 #include <perdure/bytes/codec.hpp>
+#include <perdure/detail/id_map.hpp>
 #include <perdure/detail/invariant.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/group/detail/group_message.hpp>
@@ -41,7 +42,7 @@ struct linked_group {
     peer_listener* listener = nullptr; ///< Null after the group has stopped.
     std::function<void(peer_link_event const&)> on_event{};
     /// Each peer's address and alternative address; see peer_engine::put_peer.
-    std::map<member_id, std::pair<std::string, std::string>> peers{};
+    id_map<member_id, std::pair<std::string, std::string>> peers{};
     /// Its stream number, which others put into messages for it; 0 while it does not listen.
     std::uint32_t number = 0;
     std::uint64_t identity = 0; ///< See peer_engine::set_identity.
@@ -52,7 +53,7 @@ struct linked_group {
         std::uint32_t local, remote;
         idle_point reported{}; ///< The value of `idle` that the peer has.
     };
-    std::map<member_id, numbers> connected{}; ///< As reported to the listener.
+    id_map<member_id, numbers> connected{}; ///< As reported to the listener.
 };
 
 /* Multiplexes several groups over one peer_engine.
@@ -546,12 +547,12 @@ private:
     alarm<World> heartbeat_alarm_;
     std::shared_ptr<process_heartbeats> heartbeats_ = std::make_shared<process_heartbeats>();
     std::map<std::string, group_ptr> groups_;      ///< The open groups.
-    std::map<std::uint32_t, group_ptr> listening_; ///< The listening groups, by number.
+    id_map<std::uint32_t, group_ptr> listening_; ///< The listening groups, by number.
     std::uint32_t last_number_ = 0;
     std::vector<group_ptr> receivers_; ///< The groups that received messages in this batch.
     std::vector<group_ptr> left_;      ///< The groups that left since the last sync().
     group_ptr last_; ///< The last group, which waits for the connections to close.
-    std::map<member_id, peer> peers_;
+    id_map<member_id, peer> peers_;
     std::vector<std::byte> buffer_;
     std::vector<std::span<std::byte const>> parts_; ///< Of the message that is being sent.
 };

@@ -8,6 +8,7 @@
 // Qt's macros are hidden until the end of this file.
 
 #include <perdure/detail/fifo.hpp>
+#include <perdure/detail/id_map.hpp>
 #include <perdure/detail/invariant.hpp>
 #include <perdure/detail/shared_function.hpp>
 #include <perdure/error.hpp>
@@ -661,7 +662,7 @@ private:
     std::vector<std::byte> encoded_; ///< Keeps its memory from one write to the next.
 
     std::map<std::string, log_user*> users_; ///< By directory.
-    std::map<stream_id, log_user*> owners_;
+    id_map<stream_id, log_user*> owners_;
     fifo<log_user*> waiting_; ///< The users with a request.
     bool is_posted_ = false;  ///< A step is.
 

@@ -5,6 +5,7 @@
 #define PERDURE_REPLICATED_GROUP_DETAIL_SNAPSHOT_EXCHANGE_HPP
 
 #include <perdure/bytes/crc32c.hpp>
+#include <perdure/detail/id_map.hpp>
 #include <perdure/detail/invariant.hpp>
 #include <perdure/durable/detail/durable_image.hpp>
 #include <perdure/durable/detail/snapshot_trials.hpp>
@@ -20,7 +21,6 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
-#include <map>
 #include <memory>
 #include <utility>
 #include <vector>
@@ -267,8 +267,8 @@ private:
     std::shared_ptr<opened> served_; ///< It stays open while members fetch it.
     bool opening_ = false;
     log_index whole_ = 0; ///< The last stored snapshot without effects of later entries.
-    std::map<member_id, request> awaits_opening_; ///< They came while `opening_` was set.
-    std::map<member_id, group_message::snapshot_ask>
+    id_map<member_id, request> awaits_opening_; ///< They came while `opening_` was set.
+    id_map<member_id, group_message::snapshot_ask>
         awaits_snapshot_; ///< No stored one is suitable.
     time_point release_at_{};
 };

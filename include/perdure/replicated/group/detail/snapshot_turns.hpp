@@ -4,6 +4,7 @@
 #ifndef PERDURE_REPLICATED_GROUP_DETAIL_SNAPSHOT_TURNS_HPP
 #define PERDURE_REPLICATED_GROUP_DETAIL_SNAPSHOT_TURNS_HPP
 
+#include <perdure/detail/id_map.hpp>
 #include <perdure/durable/detail/saving_status.hpp>
 #include <perdure/replicated/consensus/pulse.hpp>
 #include <perdure/replicated/group/detail/group_message.hpp>
@@ -12,7 +13,6 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
-#include <map>
 #include <optional>
 #include <span>
 #include <utility>
@@ -180,7 +180,7 @@ private:
     time_point since_{};
     log_index due_at_ = 0; ///< The commit index at the start of the wait.
     bool will_retry_ = false;
-    std::map<member_id, peer> peers_;
+    id_map<member_id, peer> peers_;
 };
 
 } // namespace perdure::detail

@@ -4,6 +4,7 @@
 #ifndef PERDURE_REPLICATED_GROUP_DETAIL_WORKING_VOTERS_HPP
 #define PERDURE_REPLICATED_GROUP_DETAIL_WORKING_VOTERS_HPP
 
+#include <perdure/detail/id_map.hpp>
 #include <perdure/replicated/consensus/configuration.hpp>
 #include <perdure/replicated/consensus/detail/replica_core.hpp>
 #include <perdure/replicated/consensus/replica_options.hpp>
@@ -11,7 +12,6 @@
 
 #include <algorithm>
 #include <chrono>
-#include <map>
 #include <optional>
 #include <string>
 #include <utility>
@@ -177,7 +177,7 @@ private:
     log_index older_ = 0, newer_ = 0; ///< The last two samples of the commit index.
     time_point next_sample_ = (time_point::min)();
     std::optional<time_point> waits_since_; ///< The entry after `newer_` has existed since then.
-    std::map<member_id, time_point> disconnected_at_;
+    id_map<member_id, time_point> disconnected_at_;
 };
 
 } // namespace perdure::detail

@@ -7,6 +7,7 @@
 #include <perdure/detail/hide_qt_macros.hpp>
 // Qt's macros are hidden until the end of this file.
 
+#include <perdure/detail/id_map.hpp>
 #include <perdure/detail/invariant.hpp>
 #include <perdure/replicated/link/detail/dial_schedule.hpp>
 #include <perdure/replicated/link/detail/peer_connection.hpp>
@@ -30,7 +31,6 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
-#include <map>
 #include <memory>
 #include <span>
 #include <stdexcept>
@@ -947,7 +947,7 @@ private:
     bool accept_failed_ = false;
     unsigned tick_ = 1;
 
-    std::map<member_id, peer> peers_;
+    id_map<member_id, peer> peers_;
     std::vector<connection_ptr> incoming_;   ///< Incoming connections that are not established yet.
     std::vector<connection_ptr> in_turn_;    ///< Those that hold messages until end_turn().
     std::vector<connection_ptr> spare_turn_; ///< Empty; it keeps memory for the next turn.

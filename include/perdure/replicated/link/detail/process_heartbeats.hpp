@@ -4,13 +4,13 @@
 #ifndef PERDURE_REPLICATED_LINK_DETAIL_PROCESS_HEARTBEATS_HPP
 #define PERDURE_REPLICATED_LINK_DETAIL_PROCESS_HEARTBEATS_HPP
 
+#include <perdure/detail/id_map.hpp>
 #include <perdure/replicated/consensus/ballot.hpp>
 #include <perdure/time.hpp>
 
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
-#include <map>
 #include <utility>
 #include <vector>
 
@@ -125,7 +125,7 @@ private:
     duration shortest_ = (duration::max)();
     duration backoff_{0};
     std::uint64_t ticks_ = 0;
-    std::map<member_id, peer> peers_;
+    id_map<member_id, peer> peers_;
 };
 
 } // namespace perdure::detail
