@@ -7,6 +7,7 @@
 #include <perdure/detail/hide_qt_macros.hpp>
 // Qt's macros are hidden until the end of this file.
 
+#include <perdure/detail/new_shared.hpp>
 #include <perdure/world/any_world.hpp>
 #include <perdure/world/concepts.hpp>
 #include <perdure/world/detail/initiation.hpp>
@@ -285,7 +286,7 @@ void resolve(any_world const& world, std::string const& host, std::string const&
 template <class World>
 std::shared_ptr<streams_inside const> erase_streams(World const& world)
 {
-    return std::make_shared<streams_adapter<World>>(world);
+    return new_shared<streams_adapter<World>>(world);
 }
 
 } // namespace detail

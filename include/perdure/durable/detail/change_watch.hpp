@@ -8,6 +8,7 @@
 // Qt's macros are hidden until the end of this file.
 
 #include <perdure/detail/fifo.hpp>
+#include <perdure/detail/new_shared.hpp>
 #include <perdure/detail/shared_function.hpp>
 #include <perdure/error.hpp>
 #include <perdure/wal/position.hpp>
@@ -71,7 +72,7 @@ public:
     static void wait(Source& source, position since, Handler handler)
     {
         if (!source.changes_) {
-            source.changes_ = std::make_shared<change_watch>(source);
+            source.changes_ = new_shared<change_watch>(source);
             source.watch([weak = std::weak_ptr(source.changes_)] {
                 if (auto const self = weak.lock())
                     self->look();

@@ -658,8 +658,8 @@ private:
     log_index base_ = 0;
     ballot base_ballot_;
     detail::entry_store entries_;
-    mutable detail::id_map<log_index, log_entry> decoded_; // by operator[], which returns references
-    log_index last_lost_ = 0;                        // the last entry that is lost, or 0
+    mutable detail::id_map<log_index, log_entry> decoded_; // for the references of operator[]
+    log_index last_lost_ = 0;                              // the last entry that is lost, or 0
     log_index snapshot_ = 0;
     ballot snapshot_ballot_;
     log_index first_unwritten_ = 1; // entries from here on are not in records yet

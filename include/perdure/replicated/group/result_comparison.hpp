@@ -58,7 +58,8 @@ public:
     /// digest, or 0.
     void begin(log_index at, std::uint64_t state = 0)
     {
-        sums_.assign(1, {at, 0, state});
+        sums_.clear();
+        sums_.push_back({at, 0, state});
         reported_ = at;
     }
 

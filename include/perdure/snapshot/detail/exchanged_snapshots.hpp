@@ -4,6 +4,7 @@
 #ifndef PERDURE_SNAPSHOT_DETAIL_EXCHANGED_SNAPSHOTS_HPP
 #define PERDURE_SNAPSHOT_DETAIL_EXCHANGED_SNAPSHOTS_HPP
 
+#include <perdure/detail/new_shared.hpp>
 #include <perdure/error.hpp>
 #include <perdure/snapshot/archive_io.hpp>
 #include <perdure/snapshot/detail/make_snapshot_engine.hpp>
@@ -50,7 +51,7 @@ public:
     /// A save of bytes that come encoded. `load` reads the snapshot on another thread before it counts; if it throws, there is none.
     std::shared_ptr<arriving> take(std::function<void(byte_source&)> load) const
     {
-        return std::make_shared<arriving>(this->shared(), std::move(load));
+        return new_shared<arriving>(this->shared(), std::move(load));
     }
 
     /// opened::read_at. If the bytes are bad, the next snapshot shares none with older ones. For file jobs.
@@ -75,12 +76,12 @@ public:
             std::unique_ptr<opened> snapshot;
         };
         // A large save holds the lock during its sync, for which the log's syncs must not wait.
-        this->shared()->world.apart().async_file_job(
+        this->shared()->world.apart().file_job(
             [owner = this->shared()](auto&, error_code& ec) {
                 auto const lock = owner->lock(ec);
                 if (ec)
                     return std::shared_ptr<opened>();
-                auto const k = std::make_shared<kept>(kept{owner, newest(owner->catalogue, ec)});
+                auto const k = new_shared<kept>(kept{owner, newest(owner->catalogue, ec)});
                 return std::shared_ptr<opened>(k, k->snapshot.get());
             },
             std::move(f));

@@ -36,8 +36,8 @@ public:
     {
         setting_->at = at;
         timer_.expires_at(at);
-        timer_.async_wait([weak = std::weak_ptr(setting_), number = ++setting_->number,
-                           f = std::move(f)](error_code ec) mutable {
+        timer_.wait([weak = std::weak_ptr(setting_), number = ++setting_->number,
+                     f = std::move(f)](error_code ec) mutable {
             auto const current = weak.lock();
             if (ec || !current || current->number != number)
                 return;

@@ -8,6 +8,7 @@
 // Qt's macros are hidden until the end of this file.
 
 #include <perdure/config.hpp>
+#include <perdure/detail/new_shared.hpp>
 #include <perdure/world/detail/start_queue.hpp>
 
 #include <boost/asio/any_io_executor.hpp>
@@ -74,7 +75,7 @@ PERDURE_DECL void call_target::accept_calls(asio::any_io_executor const& executo
 {
     auto& context = asio::query(executor, asio::execution::context);
     if (!starts && !asio::has_service<simulated_context>(context))
-        starts = std::make_shared<executor_start_queue>(executor, context);
+        starts = new_shared<executor_start_queue>(executor, context);
 }
 #endif
 

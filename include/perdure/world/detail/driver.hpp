@@ -49,7 +49,7 @@ protected:
     template <class Job, class F>
     void file_job(Job job, F f)
     {
-        world_.async_file_job(std::move(job), on_loop(std::move(f)));
+        world_.file_job(std::move(job), on_loop(std::move(f)));
     }
 
     /// Calls `f()` when so much time has passed.

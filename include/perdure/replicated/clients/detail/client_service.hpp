@@ -7,6 +7,7 @@
 #include <perdure/detail/hide_qt_macros.hpp>
 // Qt's macros are hidden until the end of this file.
 
+#include <perdure/detail/fifo.hpp>
 #include <perdure/detail/id_map.hpp>
 #include <perdure/detail/invariant.hpp>
 #include <perdure/durable/detail/command_record.hpp>
@@ -24,7 +25,6 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <deque>
 #include <exception>
 #include <memory>
 #include <set>
@@ -253,7 +253,7 @@ private:
     std::set<member_id> clients_;    ///< The connected clients that have said hello.
     std::set<member_id> unwelcomed_; ///< Clients whose welcome waits for room in their connection.
     /// Refusals that wait for room in their connection, by client.
-    id_map<member_id, std::deque<std::vector<std::byte>>> unsent_;
+    id_map<member_id, fifo<std::vector<std::byte>>> unsent_;
 };
 
 } // namespace perdure::detail

@@ -10,6 +10,7 @@
 #include <perdure/detail/bad_value.hpp>
 #include <perdure/detail/id_map.hpp>
 #include <perdure/detail/invariant.hpp>
+#include <perdure/detail/new_shared.hpp>
 #include <perdure/durable/detail/command_alternatives.hpp>
 #include <perdure/durable/detail/command_forms.hpp>
 #include <perdure/durable/detail/command_record.hpp>
@@ -405,7 +406,7 @@ private:
     client_calls calls_;
     std::shared_ptr<peer_engine> peers_;
     id_map<member_id, member_reads> readers_; ///< Of the members that get requests.
-    std::set<member_id> greeted_;               ///< They have not answered our last hello.
+    std::set<member_id> greeted_;             ///< They have not answered our last hello.
     std::map<std::uint64_t, request> requests_;
     member_id leader_ = 0;
     bool open_ = false, ended_ = false;
@@ -432,7 +433,7 @@ std::shared_ptr<client_engine> make_client_engine(World const& world, replicated
     require_time("ask_another_after", o.ask_another_after);
     require(o.under_way_max >= 1 && o.under_way_max <= 4096, "under_way_max", o.under_way_max,
             "from 1 to 4096");
-    return std::make_shared<client_driver<World>>(world, o, types);
+    return new_shared<client_driver<World>>(world, o, types);
 }
 
 } // namespace perdure::detail

@@ -4,6 +4,7 @@
 #ifndef PERDURE_REPLICATED_CONSENSUS_DETAIL_BYTE_ARENA_HPP
 #define PERDURE_REPLICATED_CONSENSUS_DETAIL_BYTE_ARENA_HPP
 
+#include <perdure/detail/new_shared.hpp>
 #include <perdure/replicated/consensus/entry.hpp>
 
 #include <algorithm>
@@ -161,7 +162,7 @@ private:
     bool begin_block(std::size_t needed)
     {
         if (!blocks_)
-            blocks_ = std::make_shared<blocks>();
+            blocks_ = new_shared<blocks>();
         auto const total = blocks_->total();
         auto const size = std::clamp(std::bit_floor(total / 8), block_bytes_min, block_bytes_max);
         if (total < block_bytes_min || needed > size / 8)

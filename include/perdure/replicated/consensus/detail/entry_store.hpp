@@ -112,7 +112,8 @@ public:
     }
     void push_front_lost(std::size_t count)
     {
-        slots_.insert(slots_.begin(), count, slot());
+        for (std::size_t i = 0; i < count; ++i)
+            slots_.emplace_front();
         size_ += count;
     }
     void mark_lost(std::size_t i) { release(std::exchange(slots_[i], slot())); }

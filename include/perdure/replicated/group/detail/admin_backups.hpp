@@ -8,6 +8,8 @@
 // Qt's macros are hidden until the end of this file.
 
 #include <perdure/detail/id_map.hpp>
+#include <perdure/detail/new_shared.hpp>
+#include <perdure/detail/shared_function.hpp>
 #include <perdure/durable/detail/command_log.hpp>
 #include <perdure/durable/detail/committed_log.hpp>
 #include <perdure/durable/detail/manifest.hpp>
@@ -28,7 +30,6 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
-#include <functional>
 #include <map>
 #include <memory>
 #include <string>
@@ -44,7 +45,7 @@ namespace perdure::detail {
  */
 class admin_backups : public std::enable_shared_from_this<admin_backups> {
 public:
-    using reply = std::function<void(error_code, std::vector<std::byte>)>;
+    using reply = shared_function<void(error_code, std::vector<std::byte>)>;
 
     admin_backups(any_world world, std::weak_ptr<state_engine> state)
         : world_(std::move(world)), state_(std::move(state))
@@ -122,7 +123,7 @@ private:
     void hold(member_id caller, std::string const& directory, std::uint64_t snapshot,
               admin_message::backup_list const& header, reply const& done)
     {
-        auto const held = std::make_shared<held_files>();
+        auto const held = new_shared<held_files>();
         world_.file_job(
             [held, directory, snapshot, header](any_files& files, error_code& ec) {
                 auto list = header;

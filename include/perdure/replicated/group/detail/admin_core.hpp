@@ -4,6 +4,7 @@
 #ifndef PERDURE_REPLICATED_GROUP_DETAIL_ADMIN_CORE_HPP
 #define PERDURE_REPLICATED_GROUP_DETAIL_ADMIN_CORE_HPP
 
+#include <perdure/detail/fifo.hpp>
 #include <perdure/detail/invariant.hpp>
 #include <perdure/replicated/consensus/configuration.hpp>
 #include <perdure/replicated/consensus/detail/replica_core.hpp>
@@ -113,7 +114,7 @@ public:
     std::vector<verdict> step(time_point now)
     {
         std::vector<verdict> due;
-        for (auto& w : std::exchange(waiting_, {}))
+        for (auto& w : waiting_.take_all())
             if (decide(w, now))
                 due.push_back(std::move(w.pending));
             else
@@ -262,7 +263,7 @@ private:
     bool is_enabled_, allows_backups_;
     std::chrono::nanoseconds probe_time_; ///< For its commit.
     bool is_probing_ = false;
-    std::vector<waiting_request> waiting_;
+    fifo<waiting_request> waiting_;
     std::size_t running_ = 0;
 };
 

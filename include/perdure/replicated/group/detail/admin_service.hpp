@@ -8,6 +8,7 @@
 // Qt's macros are hidden until the end of this file.
 
 #include <perdure/config.hpp>
+#include <perdure/detail/new_shared.hpp>
 #include <perdure/durable/detail/problem_list.hpp>
 #include <perdure/durable/detail/state_engine.hpp>
 #include <perdure/error.hpp>
@@ -45,7 +46,7 @@ public:
           state_(std::move(state)),
           peers_(std::move(peers)),
           core_(r, voters, group.options()),
-          backups_(std::make_shared<admin_backups>(group.world(), state_))
+          backups_(new_shared<admin_backups>(group.world(), state_))
     {
     }
 

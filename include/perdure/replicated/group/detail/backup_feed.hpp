@@ -6,6 +6,8 @@
 
 #include <perdure/bytes/codec.hpp>
 #include <perdure/detail/fields.hpp>
+#include <perdure/detail/fifo.hpp>
+#include <perdure/detail/new_shared.hpp>
 #include <perdure/detail/shared_function.hpp>
 #include <perdure/durable/detail/committed_log.hpp>
 #include <perdure/replicated/consensus/detail/replica_core.hpp>
@@ -58,8 +60,8 @@ public:
     }
     std::shared_ptr<committed_reader> follow(position from, shared_function<void()> wake) override
     {
-        std::erase_if(readers_, [](auto const& r) { return r.expired(); });
-        auto made = std::make_shared<reader>(*this, older_.follow(from, std::move(wake)));
+        readers_.erase_if([](auto const& r) { return r.expired(); });
+        auto made = new_shared<reader>(*this, older_.follow(from, std::move(wake)));
         readers_.push_back(made);
         return made;
     }
@@ -133,7 +135,7 @@ private:
     older_entries& older_;
     std::size_t kept_max_;
     shared_function<void()> step_;
-    std::vector<std::weak_ptr<reader>> readers_;
+    fifo<std::weak_ptr<reader>> readers_;
 };
 
 } // namespace perdure::detail

@@ -4,16 +4,11 @@
 #ifndef PERDURE_REPLICATED_GROUP_DETAIL_FORMS_FILE_HPP
 #define PERDURE_REPLICATED_GROUP_DETAIL_FORMS_FILE_HPP
 
-#include <perdure/detail/hide_qt_macros.hpp>
-// Qt's macros are hidden until the end of this file.
-
+#include <perdure/detail/shared_function.hpp>
 #include <perdure/error.hpp>
 #include <perdure/world/detail/small_file.hpp>
 
-#include <boost/asio/bind_executor.hpp>
-
 #include <cstddef>
-#include <functional>
 #include <memory>
 #include <string>
 #include <utility>
@@ -36,19 +31,18 @@ public:
     {
         if (std::exchange(writing_, true))
             return void(next_ = std::move(bytes));
-        world_.async_file_job(
+        world_.file_job(
             [directory = directory_, bytes = std::move(bytes)](auto& files, error_code& ec) {
                 write_small_file(files, directory, "forms", bytes, ec);
             },
-            asio::bind_executor(world_.get_executor(), [self = this->shared_from_this()](
-                                                           error_code) { self->written(); }));
+            [self = this->shared_from_this()](error_code) { self->written(); });
     }
 
     /// No write follows the one in flight.
     void stop() noexcept { next_.clear(); }
 
     /// Calls `f` as soon as no write is in flight.
-    void when_idle(std::function<void()> f)
+    void when_idle(shared_function<void()> f)
     {
         if (writing_)
             idle_ = std::move(f);
@@ -70,11 +64,9 @@ private:
     std::string directory_;
     bool writing_ = false;
     std::vector<std::byte> next_;
-    std::function<void()> idle_;
+    shared_function<void()> idle_;
 };
 
 } // namespace perdure::detail
-
-#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -6,6 +6,7 @@
 
 #include <perdure/detail/invariant.hpp>
 #include <perdure/detail/life_cycle.hpp>
+#include <perdure/detail/new_shared.hpp>
 #include <perdure/durable/record.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/consensus/detail/replica_core.hpp>
@@ -66,7 +67,7 @@ public:
     group_core(replicated_options const& options, std::uint64_t random)
         : options_(options),
           random_(random),
-          shared_replica_(std::make_shared<replica_core>(
+          shared_replica_(new_shared<replica_core>(
               options.consensus, random, delay_limits{.spare_entries = options.spare_delay}))
     {
         [[maybe_unused]] auto const ec = life_.begin_opening();

@@ -4,9 +4,6 @@
 #ifndef PERDURE_REPLICATED_GROUP_DETAIL_GROUP_LOG_HPP
 #define PERDURE_REPLICATED_GROUP_DETAIL_GROUP_LOG_HPP
 
-#include <perdure/detail/hide_qt_macros.hpp>
-// Qt's macros are hidden until the end of this file.
-
 #include <perdure/durable/detail/command_log.hpp>
 #include <perdure/durable/detail/state_directory.hpp>
 #include <perdure/error.hpp>
@@ -17,8 +14,6 @@
 #include <perdure/replicated/group/detail/log_place.hpp>
 #include <perdure/replicated/group/detail/member_parts.hpp>
 #include <perdure/world/detail/small_file.hpp>
-
-#include <boost/asio/bind_executor.hpp>
 
 #include <cstddef>
 #include <cstdint>
@@ -225,9 +220,7 @@ private:
     template <class Job, class F>
     void file_job(Job job, F f)
     {
-        parts_.world.async_file_job(
-            std::move(job),
-            asio::bind_executor(parts_.world.get_executor(), unless_stopped(std::move(f))));
+        parts_.world.file_job(std::move(job), unless_stopped(std::move(f)));
     }
 
     /// A directory keeps the kind of log that it has. Only a new one follows the options.
@@ -321,7 +314,5 @@ private:
 };
 
 } // namespace perdure::detail
-
-#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -7,6 +7,7 @@
 #include <perdure/detail/hide_qt_macros.hpp>
 // Qt's macros are hidden until the end of this file.
 
+#include <perdure/detail/new_shared.hpp>
 #include <perdure/detail/wall_time.hpp>
 #include <perdure/durable/detail/command_log.hpp>
 #include <perdure/durable/detail/durable_image.hpp>
@@ -30,7 +31,6 @@
 #include <perdure/world/detail/alarm.hpp>
 #include <perdure/world/detail/runner.hpp>
 
-#include <boost/asio/bind_executor.hpp>
 #include <boost/asio/error.hpp>
 
 #include <algorithm>
@@ -65,7 +65,7 @@ public:
         : base(world),
           parts_(world, std::move(options), std::move(codec), *this),
           trials_(std::move(trials)),
-          store_(std::make_shared<exchanged_snapshots<World>>(
+          store_(new_shared<exchanged_snapshots<World>>(
               world, parts_.options.directory + "/snapshots", parts_.options.storage.snapshots)),
           linger_(world)
     {
@@ -101,10 +101,10 @@ public:
     std::shared_ptr<replicated_group> serve(std::weak_ptr<state_engine> const& state)
     {
         operations_.attach(this->weak_from_this(), state);
-        admin_ = std::make_shared<admin_service>(operations_, core_.consensus(), core_.voters(),
-                                                 state, parts_.peers);
-        clients_ = std::make_shared<client_service<World>>(parts_.world, state,
-                                                           core_.shared_consensus(), parts_.peers);
+        admin_ = new_shared<admin_service>(operations_, core_.consensus(), core_.voters(), state,
+                                           parts_.peers);
+        clients_ = new_shared<client_service<World>>(parts_.world, state, core_.shared_consensus(),
+                                                     parts_.peers);
         return {this->shared_from_this(), &operations_};
     }
 
@@ -256,7 +256,7 @@ private:
         auto const& log = *parts_.log->wal();
         if (!scan->cursor) {
             scan->from = (std::max)(scan->from, log.first_position());
-            scan->cursor = std::make_shared<record_cursor>(log, scan->from);
+            scan->cursor = new_shared<record_cursor>(log, scan->from);
         }
         scan->cursor->refresh(log);
         parts_.world.file_job(
@@ -323,8 +323,7 @@ private:
         end_services(f.ec);
         if (f.lingers) {
             linger_.expires_after(linger_time);
-            linger_.async_wait(asio::bind_executor(
-                this->executor_, [peers = parts_.peers](error_code) { peers->stop(); }));
+            linger_.wait([peers = parts_.peers](error_code) { peers->stop(); });
         } else {
             peers_.stop();
         }
@@ -393,8 +392,8 @@ private:
         });
         auto const timeout = (std::max)(10 * parts_.options.consensus.election_timeout,
                                         std::chrono::nanoseconds(std::chrono::seconds(1)));
-        exchange_ = std::make_shared<snapshot_exchange<World>>(parts_.world, store_, parts_.codec,
-                                                               trials_, timeout, std::move(c));
+        exchange_ = new_shared<snapshot_exchange<World>>(parts_.world, store_, parts_.codec,
+                                                         trials_, timeout, std::move(c));
     }
 
     // -- inputs

@@ -7,6 +7,7 @@
 #include <perdure/detail/hide_qt_macros.hpp>
 // Qt's macros are hidden until the end of this file.
 
+#include <perdure/detail/new_shared.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/group/detail/shared_link.hpp>
 #include <perdure/replicated/link/detail/make_peer_engine.hpp>
@@ -48,8 +49,7 @@ public:
           executor_(world_.get_executor()),
           options_(o.network),
           shared_(o.connections),
-          group_(
-              std::make_shared<linked_group>(linked_group{o.group, &listener, o.network.on_event}))
+          group_(new_shared<linked_group>(linked_group{o.group, &listener, o.network.on_event}))
     {
         auto const require = [&o](bool holds, std::string const& what) {
             if (!holds)
@@ -102,7 +102,7 @@ public:
     {
         auto l = std::static_pointer_cast<link>(shared_->link_.lock());
         if (!l || l->is_closed()) {
-            l = std::make_shared<link>(world_, *shared_->options_);
+            l = new_shared<link>(world_, *shared_->options_);
             l->engine().open(ec);
             ec = explained(ec, "shared connections that listen at " + options_.listen +
                                    "; choose a free port of this machine");
@@ -200,12 +200,13 @@ template <class World>
 std::shared_ptr<peer_engine> make_link_share(World const& world, replicated_options const& o,
                                              peer_listener& listener)
 {
-    return std::make_shared<link_share<World>>(world, o, listener);
+    return new_shared<link_share<World>>(world, o, listener);
 }
 
 /// The connections of a group: its own, or its share of those of several.
 template <class World>
-std::shared_ptr<peer_engine> make_group_peers(World const& world, std::same_as<replicated_options> auto const& o,
+std::shared_ptr<peer_engine> make_group_peers(World const& world,
+                                              std::same_as<replicated_options> auto const& o,
                                               peer_listener& listener)
 {
     if (o.connections)

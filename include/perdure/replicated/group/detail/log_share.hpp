@@ -7,6 +7,7 @@
 #include <perdure/detail/hide_qt_macros.hpp>
 // Qt's macros are hidden until the end of this file.
 
+#include <perdure/detail/new_shared.hpp>
 #include <perdure/durable/detail/durable_log.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/group/detail/log_place.hpp>
@@ -73,8 +74,8 @@ public:
               shared_function<void()> on_unreadable = {})
         : world_(std::move(world)),
           shared_(o.log),
-          user_(std::make_shared<log_user>(log_user{
-              std::move(place), o.group, o.storage.log.on_event, std::move(on_unreadable)}))
+          user_(new_shared<log_user>(log_user{std::move(place), o.group, o.storage.log.on_event,
+                                              std::move(on_unreadable)}))
     {
     }
     log_share(log_share const&) = delete;
@@ -208,7 +209,7 @@ private:
             options.type = shared_log_type;
             options.retention = {};
             options.waits_for_space = true;
-            shared_->engine_ = r = std::make_shared<runner>(world_, std::move(options));
+            shared_->engine_ = r = new_shared<runner>(world_, std::move(options));
         }
         if (r->executor() != world_.get_executor()) {
             user_->detail = "its shared log is open on another executor; give all groups the same";

@@ -4,6 +4,7 @@
 #ifndef PERDURE_REPLICATED_GROUP_DETAIL_MAKE_REPLICATED_ENGINE_HPP
 #define PERDURE_REPLICATED_GROUP_DETAIL_MAKE_REPLICATED_ENGINE_HPP
 
+#include <perdure/detail/new_shared.hpp>
 #include <perdure/durable/detail/durable_image.hpp>
 #include <perdure/durable/detail/snapshot_trials.hpp>
 #include <perdure/durable/detail/state_runner.hpp>
@@ -34,12 +35,12 @@ replicated_engine make_replicated_engine(World const& world, replicated_options&
     wait_for_space(storage, "the log of this member");
     auto const watcher = watch_disk(storage);
     durable_codec codec{types, storage.archive, snapshot_layout::of_member()};
-    codec.types.beside = std::make_shared<std::map<std::string, durable_types>>();
+    codec.types.beside = new_shared<std::map<std::string, durable_types>>();
     auto const database = types.database ? types.database(world, storage, codec.types) : nullptr;
     auto const trials = try_snapshots(storage, codec, world.blocking_files());
-    auto const member = std::make_shared<group_runner<World>>(world, options, codec, trials);
-    auto const state = std::make_shared<state_runner<World>>(
-        world, storage, codec, std::make_shared<group_log<World>>(member),
+    auto const member = new_shared<group_runner<World>>(world, options, codec, trials);
+    auto const state = new_shared<state_runner<World>>(
+        world, storage, codec, new_shared<group_log<World>>(member),
         [member](durable_options const&) { return member->make_snapshots(); }, trials, database);
     *watcher = state;
     return {state, member->serve(state)};

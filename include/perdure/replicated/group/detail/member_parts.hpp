@@ -4,6 +4,7 @@
 #ifndef PERDURE_REPLICATED_GROUP_DETAIL_MEMBER_PARTS_HPP
 #define PERDURE_REPLICATED_GROUP_DETAIL_MEMBER_PARTS_HPP
 
+#include <perdure/detail/new_shared.hpp>
 #include <perdure/durable/detail/command_log.hpp>
 #include <perdure/durable/detail/durable_image.hpp>
 #include <perdure/durable/detail/durable_log.hpp>
@@ -41,7 +42,7 @@ struct member_parts {
           log(std::make_unique<durable_log_of<basic_wal<World>>>(world,
                                                                  member_log_options(options))),
           peers(make_group_peers(world, options, listener)),
-          forms(std::make_shared<forms_file<World>>(world, options.directory))
+          forms(new_shared<forms_file<World>>(world, options.directory))
     {
         // Health and metrics must watch the certificates that shared connections really use.
         options.network.security = peers->options().security;

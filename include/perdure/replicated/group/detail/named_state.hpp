@@ -7,6 +7,7 @@
 #include <perdure/detail/hide_qt_macros.hpp>
 // Qt's macros are hidden until the end of this file.
 
+#include <perdure/detail/new_shared.hpp>
 #include <perdure/detail/shared_function.hpp>
 #include <perdure/durable/detail/state_engine.hpp>
 #include <perdure/durable/detail/state_parts.hpp>
@@ -123,8 +124,8 @@ public:
         auto const caller = as_waiting(who, executor());
         if (has_ended())
             return caller->complete_all(errc::closed);
-        tell_change(errc::closed);                       // A listener may submit a last command.
-        auto const remaining = std::make_shared<int>(2); // One for the commands, one for the reads.
+        tell_change(errc::closed);                 // A listener may submit a last command.
+        auto const remaining = new_shared<int>(2); // One for the commands, one for the reads.
         auto const done = [weak = weak_from_this(), caller, remaining](error_code) {
             if (--*remaining != 0)
                 return;
@@ -198,7 +199,7 @@ replicated_engine make_named_state(World const&, replicated_engine const& group,
                                    std::string const& name, durable_types const& types)
 {
     group.group->start_own_calls(); // It is too late after an opening from before run() too.
-    auto const made = std::make_shared<named_state>(group.state);
+    auto const made = new_shared<named_state>(group.state);
     made->begin(name, types);
     return {made, group.group};
 }

@@ -4,8 +4,10 @@
 #ifndef PERDURE_REPLICATED_GROUP_DETAIL_OLDER_ENTRIES_HPP
 #define PERDURE_REPLICATED_GROUP_DETAIL_OLDER_ENTRIES_HPP
 
+#include <perdure/detail/fifo.hpp>
 #include <perdure/detail/id_map.hpp>
 #include <perdure/detail/invariant.hpp>
+#include <perdure/detail/new_shared.hpp>
 #include <perdure/detail/shared_function.hpp>
 #include <perdure/detail/shortage.hpp>
 #include <perdure/error.hpp>
@@ -120,7 +122,7 @@ public:
     /// Begins a stream for a backup. The replica keeps the entries that it lacks, as for a member.
     std::shared_ptr<entry_stream> follow(log_index from, shared_function<void()> wake)
     {
-        auto made = std::make_shared<entry_stream>();
+        auto made = new_shared<entry_stream>();
         made->first = from;
         made->wake = std::move(wake);
         backups_.push_back(made);
@@ -158,7 +160,7 @@ public:
         members_.erase_if([this](auto const& m) {
             return !m.second.is_reading && !replica_.streams_to(m.first);
         });
-        std::erase_if(backups_, [](auto const& weak) { return weak.expired(); });
+        backups_.erase_if([](auto const& weak) { return weak.expired(); });
         for (auto const& weak : backups_)
             if (auto const s = weak.lock(); s->wants_more)
                 read(*s, out);
@@ -234,7 +236,7 @@ private:
         if (s.is_reading || retry_at_ || !is_only_on_disk(s.end()))
             return;
         if (!s.scan || !s.scan->can_find(s.end()))
-            s.scan = std::make_shared<entry_scan>(entry_scan{
+            s.scan = new_shared<entry_scan>(entry_scan{
                 .disk = replica_.log().disk(), .from = positions_.find(s.end()), .next = s.end()});
         s.scan->committed = replica_.dropped_ballots();
         s.is_reading = true;
@@ -264,7 +266,7 @@ private:
     bool has_met_shortage_ = false; ///< Since the last step.
     std::optional<time_point> retry_at_; ///< After a shortage, no read begins before this time.
     id_map<member_id, entry_stream> members_; ///< The replica holds their entries.
-    std::vector<std::weak_ptr<entry_stream>> backups_;
+    fifo<std::weak_ptr<entry_stream>> backups_;
 };
 
 } // namespace perdure::detail

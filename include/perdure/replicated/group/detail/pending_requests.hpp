@@ -5,6 +5,7 @@
 #define PERDURE_REPLICATED_GROUP_DETAIL_PENDING_REQUESTS_HPP
 
 #include <perdure/detail/entry_memory.hpp>
+#include <perdure/detail/fifo.hpp>
 #include <perdure/detail/invariant.hpp>
 #include <perdure/durable/detail/decided_command.hpp>
 #include <perdure/error.hpp>
@@ -216,7 +217,7 @@ private:
 
     replica_core& replica_;
     std::deque<request> commands_, reads_;
-    std::deque<deferred_command> deferred_;
+    fifo<deferred_command> deferred_;
     std::size_t deferred_bytes_ = 0;
     configuration members_;
     log_index last_change_ = 0;

@@ -4,12 +4,12 @@
 #ifndef PERDURE_REPLICATED_GROUP_DETAIL_QUEUED_ENTRIES_HPP
 #define PERDURE_REPLICATED_GROUP_DETAIL_QUEUED_ENTRIES_HPP
 
+#include <perdure/detail/fifo.hpp>
 #include <perdure/replicated/consensus/ballot.hpp>
 #include <perdure/replicated/consensus/message.hpp>
 
 #include <algorithm>
 #include <cstdint>
-#include <deque>
 
 namespace perdure::detail {
 
@@ -33,12 +33,14 @@ public:
         // New entries need no search.
         if (queued_.empty() || next.first > highest(m.kind))
             return false;
-        return std::ranges::any_of(queued_, [&next](range const& r) {
+        for (auto const& r : queued_) {
             bool const is_leaders = r.kind == message_kind::accept || r.kind == message_kind::sync;
-            return (r.kind == next.kind || (next.kind == message_kind::learned && is_leaders)) &&
-                   r.attempt == next.attempt && r.disk == next.disk && r.boot == next.boot &&
-                   r.first <= next.first && next.first <= r.last;
-        });
+            if ((r.kind == next.kind || (next.kind == message_kind::learned && is_leaders)) &&
+                r.attempt == next.attempt && r.disk == next.disk && r.boot == next.boot &&
+                r.first <= next.first && next.first <= r.last)
+                return true;
+        }
+        return false;
     }
 
     /// @param queued  see channel_progress
@@ -74,7 +76,7 @@ private:
         return k == message_kind::submit ? highest_number_ : highest_index_;
     }
 
-    std::deque<range> queued_;
+    fifo<range> queued_;
     std::uint64_t highest_index_ = 0;
     std::uint64_t highest_number_ = 0;
 };

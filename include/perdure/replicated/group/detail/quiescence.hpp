@@ -182,8 +182,8 @@ private:
     std::chrono::nanoseconds configured_;
     std::shared_ptr<process_heartbeats const> heartbeats_;
     id_map<member_id, idle_point> connected_; ///< The connected peers, and their points.
-    idle_point last_{};                         ///< The log at the last step.
-    time_point moved_at_{};                     ///< When that last changed.
+    idle_point last_{};                       ///< The log at the last step.
+    time_point moved_at_{};                   ///< When that last changed.
     idle_point published_{};
     time_point confirmed_at_ = (time_point::min)();
 };

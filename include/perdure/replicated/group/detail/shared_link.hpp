@@ -10,6 +10,7 @@
 #include <perdure/bytes/codec.hpp>
 #include <perdure/detail/id_map.hpp>
 #include <perdure/detail/invariant.hpp>
+#include <perdure/detail/new_shared.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/group/detail/group_message.hpp>
 #include <perdure/replicated/link/detail/make_peer_engine.hpp>
@@ -256,7 +257,7 @@ private:
         if (std::exchange(is_sync_scheduled_, true))
             return;
         sync_timer_.expires_after({});
-        sync_timer_.async_wait([weak = this->weak_from_this()](error_code) {
+        sync_timer_.wait([weak = this->weak_from_this()](error_code) {
             if (auto const self = weak.lock())
                 self->sync();
         });
@@ -545,8 +546,8 @@ private:
     typename World::timer sync_timer_;
     bool is_sync_scheduled_ = false;
     alarm<World> heartbeat_alarm_;
-    std::shared_ptr<process_heartbeats> heartbeats_ = std::make_shared<process_heartbeats>();
-    std::map<std::string, group_ptr> groups_;      ///< The open groups.
+    std::shared_ptr<process_heartbeats> heartbeats_ = new_shared<process_heartbeats>();
+    std::map<std::string, group_ptr> groups_;    ///< The open groups.
     id_map<std::uint32_t, group_ptr> listening_; ///< The listening groups, by number.
     std::uint32_t last_number_ = 0;
     std::vector<group_ptr> receivers_; ///< The groups that received messages in this batch.

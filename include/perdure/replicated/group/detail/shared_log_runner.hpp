@@ -10,6 +10,7 @@
 #include <perdure/detail/fifo.hpp>
 #include <perdure/detail/id_map.hpp>
 #include <perdure/detail/invariant.hpp>
+#include <perdure/detail/new_shared.hpp>
 #include <perdure/detail/shared_function.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/group/detail/damaged_tail.hpp>
@@ -462,7 +463,7 @@ private:
 
             shared_function<void(position, stream_batch const&, std::size_t)> take;
             shared_function<bool()> continues;
-            std::shared_ptr<error_code> failed = std::make_shared<error_code>();
+            std::shared_ptr<error_code> failed = new_shared<error_code>();
         };
         BOOST_ASSERT(!is_scanning_);
         if (from == log()->next())
@@ -482,7 +483,7 @@ private:
     /// Reads the records of all members that may open, so that those which follow need no scan.
     void load()
     {
-        auto const wanted = std::make_shared<std::map<stream_id, stream_records>>();
+        auto const wanted = new_shared<std::map<stream_id, stream_records>>();
         auto from = index_.next();
         for (auto const& [id, s] : index_.streams()) {
             auto const owner = owners_.find(id);
@@ -594,7 +595,7 @@ private:
 
     void move(position_range range)
     {
-        auto const reached = std::make_shared<position>();
+        auto const reached = new_shared<position>();
         scan(
             range.first,
             [this, range, reached](position at, stream_batch const& batch, std::size_t) {

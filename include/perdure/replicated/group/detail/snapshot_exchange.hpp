@@ -7,6 +7,8 @@
 #include <perdure/bytes/crc32c.hpp>
 #include <perdure/detail/id_map.hpp>
 #include <perdure/detail/invariant.hpp>
+#include <perdure/detail/new_shared.hpp>
+#include <perdure/detail/shared_function.hpp>
 #include <perdure/durable/detail/durable_image.hpp>
 #include <perdure/durable/detail/snapshot_trials.hpp>
 #include <perdure/error.hpp>
@@ -20,7 +22,6 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
-#include <functional>
 #include <memory>
 #include <utility>
 #include <vector>
@@ -45,11 +46,11 @@ public:
     using store_type = exchanged_snapshots<World>;
 
     struct calls {
-        std::function<void(member_id to, std::vector<std::byte> message)> send;
+        shared_function<void(member_id to, std::vector<std::byte> message)> send;
         /// A snapshot was fetched and is stored here; null: that failed.
-        std::function<void(std::shared_ptr<durable_image>)> fetched;
+        shared_function<void(std::shared_ptr<durable_image>)> fetched;
         /// A member asks for a snapshot, and no stored one is suitable.
-        std::function<void(group_message::snapshot_ask const&)> wanted;
+        shared_function<void(group_message::snapshot_ask const&)> wanted;
     };
 
     /// @param timeout  the time that the other side may be silent
@@ -156,8 +157,8 @@ private:
         if (!served_ || !is_suitable(*served_, a))
             return open(to, a, may_wait);
         auto const offset = a.offset < served_->info().raw_size ? a.offset : 0;
-        auto const bytes = std::make_shared<std::vector<std::byte>>(snapshot_part_bytes);
-        world_.async_file_job(
+        auto const bytes = new_shared<std::vector<std::byte>>(snapshot_part_bytes);
+        world_.file_job(
             [store = store_, served = served_, bytes, offset](auto&, error_code& ec) {
                 bytes->resize(store->read_at(*served, offset, *bytes, ec));
                 return crc32c(*bytes);
@@ -187,7 +188,7 @@ private:
         BOOST_ASSERT(!incoming_ && p.offset == 0);
         index_ = p.index;
         size_ = p.size;
-        auto const image = std::make_shared<durable_image>();
+        auto const image = new_shared<durable_image>();
         incoming_ = store_->take([image, codec = codec_, trials = trials_](byte_source& source) {
             auto const bytes = source.rest();
             codec.decode(source, *image);
@@ -268,8 +269,7 @@ private:
     bool opening_ = false;
     log_index whole_ = 0; ///< The last stored snapshot without effects of later entries.
     id_map<member_id, request> awaits_opening_; ///< They came while `opening_` was set.
-    id_map<member_id, group_message::snapshot_ask>
-        awaits_snapshot_; ///< No stored one is suitable.
+    id_map<member_id, group_message::snapshot_ask> awaits_snapshot_; ///< No stored one is suitable.
     time_point release_at_{};
 };
 

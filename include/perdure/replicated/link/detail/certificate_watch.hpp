@@ -58,7 +58,8 @@ public:
     /// Appends the problems of the last look.
     void report(std::vector<health_problem>& out) const
     {
-        out.insert(out.end(), found_.begin(), found_.end());
+        for (auto const& problem : found_)
+            out.push_back(problem);
     }
 
 private:

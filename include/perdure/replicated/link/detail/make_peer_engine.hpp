@@ -4,6 +4,7 @@
 #ifndef PERDURE_REPLICATED_LINK_DETAIL_MAKE_PEER_ENGINE_HPP
 #define PERDURE_REPLICATED_LINK_DETAIL_MAKE_PEER_ENGINE_HPP
 
+#include <perdure/detail/new_shared.hpp>
 #include <perdure/replicated/link/detail/peer_network.hpp>
 
 namespace perdure::detail {
@@ -15,7 +16,7 @@ std::shared_ptr<peer_engine> make_peer_engine(World world, peer_link_options opt
     validate(options);
     if (options.security)
         world = world.with(options.security->over(world.streams()));
-    return std::make_shared<peer_network<World>>(std::move(world), std::move(options), listener);
+    return new_shared<peer_network<World>>(std::move(world), std::move(options), listener);
 }
 
 } // namespace perdure::detail

@@ -9,6 +9,7 @@
 
 #include <perdure/detail/id_map.hpp>
 #include <perdure/detail/invariant.hpp>
+#include <perdure/detail/new_shared.hpp>
 #include <perdure/replicated/link/detail/dial_schedule.hpp>
 #include <perdure/replicated/link/detail/peer_connection.hpp>
 #include <perdure/replicated/link/detail/peer_engine.hpp>
@@ -356,7 +357,7 @@ private:
             std::exchange(p.is_backing_off, true))
             return;
         p.redial_timer.expires_after(p.schedule.backoff(options_.retry_max, world_.entropy()));
-        p.redial_timer.async_wait([weak = this->weak_from_this(), id](error_code ec) {
+        p.redial_timer.wait([weak = this->weak_from_this(), id](error_code ec) {
             auto const self = weak.lock();
             if (ec || !self)
                 return;
@@ -828,7 +829,7 @@ private:
     {
         tick_timer_.expires_after(std::chrono::nanoseconds(options_.silence_max) /
                                   (silent_ticks_max + 1));
-        tick_timer_.async_wait([weak = this->weak_from_this()](error_code ec) {
+        tick_timer_.wait([weak = this->weak_from_this()](error_code ec) {
             auto const self = weak.lock();
             if (ec || !self || self->state_ == state::closed)
                 return;
@@ -899,8 +900,8 @@ private:
 
     connection_ptr make_connection(stream s) const
     {
-        auto c = std::make_shared<connection>(std::move(s), options_.message_bytes_max,
-                                              options_.waiting_bytes_max);
+        auto c = new_shared<connection>(std::move(s), options_.message_bytes_max,
+                                        options_.waiting_bytes_max);
         c->active_tick = tick_;
         return c;
     }
