@@ -8,6 +8,7 @@ with them, and with --seconds the time.
   tests/headers/cost.py --check         only the limits: every header of the pure parts, and the umbrella of each part;
                                         and that separate compilation keeps the engines out of public headers
   tests/headers/cost.py --programs      what the tutorials cost beside a program that uses Boost alone, and the bars
+  tests/headers/cost.py --against COMMIT...   what the tutorial's group costs with today's headers and with theirs
 
 A line counts when it is neither empty nor a directive. Limits: the headers of the ring and of the availability
 calculations (cores: no event loop) stay below 60 000 lines, but for the exceptions named below; and no header of ours
@@ -33,6 +34,7 @@ import re
 import statistics
 import subprocess
 import sys
+import tempfile
 
 root = pathlib.Path(__file__).resolve().parents[2]
 include = root / "include"
@@ -149,7 +151,7 @@ program_bars = {
 
 def compile_once(compiler: str, source: pathlib.Path, flags: list[str]) -> tuple[float, float]:
     """Seconds of the processor, and MB."""
-    pid = os.posix_spawnp(compiler, [compiler, "-std=c++20", "-I", str(include), *flags, "-c", str(source), "-o", os.devnull],
+    pid = os.posix_spawnp(compiler, [compiler, "-std=c++20", *flags, "-I", str(include), "-c", str(source), "-o", os.devnull],
                           os.environ)
     _, status, used = os.wait4(pid, 0)
     if status:
@@ -180,6 +182,23 @@ def programs(compiler: str, rounds: int) -> None:
         print(row)
 
 
+def against(compiler: str, commits: list[str], rounds: int) -> None:
+    """Medians of compiling the tutorial's group in turns, with the headers of each commit and of the checkout."""
+    with tempfile.TemporaryDirectory() as scratch:
+        trees = {commit: pathlib.Path(scratch, str(n)) for n, commit in enumerate(commits)}
+        for commit, tree in trees.items():
+            archive = subprocess.run(["git", "archive", f"{commit}:include"], cwd=root, stdout=subprocess.PIPE)
+            if archive.returncode:
+                raise SystemExit(f"--against: '{commit}' is no commit of this clone")
+            tree.mkdir()
+            subprocess.run(["tar", "x"], cwd=tree, input=archive.stdout, check=True)
+        trees["the checkout"] = include
+        source = root / "examples/1_tutorial/replicated.cpp"
+        spent = [[compile_once(compiler, source, ["-I", str(tree)]) for tree in trees.values()] for _ in range(rounds)]
+    for name, tries in zip(trees, zip(*spent)):
+        print(f"{name:<14} {statistics.median(s for s, _ in tries):>6.1f} s {statistics.median(m for _, m in tries):>6.0f} MB")
+
+
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--compiler", default="g++")
@@ -187,9 +206,12 @@ def main():
     parser.add_argument("--seconds", action="store_true")
     parser.add_argument("--check", action="store_true")
     parser.add_argument("--programs", action="store_true")
-    parser.add_argument("--rounds", type=int, default=3, help="of --programs, whose medians are printed")
+    parser.add_argument("--against", nargs="+", metavar="COMMIT")
+    parser.add_argument("--rounds", type=int, default=3, help="of --programs and --against, whose medians are printed")
     parser.add_argument("headers", nargs="*")
     options = parser.parse_args()
+    if options.against:
+        return against(options.compiler, options.against, options.rounds)
     if options.programs:
         return programs(options.compiler, options.rounds)
     every = sorted(p.relative_to(include).as_posix() for p in include.rglob("*.hpp")
