@@ -5,7 +5,6 @@
 #define PERDURE_REPLICATED_GROUP_SHARED_LOG_HPP
 
 #include <perdure/detail/bad_value.hpp>
-#include <perdure/detail/shared_function.hpp>
 #include <perdure/replicated/group/detail/shared_log_engine.hpp>
 #include <perdure/wal/options.hpp>
 
@@ -15,25 +14,6 @@
 #include <vector>
 
 namespace perdure {
-
-class any_world;
-struct replicated_options;
-
-namespace detail {
-
-class durable_log;
-struct log_place;
-template <class World>
-class log_share;
-
-using log_share_factory = std::unique_ptr<durable_log>(any_world const&, replicated_options const&,
-                                                       log_place const&,
-                                                       shared_function<void()> const&);
-template <class World>
-std::unique_ptr<durable_log> make_log_share(World const&, replicated_options const&,
-                                            log_place const&, shared_function<void()> const&);
-
-} // namespace detail
 
 /** One write-ahead log for several groups of a process, so that their commands share each sync.
  *
@@ -68,10 +48,10 @@ public:
      */
     template <class World = any_world>
     explicit shared_log(wal_options options)
-        : options_(std::move(options)), make_share_(&detail::make_log_share<World>)
+        : state_{&detail::make_log_share<World>, std::move(options)}
     {
-        validate(options_);
-        if (options_.read_only)
+        validate(state_.options);
+        if (state_.options.read_only)
             detail::throw_bad_value("wal_options::read_only", "true",
                                     "members write to a shared log");
     }
@@ -80,7 +60,7 @@ public:
     /// the log open. Linear in the number of groups.
     std::vector<std::string> unused() const
     {
-        auto const engine = engine_.lock();
+        auto const engine = state_.engine.lock();
         return engine ? engine->unused() : std::vector<std::string>();
     }
 
@@ -95,7 +75,7 @@ public:
      */
     bool forget(std::string const& group)
     {
-        auto const engine = engine_.lock();
+        auto const engine = state_.engine.lock();
         return engine && engine->forget(group);
     }
 
@@ -103,9 +83,7 @@ private:
     template <class>
     friend class detail::log_share;
 
-    wal_options options_;
-    detail::log_share_factory* make_share_;
-    std::weak_ptr<detail::shared_log_engine> engine_; ///< While a member uses it.
+    detail::shared_log_state state_;
 };
 
 } // namespace perdure

@@ -4,30 +4,13 @@
 #ifndef PERDURE_REPLICATED_LINK_SHARED_CONNECTIONS_HPP
 #define PERDURE_REPLICATED_LINK_SHARED_CONNECTIONS_HPP
 
+#include <perdure/replicated/link/detail/shared_connections_state.hpp>
 #include <perdure/replicated/link/peer_link_options.hpp>
 
 #include <memory>
 #include <optional>
 
 namespace perdure {
-
-class any_world;
-struct replicated_options;
-
-namespace detail {
-
-class peer_engine;
-class peer_listener;
-template <class World>
-class link_share;
-
-using link_share_factory = std::shared_ptr<peer_engine>(any_world const&, replicated_options const&,
-                                                        peer_listener&);
-template <class World>
-std::shared_ptr<peer_engine> make_link_share(World const&, replicated_options const&,
-                                             peer_listener&);
-
-} // namespace detail
 
 /** Multiplexes several groups (multi-Raft): they use one port, and one connection to each other
  *  process.
@@ -53,7 +36,7 @@ public:
     /// Opens no port before its first group opens.
     /// @tparam World  Never given. It keeps the engine out of programs that share no connections.
     template <class World = any_world>
-    constexpr shared_connections() noexcept : make_share_(&detail::make_link_share<World>)
+    shared_connections() noexcept : state_{&detail::make_link_share<World>}
     {
     }
 
@@ -61,9 +44,7 @@ private:
     template <class>
     friend class detail::link_share;
 
-    detail::link_share_factory* make_share_;
-    std::optional<peer_link_options> options_; ///< Set by the first group.
-    std::weak_ptr<void> link_;                 ///< A shared_link, while a group is open.
+    detail::shared_connections_state state_;
 };
 
 } // namespace perdure

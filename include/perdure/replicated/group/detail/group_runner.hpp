@@ -89,7 +89,7 @@ public:
     /// the snapshots need no lock, which would cost each group a file descriptor.
     void share_log(log_place const& place)
     {
-        auto& make_share = log_share<World>::factory_of(*parts_.options.log);
+        auto const make_share = log_share<World>::contents_of(*parts_.options.log).make_share;
         parts_.log = make_share(parts_.world, parts_.options, place, this->on_loop([this] {
             core_.on_unreadable();
             run_later();

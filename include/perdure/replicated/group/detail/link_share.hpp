@@ -12,7 +12,7 @@
 #include <perdure/replicated/group/detail/shared_link.hpp>
 #include <perdure/replicated/link/detail/make_peer_engine.hpp>
 #include <perdure/replicated/link/detail/peer_engine.hpp>
-#include <perdure/replicated/link/shared_connections.hpp>
+#include <perdure/replicated/link/detail/shared_connections_state.hpp>
 #include <perdure/world/detail/explained.hpp>
 
 #include <boost/asio/any_io_executor.hpp>
@@ -48,7 +48,7 @@ public:
         : world_(std::move(world)),
           executor_(world_.get_executor()),
           options_(o.network),
-          shared_(o.connections),
+          shared_(o.connections, &o.connections->state_),
           group_(new_shared<linked_group>(linked_group{o.group, &listener, o.network.on_event}))
     {
         auto const require = [&o](bool holds, std::string const& what) {
@@ -58,7 +58,7 @@ public:
                     "' shares its connections, so replicated_options::" + what);
         };
         require(!o.group.empty(), "group must name it");
-        auto& first = shared_->options_;
+        auto& first = shared_->options;
         if (!first) {
             first = options_;
             first->cluster = shared_cluster_name;
@@ -85,13 +85,12 @@ public:
     link_share& operator=(link_share const&) = delete;
     ~link_share() override { stop(); }
 
-    /// Groups create their share through this, so that they do not compile it.
-    static link_share_factory& factory_of(shared_connections const& c) { return *c.make_share_; }
-
+    /// @param c  a shared_connections
+    static shared_connections_state const& contents_of(auto const& c) { return c.state_; }
     /// The options of the first group; the defaults if there is none yet.
-    static peer_link_options options_of(shared_connections const& c)
+    static peer_link_options options_of(auto const& c)
     {
-        return c.options_.value_or(peer_link_options());
+        return contents_of(c).options.value_or(peer_link_options());
     }
 
     asio::any_io_executor const& executor() const noexcept override { return executor_; }
@@ -100,9 +99,9 @@ public:
 
     void open(error_code& ec) override
     {
-        auto l = std::static_pointer_cast<link>(shared_->link_.lock());
+        auto l = std::static_pointer_cast<link>(shared_->link.lock());
         if (!l || l->is_closed()) {
-            l = new_shared<link>(world_, *shared_->options_);
+            l = new_shared<link>(world_, *shared_->options);
             l->engine().open(ec);
             ec = explained(ec, "shared connections that listen at " + options_.listen +
                                    "; choose a free port of this machine");
@@ -117,7 +116,7 @@ public:
                                "' is open already; give each group or client another name, or its "
                                "own connections");
         if (!ec)
-            shared_->link_ = link_ = std::move(l);
+            shared_->link = link_ = std::move(l);
     }
     void close() override
     {
@@ -191,7 +190,7 @@ private:
     World world_;
     asio::any_io_executor executor_;
     peer_link_options options_;
-    std::shared_ptr<shared_connections> shared_;
+    std::shared_ptr<shared_connections_state> shared_;
     std::shared_ptr<linked_group> group_;
     std::shared_ptr<link> link_; ///< From open() to stop().
 };
@@ -210,7 +209,7 @@ std::shared_ptr<peer_engine> make_group_peers(World const& world,
                                               peer_listener& listener)
 {
     if (o.connections)
-        return link_share<World>::factory_of(*o.connections)(world, o, listener);
+        return link_share<World>::contents_of(*o.connections).make_share(world, o, listener);
     return make_peer_engine(world, o.network, listener);
 }
 

@@ -11,8 +11,8 @@
 #include <perdure/durable/detail/durable_log.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/group/detail/log_place.hpp>
+#include <perdure/replicated/group/detail/shared_log_engine.hpp>
 #include <perdure/replicated/group/detail/shared_log_runner.hpp>
-#include <perdure/replicated/group/shared_log.hpp>
 #include <perdure/world/detail/run_on.hpp>
 
 #include <boost/asio/error.hpp>
@@ -61,19 +61,19 @@ public:
         };
         require(!o.group.empty(), "group must name its group");
         require(!o.storage.log.read_only, "storage.log.read_only must be false");
-        require(!o.storage.log.packing.encryption || o.log->options_.packing.encryption,
+        require(!o.storage.log.packing.encryption || o.log->state_.options.packing.encryption,
                 "storage.log.packing would not encrypt its records; give the shared_log the "
                 "encryption too");
     }
 
-    /// Members create their share through this, so that they do not compile it.
-    static log_share_factory& factory_of(shared_log const& log) { return *log.make_share_; }
+    /// @param log  a shared_log
+    static shared_log_state const& contents_of(auto const& log) { return log.state_; }
 
     /// @param on_unreadable  asks the member to write its records again, and to trim the old ones.
     log_share(World world, std::same_as<replicated_options> auto const& o, log_place place,
               shared_function<void()> on_unreadable = {})
         : world_(std::move(world)),
-          shared_(o.log),
+          shared_(o.log, &o.log->state_),
           user_(new_shared<log_user>(log_user{std::move(place), o.group, o.storage.log.on_event,
                                               std::move(on_unreadable)}))
     {
@@ -203,13 +203,13 @@ private:
 
     error_code join()
     {
-        auto r = std::static_pointer_cast<runner>(shared_->engine_.lock());
+        auto r = std::static_pointer_cast<runner>(shared_->engine.lock());
         if (!r) {
-            auto options = for_members(shared_->options_);
+            auto options = for_members(shared_->options);
             options.type = shared_log_type;
             options.retention = {};
             options.waits_for_space = true;
-            shared_->engine_ = r = new_shared<runner>(world_, std::move(options));
+            shared_->engine = r = new_shared<runner>(world_, std::move(options));
         }
         if (r->executor() != world_.get_executor()) {
             user_->detail = "its shared log is open on another executor; give all groups the same";
@@ -246,7 +246,7 @@ private:
     }
 
     World world_;
-    std::shared_ptr<shared_log> shared_;
+    std::shared_ptr<shared_log_state> shared_;
     std::shared_ptr<log_user> user_;
     std::shared_ptr<runner> runner_; ///< From open() to the end of close().
     std::weak_ptr<log_listener> listener_;
