@@ -31,6 +31,13 @@ manifest extended_example()
     return m;
 }
 
+manifest example_with_epochs()
+{
+    auto m = extended_example();
+    m.epochs.begin({7, 2, 1, 258});
+    return m;
+}
+
 /// Gives changed bytes a right checksum.
 void seal(std::vector<std::byte>& bytes)
 {
@@ -85,9 +92,19 @@ TEST_CASE("manifest: version 1.1 appends the newest segment", "[durable][format]
     CHECK(!m.is_ahead_of(4, 5));  // Cut back.
 }
 
+TEST_CASE("manifest: version 1.2 appends the epochs", "[durable][format]")
+{
+    auto const bytes = manifest_format::encode(example_with_epochs());
+    auto older = manifest_format::encode(extended_example());
+    older[10] = std::byte{2};
+    CHECK(hex(std::span(bytes).first(bytes.size() - 4)) ==
+          hex(std::span(older).first(older.size() - 4)) +
+              "01000000070000000000000002000000010000000201000000000000");
+}
+
 TEST_CASE("manifest: damage is noticed, and any bytes are safe to read", "[durable][format]")
 {
-    auto const good = manifest_format::encode(extended_example());
+    auto const good = manifest_format::encode(example_with_epochs());
     error_code ec;
     for (std::size_t i = 0; i != good.size(); ++i) {
         auto bytes = good;
@@ -113,12 +130,12 @@ TEST_CASE("manifest: damage is noticed, and any bytes are safe to read", "[durab
 TEST_CASE("manifest: a newer minor version is read, and a newer major one refused",
           "[durable][format]")
 {
-    auto bytes = manifest_format::encode(extended_example());
-    bytes[10] = std::byte{2};
+    auto bytes = manifest_format::encode(example_with_epochs());
+    bytes[10] = std::byte{3};
     bytes.resize(bytes.size() + 3);
     seal(bytes);
     error_code ec;
-    CHECK(manifest_format::decode(bytes, ec) == extended_example());
+    CHECK(manifest_format::decode(bytes, ec) == example_with_epochs());
     bytes[8] = std::byte{2};
     seal(bytes);
     manifest_format::decode(bytes, ec);

@@ -104,6 +104,49 @@ TEST_CASE("history: commands that a standby took alone are put aside", "[standby
     CHECK(m.at(1)->report.aside.front().positions == position_range{2, 2});
 }
 
+TEST_CASE("history: hellos follow the manifest, whatever happens to the copy of its epochs",
+          "[standby][sim]")
+{
+    std::string const fate = GENERATE("stale", "damaged", "missing", "alone");
+    CAPTURE(fate);
+    two_copies m;
+    m.close_standby();
+    auto& disk = m.cluster.disk("b");
+    auto const before = disk.contents("state/epochs");
+    m.open_alone();
+    CHECK(m.execute(0, 2, 1s) == errc::timed_out);
+    REQUIRE(!m.execute(1, 7));
+    if (fate == "stale")
+        disk.put("state/epochs", before);
+    else if (fate == "damaged")
+        disk.flip("state/epochs", 20);
+    else
+        m.remove(1, fate == "missing" ? "state/epochs" : "state/manifest");
+    m.restart(1);
+    CHECK(m.values(1) == commands{1, 2});
+    REQUIRE(m.at(1)->report.aside.size() == 1);
+    CHECK(m.at(1)->report.aside.front().positions == position_range{2, 2});
+    CHECK(disk.contents("state/epochs") == m.cluster.disk("a").contents("state/epochs"));
+}
+
+TEST_CASE("history: the manifest takes over the epochs of a released version", "[standby][sim]")
+{
+    two_copies m;
+    m.cluster.kill("a");
+    m.close_standby();
+    auto& disk = m.cluster.disk("b");
+    error_code ec;
+    auto epochs = standby_format::decode_file(disk.contents("state/epochs"), ec);
+    REQUIRE(!ec);
+    epochs.begin({7, 1, 5, 2});
+    disk.put("state/epochs", standby_format::encode_file(epochs));
+    for (int starts = 0; starts != 2; ++starts) {
+        m.restart(1);
+        CHECK(m.at(1)->copy->status().epoch == epochs.newest());
+        m.remove(1, "state/epochs");
+    }
+}
+
 TEST_CASE("history: a restart of the primary acknowledges nothing", "[standby][sim]")
 {
     two_copies m;

@@ -515,8 +515,7 @@ private:
                             "manifest to give up the lost commands";
             return errc::acknowledged_data_lost;
         }
-        if (newest >= stored.end.sequence && opened_at_ > stored.end.durable)
-            m.end = stored.end;
+        m.end = stored.end_within(newest, opened_at_ - 1);
         return {};
     }
 

@@ -5,36 +5,44 @@
 #define PERDURE_DURABLE_DETAIL_EPOCHS_FILE_HPP
 
 #include <perdure/durable/detail/epochs.hpp>
-#include <perdure/durable/detail/manifest.hpp>
 #include <perdure/error.hpp>
 #include <perdure/wal/position.hpp>
 #include <perdure/world/detail/small_file.hpp>
 
-#include <boost/system/errc.hpp>
-
+#include <cstddef>
 #include <cstdint>
+#include <span>
 #include <string>
+#include <vector>
 
-// The file `epochs` in a state's directory. Functions that take `Files` block.
+// The file `epochs` in a state's directory. Released versions know only this file, so it has a copy
+// of the manifest's epochs. Its minor version shows whether one of them has replaced that copy.
 namespace perdure::detail::epochs_file {
 
+inline constexpr char name[] = "epochs";
+inline constexpr std::size_t minor_offset = standby_format::magic.size() + 2;
+
+inline std::vector<std::byte> encode_copy(epoch_history const& h)
+{
+    auto file = standby_format::encode_file(h);
+    file[minor_offset] = std::byte{1};
+    auto const checked = std::span(file).first(file.size() - 4);
+    store_little(file.data() + checked.size(), crc32c(checked));
+    return file;
+}
+
+/// @param file  sound
+inline bool is_copy(std::span<std::byte const> file)
+{
+    return file[minor_offset] != std::byte{0};
+}
+
+/// Writes the file as released versions do, so the next opening takes it into the manifest. Blocks.
 template <class Files>
 void write_epochs(Files& files, std::string const& directory, epoch_history const& h,
                   error_code& ec)
 {
-    write_small_file(files, directory, "epochs", standby_format::encode_file(h), ec);
-}
-
-/// Empty if there is no file.
-template <class Files>
-epoch_history read_epochs(Files& files, std::string const& directory, error_code& ec)
-{
-    auto const bytes = read_small_file(files, directory + "/epochs", ec);
-    if (ec == boost::system::errc::no_such_file_or_directory) {
-        ec = {};
-        return {};
-    }
-    return ec ? epoch_history() : standby_format::decode_file(bytes, ec);
+    write_small_file(files, directory, name, standby_format::encode_file(h), ec);
 }
 
 /// The history of a copy whose log ends before `next`. The copy may get other records from there on
@@ -47,28 +55,6 @@ inline epoch_history forked(epoch_history history, position next, std::uint64_t 
     if (!history.empty())
         history.begin(e);
     return history;
-}
-
-/// The life in which an opening writes its own commands, with or without a primary.
-inline std::uint32_t life_of(history_mark const& opening) noexcept
-{
-    return static_cast<std::uint32_t>(opening.id >> 32);
-}
-
-/// Begins that life, so that those commands cannot pass for an earlier writer's. A directory without
-/// the file has no standbys, and one with a damaged file gets none.
-template <class Files>
-void begin_life(Files& files, std::string const& directory, history_mark const& opening,
-                error_code& ec)
-{
-    auto history = read_epochs(files, directory, ec);
-    if (ec == condition::corruption)
-        ec = {};
-    auto const newest = history.newest();
-    if (history.empty() || newest.life == life_of(opening))
-        return;
-    history.begin({newest.number, newest.primary, life_of(opening), opening.first});
-    write_epochs(files, directory, history, ec);
 }
 
 } // namespace perdure::detail::epochs_file

@@ -7,6 +7,7 @@
 #include <perdure/bytes/codec.hpp>
 #include <perdure/bytes/crc32c.hpp>
 #include <perdure/durable/detail/command_alternatives.hpp>
+#include <perdure/durable/detail/epochs.hpp>
 #include <perdure/error.hpp>
 #include <perdure/wal/detail/end_note.hpp>
 #include <perdure/wal/format.hpp>
@@ -28,15 +29,21 @@ namespace perdure::detail {
 struct history_mark {
     position first = 1;
     std::uint64_t id = 0; ///< Random, and not 0.
+
+    /// The life in which the opening writes its own commands, with or without a primary.
+    std::uint32_t life() const noexcept { return static_cast<std::uint32_t>(id >> 32); }
     friend bool operator==(history_mark const&, history_mark const&) = default;
 };
 
-/* The identity of the data in a state's directory: docs/formats/durable.md.
+/* The identity and the history of the data in a state's directory: docs/formats/durable.md.
  *
  * The log's id distinguishes unrelated logs, but not two copies of one directory that took
  * different commands. Any opening may begin such a fork, because a disk can be set back while the
  * state is closed. So each opening draws a mark. Two copies have the same records up to a position
  * if they have the same mark there. PostgreSQL's timelines work in the same way.
+ *
+ * A standby has its primary's records under its own marks. So hellos compare the epochs, which name
+ * the opening that first wrote each record.
  *
  * Invariant: the marks' positions rise.
  */
@@ -58,6 +65,8 @@ struct manifest {
     end_note end{};
     /// Every standby has said that it reads tombstones, and none has taken that back.
     bool standbys_read_tombstones = false;
+    /// They change while the state is open, so ask state_directory::read_epochs().
+    epoch_history epochs{};
 
     /// The mark under which a record was written. 0: the record is older than all marks.
     std::uint64_t mark_at(position at) const noexcept
@@ -79,11 +88,25 @@ struct manifest {
         history.push_back(mark);
     }
 
+    /// Notes that the newest opening takes commands, which must not pass for an earlier writer's.
+    void begin_life()
+    {
+        auto const& opening = history.back();
+        if (auto const e = epochs.newest(); !epochs.empty() && e.life != opening.life())
+            epochs.begin({e.number, e.primary, opening.life(), opening.first});
+    }
+
     /// Whether a log has lost the newest segment. A log that was cut back has a newer one, and a
     /// converted log has other segments but all records.
     bool is_ahead_of(std::uint64_t newest_segment, position last) const noexcept
     {
         return newest_segment < end.sequence && last < end.durable;
+    }
+
+    /// The note of the end, if it still holds for such a log.
+    end_note end_within(std::uint64_t newest_segment, position last) const noexcept
+    {
+        return newest_segment >= end.sequence && last >= end.durable ? end : end_note();
     }
 
     /// For a copy, whose log is written anew in one directory.
@@ -100,7 +123,7 @@ namespace manifest_format {
 
 inline constexpr std::string_view magic = "PERDUREM";
 inline constexpr std::uint16_t major_version = 1;
-inline constexpr std::uint16_t minor_version = 1;
+inline constexpr std::uint16_t minor_version = 2;
 
 /// `Manifest` is a template parameter, so that merely including this header costs nothing.
 template <class Manifest>
@@ -111,7 +134,8 @@ std::vector<std::byte> encode(Manifest const& m)
     out.bytes(as_bytes(magic));
     out.u16(major_version);
     bool const is_extended = m.end != end_note() || m.standbys_read_tombstones;
-    out.u16(is_extended ? minor_version : std::uint16_t{0});
+    auto const minor = m.epochs.empty() ? std::uint16_t{is_extended} : minor_version;
+    out.u16(minor);
     out.u8(static_cast<std::uint8_t>(m.of));
     out.u64(m.log.high);
     out.u64(m.log.low);
@@ -123,11 +147,13 @@ std::vector<std::byte> encode(Manifest const& m)
         out.u64(mark.first);
         out.u64(mark.id);
     }
-    if (is_extended) {
+    if (minor >= 1) {
         out.u64(m.end.sequence);
         out.u64(m.end.durable);
         out.u8(m.standbys_read_tombstones ? 1 : 0);
     }
+    if (minor >= 2)
+        m.epochs.encode(bytes);
     out.u32(crc32c(bytes));
     return bytes;
 }
@@ -150,7 +176,7 @@ Manifest decode(std::span<std::byte const> bytes, error_code& ec)
         ec = errc::unsupported_version;
         return {};
     }
-    bool const is_extended = in.u16() != 0; // A newer minor version only appends fields.
+    auto const minor = in.u16(); // A newer minor version only appends fields.
     Manifest m;
     m.of = static_cast<manifest::kind>(in.u8());
     m.log.high = in.u64();
@@ -169,10 +195,12 @@ Manifest decode(std::span<std::byte const> bytes, error_code& ec)
         before = mark.first;
         m.history.push_back(mark);
     }
-    if (is_extended) {
+    if (minor >= 1) {
         m.end = {in.u64(), in.u64()};
         m.standbys_read_tombstones = in.u8() == 1;
     }
+    if (minor >= 2)
+        m.epochs = epoch_history::decode(in);
     if (in.ok())
         return m;
     ec = errc::malformed;

@@ -6,6 +6,7 @@
 
 #include <perdure/bytes/codec.hpp>
 #include <perdure/durable/detail/command_alternatives.hpp>
+#include <perdure/durable/detail/epochs_file.hpp>
 #include <perdure/durable/detail/manifest.hpp>
 #include <perdure/durable/detail/skipped_commands.hpp>
 #include <perdure/durable/detail/snapshot_files.hpp>
@@ -36,7 +37,7 @@ namespace perdure::detail {
  *     log/         the log. Its lock is the lock of the whole directory
  *     snapshots/
  *     database/    see database_files
- *     epochs       the primaries of the log, if it has standbys
+ *     epochs       a copy of the manifest's epochs: see epochs_file
  *     backups      the backups that have this history
  *     moved        async_found_group has given the state to a group, so it takes no commands
  *     copy/        a state that will replace this one. See finish_switch() for `ready` and `moving`
@@ -151,6 +152,43 @@ public:
             write_manifest(files, changed, false, ec);
     }
 
+    /// The manifest's epochs. The file `epochs` counts only if the manifest has none, or if a
+    /// released version has written it since. Empty if the log has never had a primary.
+    template <class Files>
+    epoch_history read_epochs(Files& files, error_code& ec) const
+    {
+        error_code damaged;
+        auto const bytes = read(files, manifest_name, ec);
+        auto own = bytes ? manifest_format::decode(*bytes, damaged).epochs : epoch_history();
+        auto const file = ec ? std::nullopt : read(files, epochs_file::name, ec);
+        if (!file)
+            return own;
+        auto other = standby_format::decode_file(*file, ec);
+        if (own.empty() || (ec ? ec != condition::corruption : !epochs_file::is_copy(*file)))
+            return other;
+        ec = {};
+        return own;
+    }
+
+    /// Call it before the manifest gets these epochs, so that their copy is never older.
+    template <class Files>
+    void copy_epochs(Files& files, epoch_history const& epochs, error_code& ec) const
+    {
+        ec = {};
+        if (!epochs.empty())
+            write_small_file(files, root_, epochs_file::name, epochs_file::encode_copy(epochs), ec);
+    }
+
+    /// No record may be on its way to the log, because history_witness changes the manifest too.
+    template <class Files>
+    void store_epochs(Files& files, epoch_history const& epochs, error_code& ec) const
+    {
+        copy_epochs(files, epochs, ec);
+        if (!ec)
+            update_manifest(
+                files, [&](manifest& m) { m.epochs = epochs; }, ec);
+    }
+
     /// Adds the alternatives of another copy's commands that the manifest lacks, because the log
     /// will get such records.
     template <class Files>
@@ -214,6 +252,8 @@ public:
         BOOST_ASSERT(m.history.empty());
         extend(m.commands, read_identity(files, ec).commands);
         m.second_directory = second_;
+        if (!ec)
+            copy().copy_epochs(files, m.epochs, ec);
         if (!ec)
             copy().write_manifest(files, m, true, ec);
     }

@@ -8,7 +8,6 @@
 #include <perdure/detail/new_shared.hpp>
 #include <perdure/detail/shared_function.hpp>
 #include <perdure/durable/detail/command_log.hpp>
-#include <perdure/durable/detail/epochs_file.hpp>
 #include <perdure/durable/detail/failure_history.hpp>
 #include <perdure/durable/detail/history_witness.hpp>
 #include <perdure/durable/detail/state_directory.hpp>
@@ -160,10 +159,18 @@ private:
 
     history_witness::save_function manifest_job() const
     {
-        return [directory = directory(), m = parts_.manifest, life = own_life_, skipped = skipped_,
+        return [directory = directory(), opened = parts_.manifest, follows = follows_, skipped = skipped_,
                 with_commands = commands_changed_](any_files& files, error_code& ec) {
-            if (life)
-                epochs_file::begin_life(files, directory.root(), *life, ec);
+            auto m = opened;
+            if (m.of == manifest::kind::alone) {
+                // On a full disk, this job may run after a primary has begun its epoch.
+                m.epochs = directory.read_epochs(files, ec);
+                if (!follows)
+                    m.begin_life();
+                // Without sound epochs, a state works but gets no standbys.
+                if (!ec || ec == condition::corruption)
+                    directory.copy_epochs(files, m.epochs, ec);
+            }
             if (!ec && skipped)
                 write_small_file(files, directory.root(), skipped_commands::name, *skipped, ec);
             if (!ec)
@@ -327,8 +334,6 @@ private:
             m.type = stored_.manifest->type;
         if (auto const ec = parts_.log->identify(stored_.manifest, m, report_))
             return end(ec);
-        if (!follows_ && !m.history.empty())
-            own_life_ = m.history.back();
         if (parts_.options.log.read_only)
             return start();
         parts_.log->begin_writing(report_, then("/log", [this] { write_manifest(); }));
@@ -383,7 +388,6 @@ private:
     durable_report& report_ = recovery_.report;
     state_directory::identity stored_;
     bool follows_ = false;
-    std::optional<history_mark> own_life_;          ///< Nothing for a standby or a member.
     std::optional<std::vector<std::byte>> skipped_; ///< That file, if it must be written.
     bool commands_changed_ = false;
     bool manifest_is_unsaved_ = false;

@@ -310,7 +310,7 @@ private:
     void describe(any_files& files, manifest const& state, position last, error_code& ec)
     {
         manifest_.state = state;
-        auto epochs = standby_disk::read_epochs(files, source_.directory.root(), ec);
+        auto epochs = source_.is_member ? epoch_history() : source_.directory.read_epochs(files, ec);
         if (!ec)
             manifest_.epochs = std::move(epochs);
         else if (ec == condition::corruption) // The stored ones are better than none.

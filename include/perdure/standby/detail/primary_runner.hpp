@@ -199,20 +199,20 @@ private:
         primary_core::log_facts facts{
             wal()->id(), wal()->next_position() - 1, {}, guards_of(state_->manifest())};
         primary_epoch const epoch{options_.lease.epoch(), options_.self,
-                                  epochs_file::life_of(state_->manifest().history.back())};
+                                  state_->manifest().history.back().life()};
         auto const next = facts.last + 1;
         world_.file_job(
-            [directory = state_->directory(), epoch, opened = log->opened_at(),
+            [in = state_directory(state_->directory()), epoch, opened = log->opened_at(),
              next](any_files& files, error_code& failed) {
                 // A promoted standby has changed the file since its state read it.
                 auto const stored =
-                    state_directory(directory).read_identity(files, failed).manifest;
+                    in.read_identity(files, failed).manifest;
                 auto history =
-                    failed ? epoch_history() : standby_disk::read_epochs(files, directory, failed);
+                    failed ? epoch_history() : in.read_epochs(files, failed);
                 if (!failed)
                     failed = begin_incarnation(history, epoch, opened, next);
                 if (!failed)
-                    standby_disk::write_epochs(files, directory, history, failed);
+                    in.store_epochs(files, history, failed);
                 return std::pair(history, stored && stored->standbys_read_tombstones);
             },
             on_loop([this, facts = std::move(facts)](

@@ -206,12 +206,13 @@ private:
 
     void write_identity(std::uint64_t salt, error_code& ec)
     {
-        manifest_->state.forget_segments();
-        state_directory(draft_.root()).write_manifest(files_, manifest_->state, true, ec);
-        if (!ec && !manifest_->epochs.empty())
-            standby_disk::write_epochs(
-                files_, draft_.root(),
-                standby_disk::forked(manifest_->epochs, done_.records.last + 1, salt), ec);
+        auto& m = manifest_->state;
+        m.forget_segments();
+        m.epochs = epochs_file::forked(manifest_->epochs, done_.records.last + 1, salt);
+        state_directory const to(draft_.root());
+        to.copy_epochs(files_, m.epochs, ec);
+        if (!ec)
+            to.write_manifest(files_, m, true, ec);
     }
 
     /// Returns 0 if the manifest does not list the snapshot.

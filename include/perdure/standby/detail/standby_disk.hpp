@@ -15,9 +15,15 @@
 // The files of a state's directory that its copies need. These functions block.
 namespace perdure::detail::standby_disk {
 
-using epochs_file::forked, epochs_file::read_epochs, epochs_file::write_epochs;
+using epochs_file::forked, epochs_file::write_epochs;
 using snapshot_files::copy_file, snapshot_files::header_of, snapshot_files::name_of,
     snapshot_files::snapshot_file, snapshot_files::snapshots_in, snapshot_files::verify_chunks;
+
+template <class Files>
+epoch_history read_epochs(Files& files, std::string const& directory, error_code& ec)
+{
+    return state_directory(directory).read_epochs(files, ec);
+}
 
 /// Saves manifest::standbys_read_tombstones.
 template <class Files>

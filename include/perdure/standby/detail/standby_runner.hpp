@@ -305,7 +305,7 @@ private:
                 if (!ec)
                     in.finish_switch(files, ec);
                 if (!ec)
-                    epochs = standby_disk::read_epochs(files, in.root(), ec);
+                    epochs = in.read_epochs(files, ec);
                 return std::pair(epochs, !ec && in.has_log(files, ec));
             },
             [this](error_code ec, std::pair<epoch_history, bool> const& found) {
@@ -405,7 +405,7 @@ private:
                 if (!ec)
                     standby_disk::note_tombstones(files, in, e.guards.standbys_read_tombstones, ec);
                 if (!ec)
-                    standby_disk::write_epochs(files, in.root(), e.epochs, ec);
+                    in.store_epochs(files, e.epochs, ec);
             },
             input([this](error_code ec) { follower().on_epochs_stored(ec); }));
     }
@@ -414,7 +414,7 @@ private:
     {
         world_.file_job(
             [in = directory_, e](any_files& files, error_code& ec) {
-                standby_disk::write_epochs(files, in.root(), e.epochs, ec);
+                in.store_epochs(files, e.epochs, ec);
             },
             input([this, e](error_code ec) { core_.on_own_epoch_stored(ec, e.epochs, now()); }));
     }
@@ -494,6 +494,7 @@ private:
 
     void perform(standby_effect::open_copy_log e)
     {
+        e.identity.epochs = e.epochs;
         auto const log = directory_.copy().log_options(options_.storage.log);
         copy_job(
             [in = directory_, log, keys = options_.storage.snapshots.keys, e = std::move(e),
@@ -501,8 +502,6 @@ private:
                 files.sync_directory(in.copy().snapshots(), ec);
                 if (!ec)
                     snapshot_files::check_keys(files, in.copy().snapshots(), keys.get(), ec);
-                if (!ec)
-                    standby_disk::write_epochs(files, in.copy().root(), e.epochs, ec);
                 if (!ec)
                     in.write_copy_manifest(files, e.identity, ec);
                 if (!ec)
