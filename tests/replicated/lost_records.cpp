@@ -466,6 +466,40 @@ TEST_CASE("lost records: a member does not vouch for first entries that it has d
     CHECK(s.seen(3, 2).role == member_role::voter);
 }
 
+TEST_CASE("lost records: a member notices that its newest segments are gone with the lock file")
+{
+    site s(3);
+    s.result(s.execute(1, 1));
+    s.pass(1s);
+    s.crash(2);
+    auto const kept = s.log_end(2).first;
+    s.start(2);
+    s.pass(3s);
+    s.machines.isolate("3");
+    s.pass(3s);
+    auto const total = s.result(s.execute(1, 1000));
+    s.crash(2);
+    REQUIRE(s.log_end(2).first != kept);
+    auto& disk = s.machines.disk("2");
+    error_code ec;
+    for (auto const& path : disk.paths())
+        if (path.starts_with("state/log/") && path != kept)
+            simulation::disk_files(disk).remove(path, ec);
+    s.crash(3); // It forgets which start of member 2 it has seen.
+    s.machines.heal();
+    s.machines.isolate("1");
+    s.start(3);
+    for (int starts = 0; starts != 2; ++starts) {
+        s.start(2);
+        s.pass(3s);
+        REQUIRE(*s.wait(s.query(3)).ec == errc::unavailable);
+    }
+    s.machines.heal();
+    s.pass(5s);
+    CHECK(s.result(s.query(2)) == total);
+    CHECK(s.seen(3, 2).role == member_role::voter);
+}
+
 TEST_CASE("lost records: a lone member keeps its entries if a shared log may have lost its last")
 {
     site s(1, [](replicated_options& o) {

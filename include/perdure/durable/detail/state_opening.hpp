@@ -357,8 +357,10 @@ private:
     /// The log then saves the manifest before its first record. If it cannot, the runner tries later.
     void set_witness()
     {
-        auto unsaved = manifest_is_unsaved_ ? manifest_job() : history_witness::save_function();
-        if (parts_.log->set_witness(new_shared<history_witness>(directory(), std::move(unsaved))))
+        // A member has no marks, so its records need not wait.
+        bool const waits = manifest_is_unsaved_ && parts_.manifest.of == manifest::kind::alone;
+        auto unsaved = waits ? manifest_job() : history_witness::save_function();
+        if (parts_.log->set_witness(new_shared<history_witness>(directory(), std::move(unsaved))) && waits)
             manifest_is_unsaved_ = false;
     }
 

@@ -59,7 +59,7 @@ inline std::vector<std::byte> damaged_tail_note(std::uint64_t disk, std::uint32_
  *
  *  @param disk, boot  of the last intact record. The next start changes one of them, which makes
  *                     the file obsolete.
- *  @param is_known    A shared log has found one, or the whole log is gone.
+ *  @param is_known    A shared log has found one, or the manifest proves a loss.
  */
 template <class Files>
 tail_damage note_damaged_tail(Files& files, std::string const& directory,

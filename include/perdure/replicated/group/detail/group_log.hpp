@@ -81,7 +81,21 @@ public:
         has_lost_log_ = stored && report.log.outcome == recovery_outcome::created;
         m.of = manifest::kind::member;
         m.log = parts_.log->id();
+        if (auto* const own = parts_.log->wal(); own && stored && stored->log == m.log) {
+            auto const newest = log_access::engine(*own)->newest_segment();
+            auto const last = parts_.log->next_position() - 1;
+            has_lost_log_ = has_lost_log_ || stored->is_ahead_of(newest, last);
+            m.end = stored->end_within(newest, last);
+        }
         return {};
+    }
+
+    bool set_witness(std::shared_ptr<log_witness> const& witness) override
+    {
+        auto* const own = parts_.log->wal();
+        if (own)
+            log_access::engine(*own)->set_witness(witness);
+        return own != nullptr;
     }
 
     void begin_writing(durable_report& report, done_function done) override
@@ -304,7 +318,7 @@ private:
     std::shared_ptr<group_runner<World>> runner_;
     member_parts<World>& parts_ = runner_->parts();
     group_core& core_ = parts_.core;
-    bool has_lost_log_ = false; ///< The directory has had a log, and has none now.
+    bool has_lost_log_ = false; ///< The manifest proves that the log or its end is gone.
     backup_feed feed_{core_.shared_consensus(),
                       core_.results(),
                       core_.requests(),
