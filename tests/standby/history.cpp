@@ -315,3 +315,22 @@ TEST_CASE("history: the log's spare segment gives way to a snapshot", "[standby]
     m.restart(0);
     CHECK(m.values(0).size() == 50);
 }
+
+TEST_CASE("history: a standby of another log deposes no primary", "[standby][sim]")
+{
+    two_copies m;
+    m.close_standby();
+    m.cluster.kill("b");
+    epoch_history promoted;
+    promoted.begin({7, 2, 5, 1});
+    m.cluster.disk("b").put("state/epochs", standby_format::encode_file(promoted));
+    m.cluster.crash("a");
+    m.cluster.wipe("a");
+    m.leading.wait_for = standbys::none;
+    m.cluster.restart("a");
+    REQUIRE(m.opened(0));
+    m.cluster.restart("b");
+    m.cluster.run_for(5s);
+    CHECK(m.at(1)->failed == errc::wrong_log);
+    CHECK(!m.execute(0, 1));
+}

@@ -413,7 +413,9 @@ private:
 
     void take(member_id from, standby_format::hello const& m, time_point now)
     {
-        if (m.epochs.newest().deposes(epochs_.newest()))
+        // The epochs of another log say nothing about this one.
+        bool const is_stranger = m.log != log_id_ && m.log != wal_format::log_id();
+        if (!is_stranger && m.epochs.newest().deposes(epochs_.newest()))
             return fail(errc::deposed);
         standbys_[from] = {.session = m.session, .heard = now};
         reads_tombstones_[from] = m.reads_tombstones;

@@ -457,14 +457,14 @@ private:
     void take(standby_format::welcome const& m, standby_effect::shared_bytes const&)
     {
         session_.hear(now_);
-        if (auto const newest = epochs_.newest(); newest.deposes(m.epochs.newest())) {
-            note(errc::stale_epoch, "the primary has an older epoch than this copy knows");
-            return say(standby_format::refusal{0, newest.number, newest.primary});
-        }
         if (state_ && state_->log != m.log)
             return fail(errc::wrong_log, "the log in " + directory_ +
                                              " is another one than the primary's; name another "
                                              "directory, or move this one away");
+        if (auto const newest = epochs_.newest(); newest.deposes(m.epochs.newest())) {
+            note(errc::stale_epoch, "the primary has an older epoch than this copy knows");
+            return say(standby_format::refusal{0, newest.number, newest.primary});
+        }
         guards_ = guards_in(m);
         if (auto why = conflict(guards_, settings_.program); !why.empty())
             return fail(errc::wrong_type, std::move(why));
