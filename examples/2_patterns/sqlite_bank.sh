@@ -58,7 +58,7 @@ start $wiped
 
 bad=$("$bank" pay mistake ann bob 900)
 echo "a bad transfer at position $bad leaves ann $("$bank" balance ann) cents"
-eventually is_backed_up "$bad" # A backup lags by its interval, and a restore ends where the backup ends.
+eventually is_backed_up "$bad" # A backup lags by its interval, and a restore refuses a position that it lacks.
 "$ctl" restore backup restored --position $((bad - 1))
 check_books "ok ann|30 bob|1970 8|970"
 

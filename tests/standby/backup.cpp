@@ -43,6 +43,19 @@ struct small_backend : memory_backend {
     }
 };
 
+/// Cannot read one object.
+struct blind_backend : memory_backend {
+    std::string unreadable;
+
+    object find(std::string const& name, error_code& ec) const
+    {
+        auto found = memory_backend::find(name, ec);
+        if (name == unreadable)
+            ec = make_error_code(boost::system::errc::io_error);
+        return found;
+    }
+};
+
 /// What a durable state opened in a restored directory holds; nothing if it cannot be restored.
 struct restored {
     std::vector<std::uint64_t> values;
@@ -282,13 +295,15 @@ public:
                      how);
         return opened();
     }
-    /// The same in `bucket`.
-    error_code back_up_to_bucket()
+    template <class Backend>
+    error_code back_up_to(Backend backend)
     {
         copy.reset();
-        copy.emplace(cluster_.world_of("a"), *state, in_bucket(), how);
+        copy.emplace(cluster_.world_of("a"), *state, std::move(backend), how);
         return opened();
     }
+    /// The same in `bucket`.
+    error_code back_up_to_bucket() { return back_up_to(in_bucket()); }
     object_backend<test::local_client> in_bucket() const
     {
         return {test::local_client(bucket), {.take_over = true}};
@@ -304,7 +319,7 @@ public:
     }
     std::uint64_t now_ms() const
     {
-        return 1'000'000 + static_cast<std::uint64_t>(cluster_.now() / 1ms);
+        return clock_ms + static_cast<std::uint64_t>(cluster_.now() / 1ms);
     }
     /// Executes a command each second. Returns a time between the last one and the next.
     std::uint64_t work(int seconds)
@@ -314,6 +329,15 @@ public:
             run_for(1s);
         }
         return now_ms() - 500;
+    }
+    /// Takes snapshots, with commands before and after each.
+    void work_with_snapshots(int count)
+    {
+        for (; count != 0; --count) {
+            work(1);
+            snapshot();
+            work(1);
+        }
     }
     error_code opened()
     {
@@ -364,6 +388,7 @@ private:
     simulation::cluster cluster_{1};
 
 public:
+    std::uint64_t clock_ms = 1'000'000; ///< The wall clock at the start.
     durable_options options;
     backup_options how{.every = 10ms, .unix_time_ms = [this] { return now_ms(); }};
     std::shared_ptr<test::object_store> bucket = std::make_shared<test::object_store>();
@@ -433,6 +458,10 @@ TEST_CASE("backup: a state is taken back to a position and to a time", "[standby
     auto const all = restore(m.objects_);
     REQUIRE(all.values.size() > 100);
     CHECK(restore(m.objects_, {.last = 57}).values.size() == 57);
+    auto const last = all.report.records.last;
+    CHECK(restore(m.objects_, {.last = last + 1}).values == all.values);
+    CHECK(restore(m.objects_, {.last = last, .must_reach_last = true}).values == all.values);
+    CHECK(restore(m.objects_, {.last = last + 1, .must_reach_last = true}).error == errc::no_snapshot);
     auto const half = restore(m.objects_, {.unix_ms = 500});
     CHECK(half.report.unix_ms <= 500);
     CHECK(half.report.unix_ms > 450);
@@ -1422,4 +1451,35 @@ TEST_CASE("backup: the bytes of a manifest are those of the format's page", "[st
         detail::backup_manifest::decode(std::span(bytes).first(size), ec);
         CHECK(ec == condition::corruption);
     }
+}
+
+TEST_CASE("backup: a restore names a record that a clock has hidden by going back", "[standby][sim]")
+{
+    stepped s;
+    REQUIRE_FALSE(s.open());
+    REQUIRE_FALSE(s.back_up_to_bucket());
+    auto const time = s.work(2);
+    s.work(1);
+    CHECK(s.from_bucket({.unix_ms = time}) == 2);
+    CHECK(s.report.first_late == 0);
+    s.clock_ms -= 30'000;
+    s.work(1);
+    CHECK(s.from_bucket({.unix_ms = time}) == 4);
+    CHECK(s.report.first_late == 3);
+}
+
+TEST_CASE("backup: a restore does without a newest snapshot that it cannot read", "[standby][sim]")
+{
+    bool const incremental = GENERATE(false, true);
+    machine m(1, 3000, incremental);
+    auto const all = with_two_snapshots(m);
+    auto const name = names(m.objects_, incremental ? ".pack" : ".snap").back();
+    m.objects_->locked = false;
+    blind_backend from{memory_backend(m.objects_), name};
+    simulation::disk scratch;
+    error_code ec;
+    auto const done = restore_backup(from, "r", {}, 7, ec, simulation::disk_files(scratch));
+    CHECK_FALSE(ec);
+    CHECK(done.records.last == all.report.records.last);
+    CHECK(done.unreadable == std::vector{name});
 }

@@ -311,6 +311,9 @@ def recover(group):
     revision = lose_all(group)
     expect("verify continuous --log-keys 7=key --history 2", 1, "choose from these")
     expect("verify continuous --log-keys 7=key --position 1", 1, "no state at that position")
+    expect(f"restore continuous beyond --log-keys 7=key --position {2**60}", 1, "no state at that position")
+    late = ctl("restore continuous beyond --log-keys 7=key --time 2200-01-01T00:00:00Z")
+    assert late.returncode == 0 and "ends before --time" in late.stderr, late
     part = max(pathlib.Path("continuous").glob("log-*"), key=lambda path: path.name[-20:])
     sound = part.read_bytes()
     part.write_bytes(sound[:-1])

@@ -227,6 +227,7 @@ perdure::restore_point point_of(arguments const& a)
         to.unix_ms = time.value_or(inspect::asked_time()).unix_ms;
     }
     to.last = a.position.value_or(to.last);
+    to.must_reach_last = a.position.has_value();
     to.history = a.history;
     to.type = a.type;
     to.packing.encryption = inspect::read_log_keys(a.log_keys, require);
@@ -308,22 +309,46 @@ private:
         return all;
     }
 
-    /// Restores the wanted state, and then older ones until it has read all records of its history.
+    /// Whether the running backup has given up this point, and all before it.
+    bool has_expired(perdure::restore_point const& to)
+    {
+        return std::ranges::none_of(ranges(), [&](auto const& r) { return r.history == to.history && r.first <= to.last; });
+    }
+
+    /// Whether its history has nothing newer. False if that cannot be found out.
+    bool is_newest(perdure::restored_backup const& done)
+    {
+        error_code ec;
+        auto const all = perdure::list_backup(backend_, ec, to_.packing);
+        return !ec && std::ranges::none_of(all, [&](auto const& r) { return r.history == done.history && r.last > done.records.last; });
+    }
+
+    /// Restores the wanted state, and then older ones until it has read all objects of its history.
     std::string verify()
     {
         std::string text;
         std::vector<perdure::restorable_range> own;
         for (auto to = to_; to.last != 0;) {
-            auto const done = restore(scratch_directory().path(), to);
+            perdure::restored_backup done;
+            try {
+                done = restore(scratch_directory().path(), to);
+            } catch (failure const&) {
+                if (text.empty() || !has_expired(to))
+                    throw;
+                break;
+            }
             if (!done.damaged.empty() || !done.unreadable.empty())
                 throw failure(exit_code::no, arguments_.backup + " gives " + text_of(done) +
                                                  ", but has damaged or unreadable objects; check "
                                                  "the storage and the keys, and take a snapshot");
             if (text.empty())
                 text = arguments_.backup + " is sound, and gives " + text_of(done);
-            auto const unread = (std::min)(done.records.first,
+            auto unread = (std::min)(done.records.first,
                                            (std::max<perdure::position>)(done.records.last, 1)) -
                                 1;
+            // One part may span several snapshots, and a restore reads only the newest of them.
+            if (!done.snapshots.empty() && done.snapshots.front() > 2)
+                unread = (std::max)(unread, done.snapshots.front() - 2);
             to = {.last = 0, .packing = to.packing, .history = done.history};
             own = ranges();
             std::erase_if(own, [&](auto const& r) { return r.history != done.history; });
@@ -377,6 +402,12 @@ private:
         if (done.next_is_undated)
             std::cerr << "the next entries have no exact time, and may be older than --time; use "
                          "--position to get them\n";
+        if (done.first_late != 0)
+            std::cerr << "entry " << done.first_late << " is restored although its time is after --time, because a clock went "
+                         "back; use --position to leave it out\n";
+        // An idle backup writes nothing, so it looks like one that has stopped.
+        if (to.unix_ms != perdure::restore_point().unix_ms && done.unix_ms < to.unix_ms && is_newest(done))
+            std::cerr << "the backup ends before --time; any commands after its end are missing\n";
         return done;
     }
 

@@ -26,8 +26,8 @@ namespace perdure {
  *
  *  Damaged objects are left out, if the others still lead to the last wanted record.
  *  restored_backup::damaged names them. So are objects for which the storage reports an error, if
- *  they are older than the snapshot that the state begins with. restored_backup::unreadable names
- *  them.
+ *  they are older than the snapshot that the state begins with, and one newer snapshot.
+ *  restored_backup::unreadable names them.
  *
  *  The backup may continue meanwhile. An object_backend or a directory_backend is read without its
  *  lock, even with `take_over`. Other back ends are opened.

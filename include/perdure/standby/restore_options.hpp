@@ -29,6 +29,9 @@ struct restore_point {
     std::string type{};
     /// The state's `snapshots.keys`, if it has its own. The restore only checks them.
     std::shared_ptr<snapshot_keys const> keys_of_snapshots{};
+    /// Fails with errc::no_snapshot if the backup ends before `last`. Otherwise, or together with
+    /// `unix_ms`, `last` is only an upper limit.
+    bool must_reach_last = false;
 };
 
 /// The result of restore_backup().
@@ -45,6 +48,9 @@ struct restored_backup {
     /// The next records were left out, but may be older than the wanted time. Their time is unknown,
     /// because they were committed before their sender started. Restore them by position.
     bool next_is_undated = false;
+    /// The first restored record whose time is after the wanted one, or 0. A clock went back after
+    /// it, so later records have earlier times. To leave it out, restore by position.
+    position first_late = 0;
 };
 
 /// Positions and times of a backup that can all be restored. Times are milliseconds since 1970.

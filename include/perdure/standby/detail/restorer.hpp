@@ -347,6 +347,8 @@ private:
                 needed_ = 0; // The damage is after the wanted time.
             }
         };
+        if (to_.must_reach_last && !is_timed())
+            need(to_.last);
         if (!parts_.empty() && !is_timed())
             need(parts_.rbegin()->second.last);
         parts_.erase(parts_.upper_bound(to_.last), parts_.end());
@@ -425,7 +427,7 @@ private:
                 reserve_.emplace(s.at, s.object);
             else
                 copy_snapshot(s.at, s.object, ec);
-            if (sound(s.object.name, ec) && !has_records && s.facts.complete != 0)
+            if ((sound(s.object.name, ec) || copy_again(s, ec)) && !has_records && s.facts.complete != 0)
                 done_.unix_ms = s.facts.unix_ms;
             // Older ones are not tried after an error, because the whole storage may be away.
             if (!whole_.empty() && (do_without(ec) || is_group_ || whole_.size() == 2))
@@ -437,6 +439,24 @@ private:
                    parts_.at(done_.records.first).last <
                        (std::min)(whole_.begin()->first, done_.records.last))
                 done_.records.first = parts_.at(done_.records.first).last + 1;
+    }
+
+    /// Repeats the first snapshot after an error of the storage, and returns whether that has worked.
+    /// If the error lasts, it is cleared once, so that older objects can take the snapshot's place.
+    bool copy_again(listed_snapshot const& s, error_code& ec)
+    {
+        auto const clear = [&] { return !was_overtaken_ && ec != errc::wrong_key && do_without(ec); };
+        if (!whole_.empty() || has_repeated_ || !clear())
+            return false;
+        has_repeated_ = true;
+        copy_snapshot(s.at, s.object, ec);
+        if (ec)
+            done_.unreadable.pop_back(); // sound() judges it anew.
+        if (sound(s.object.name, ec))
+            return true;
+        if (auto const cause = ec; clear())
+            damage_ = cause;
+        return false;
     }
 
     snapshot_header read_header(stored_object const& o, error_code& ec)
@@ -526,6 +546,8 @@ private:
             copy(name, uncopied.mapped(), ec);
             if (ec == condition::corruption && !has_vanished(name, ec))
                 sound(name, ec);
+            if (ec) // Another attempt must not take it for missing.
+                uncopied_packs_[name] = uncopied.mapped();
         }
         decltype(files_.open(name, open_mode::read, ec)) pack;
         if (ec)
@@ -622,9 +644,12 @@ private:
     template <class Add>
     position add_records(Add& add, error_code& ec)
     {
-        auto const each = [&](position at, std::uint64_t, std::span<std::byte const> record) {
-            if (at <= done_.records.last)
-                add(record);
+        auto const each = [&](position at, std::uint64_t ms, std::span<std::byte const> record) {
+            if (at > done_.records.last)
+                return;
+            add(record);
+            if (ms > to_.unix_ms && at > dated_ && done_.first_late == 0)
+                done_.first_late = at;
         };
         for (auto next = done_.records.first; !ec && next <= done_.records.last;) {
             auto const part = parts_.find(next);
@@ -649,7 +674,7 @@ private:
     std::string snapshots_ = draft_.snapshots();
     restore_point to_;
     int passed_;
-    bool was_overtaken_ = false;
+    bool was_overtaken_ = false, has_repeated_ = false;
     restored_backup done_;
     std::optional<backup_manifest> manifest_;
     log_parts parts_;
