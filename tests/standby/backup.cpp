@@ -1447,6 +1447,12 @@ TEST_CASE("backup: the bytes of a manifest are those of the format's page", "[st
     CHECK(hex(std::span(newer).first(newer.size() - 4).subspan(bytes.size() - 4)) ==
           "04000000000000000100000006000000612e736e61700a00000000000000050000000000000001");
     CHECK(detail::backup_manifest::decode(newer, ec) == m);
+    m.clock.pauses = {{6, 7}};
+    auto const paused = m.encode();
+    CHECK(hex(std::span(paused).first(12)) == "50455244424b4d0a01000200");
+    CHECK(hex(std::span(paused).first(paused.size() - 4).subspan(newer.size() - 4)) ==
+          "0100000006000000000000000700000000000000");
+    CHECK(detail::backup_manifest::decode(paused, ec) == m);
     for (std::size_t size = 0; size != bytes.size(); ++size) {
         detail::backup_manifest::decode(std::span(bytes).first(size), ec);
         CHECK(ec == condition::corruption);
@@ -1482,4 +1488,87 @@ TEST_CASE("backup: a restore does without a newest snapshot that it cannot read"
     CHECK_FALSE(ec);
     CHECK(done.records.last == all.report.records.last);
     CHECK(done.unreadable == std::vector{name});
+}
+
+TEST_CASE("backup: a clock that is ahead expires no history, even across restarts", "[standby][sim]")
+{
+    constexpr std::uint64_t jump = 1'000'000'000;
+    bool const is_running = GENERATE(false, true);
+    bool const is_corrected = GENERATE(false, true);
+    stepped s;
+    s.how.every = 500ms;
+    s.how.keep_for = 100s;
+    REQUIRE_FALSE(s.open());
+    REQUIRE_FALSE(s.back_up_to_bucket());
+    auto const time = s.work(1);
+    s.work_with_snapshots(3);
+    if (!is_running)
+        s.copy.reset();
+    s.clock_ms += jump;
+    for (int starts = 0; starts != 2; ++starts) {
+        s.work(1);
+        REQUIRE_FALSE(s.back_up_to_bucket());
+    }
+    s.clock_ms -= is_corrected ? jump : 0;
+    s.run_for(80s);
+    CHECK(s.from_bucket({.unix_ms = time}) == 1);
+    s.run_for(30s);
+    CHECK(s.from_bucket({.unix_ms = time}) == 0);
+}
+
+TEST_CASE("backup: a snapshot that cannot be read stops no opening, and expires", "[standby][sim]")
+{
+    stepped s;
+    s.options.snapshots.incremental.enabled = GENERATE(false, true);
+    s.how.keep_for = 10s;
+    REQUIRE_FALSE(s.open());
+    REQUIRE_FALSE(s.back_up());
+    s.work_with_snapshots(3);
+    auto const name = names(s.stored, ".snap").at(GENERATE(0U, 2U));
+    REQUIRE_FALSE(s.back_up_to(blind_backend{memory_backend(s.stored), name}));
+    s.work_with_snapshots(2);
+    CHECK(s.copy->status().cause == boost::system::errc::io_error);
+    CHECK(s.stored->objects.contains(name));
+    s.run_for(11s);
+    CHECK_FALSE(s.copy->status().cause);
+    CHECK_FALSE(s.stored->objects.contains(name));
+    CHECK(restore(s.stored).values == s.state->state().values);
+}
+
+TEST_CASE("backup: new snapshots stop sharing a stored pack that has rotted", "[standby][sim]")
+{
+    stepped s;
+    s.options.snapshots.incremental = {.enabled = true, CHUNKS};
+    s.how.keep_for = 0s;
+    REQUIRE_FALSE(s.open());
+    for (std::uint64_t i = 1; i != 2000; ++i)
+        s.state->async_execute(i * 0x9e3779b97f4a7c15, [](error_code, std::uint64_t) {});
+    s.work(1);
+    REQUIRE_FALSE(s.back_up());
+    s.work_with_snapshots(2);
+    s.stored->objects = with_damage(s.stored, {names(s.stored, ".pack").at(0)})->objects;
+    REQUIRE(restore(s.stored).report.damaged.size() == 2);
+    s.work_with_snapshots(3);
+    auto const r = restore(s.stored);
+    CHECK(r.report.damaged.empty());
+    CHECK(r.values.size() == s.state->applied());
+}
+
+TEST_CASE("backup: at its limit, an older history loses its oldest part first", "[standby][sim]")
+{
+    stepped s;
+    REQUIRE_FALSE(s.open());
+    REQUIRE_FALSE(s.back_up());
+    s.work_with_snapshots(4);
+    s.how.keep_bytes = 0;
+    for (auto const& name : names(s.stored, "log-"))
+        s.how.keep_bytes += s.stored->objects.at(name).bytes->size();
+    REQUIRE_FALSE(s.restore_as("next", {.last = 2}));
+    REQUIRE_FALSE(s.open("next"));
+    s.how.history = 2;
+    REQUIRE_FALSE(s.back_up());
+    s.work(1);
+    CHECK(s.copy->status().shortened != 0);
+    CHECK(restore(s.stored, {.last = 1, .history = 1}).error == errc::no_snapshot);
+    CHECK(restore(s.stored, {.history = 1}).values.size() == 8);
 }

@@ -16,6 +16,7 @@
 #include <perdure/standby/detail/backup_storage.hpp>
 #include <perdure/standby/detail/backup_upload.hpp>
 #include <perdure/standby/detail/standby_disk.hpp>
+#include <perdure/time.hpp>
 #include <perdure/world/detail/explained.hpp>
 
 #include <boost/system/errc.hpp>
@@ -62,7 +63,8 @@ public:
         std::uint64_t snapshot_ms = 0; ///< Its records were committed by then.
         std::uint64_t unix_ms = 0;
         std::uint64_t random = 0;
-        std::uint64_t latest_ms = 0; ///< A later `unix_ms` comes from a clock that has jumped.
+        time_point steady{}; ///< The same instant as `unix_ms`.
+        std::optional<std::uint32_t> key{}; ///< For new snapshots.
     };
 
     backup_archive(std::unique_ptr<backup_storage> storage, source from, backup_options const& o)
@@ -111,7 +113,12 @@ public:
                            "the backup has records that the directory has lost or replaced");
             return {};
         }
-        return read_end(state.log, ours == 0 || ours != theirs, ec);
+        auto end = read_end(state.log, ours == 0 || ours != theirs, ec);
+        seen_at_ = now.steady;
+        seen_ms_ = last == 0 && manifest_.began_ms == 0 ? now.unix_ms : (std::max)(end.unix_ms, manifest_.began_ms);
+        for (auto const& [name, facts] : manifest_.facts)
+            seen_ms_ = (std::max)(seen_ms_, facts.unix_ms);
+        return end;
     }
 
     /// Ends an opening that has passed all checks.
@@ -125,8 +132,12 @@ public:
         for (auto& [history, objects] : std::exchange(older_, {})) {
             if (history == 1)
                 fence_released_writers(objects, ec);
-            contents_.add_older_history(history, objects);
+            storage_->select(history);
+            error_code unread; // Then that history can only go as a whole.
+            auto const m = backup_reading::sound_manifest(*storage_, objects, unread);
+            contents_.add_older_history(history, objects, m.value_or(backup_manifest()).snapshots);
         }
+        storage_->select(history_);
     }
 
     /// Unlocks the storage.
@@ -142,6 +153,7 @@ public:
     {
         backup_round::result r;
         salt_ = now.random;
+        watch_clock(now);
         describe(files, *now.state, round.last, ec);
         if (!ec)
             store_manifest(ec);
@@ -159,7 +171,7 @@ public:
         }
         bool const lacks_space = is_full(ec) || is_full(unsent); // A merge can wait.
         if (!ec || lacks_space)
-            r.more = retire((std::min)(now.unix_ms, now.latest_ms), lacks_space) || r.more;
+            r.more = retire(manifest_.clock.without_pauses(now.unix_ms, keep_for_), lacks_space) || r.more;
         r.more = r.more && !unsent && !unmerged;
         for (auto const& fault :
              {contents_.removals().error(), contents_.unreadable(), refusal_, unmerged, unsent})
@@ -306,6 +318,14 @@ private:
 
     // -- the manifest
 
+    void watch_clock(moment const& now)
+    {
+        auto const passed = (now.steady - seen_at_) / std::chrono::milliseconds(1);
+        manifest_.clock.observe(seen_ms_ + static_cast<std::uint64_t>(passed), now.unix_ms);
+        seen_at_ = now.steady;
+        seen_ms_ = now.unix_ms;
+    }
+
     /// A primary begins its epoch on an open state, so each round looks at the file.
     void describe(any_files& files, manifest const& state, position last, error_code& ec)
     {
@@ -435,8 +455,15 @@ private:
         if (ec == boost::system::errc::no_such_file_or_directory) { // A newer one has its place.
             ec = {};
         } else if (!ec && leads_to(s, last) &&
-                   is_wanted(s, now.snapshot.is_scheduled && contents_.is_whole(last))) {
-            u->prepare(files, *storage_, contents_, ec);
+                   is_wanted(s, now.snapshot.is_scheduled && contents_.is_whole(last) && !refusal_)) {
+            // A stored pack that rots would spoil every later snapshot, but reading all is costly.
+            bool const trusts = now.snapshot.is_scheduled && packs_read_at_ &&
+                (now.steady - *packs_read_at_) / std::chrono::seconds(1) < keep_for_.count() / 4;
+            if (!trusts) {
+                contents_.distrust_packs();
+                packs_read_at_ = now.steady;
+            }
+            u->prepare(files, contents_, ec);
             if (!ec)
                 upload_ = std::move(u);
         }
@@ -467,6 +494,8 @@ private:
         if (contents_.snapshots().empty())
             return true;
         auto const& newest = contents_.snapshots().back();
+        if (newest.unread)
+            return s.at >= newest.at && s.name != newest.name;
         if (s.at <= newest.at || s.key != newest.key)
             return s.at >= newest.at && s.key != newest.key;
         auto const seconds = (s.unix_ms - (std::min)(s.unix_ms, newest.unix_ms)) / 1000;
@@ -484,7 +513,7 @@ private:
         return is_wanted({.size = (std::max)(newest.size, bytes_min),
                           .at = last + 1,
                           .unix_ms = now.unix_ms,
-                          .key = newest.key},
+                          .key = now.key ? now.key : newest.key},
                          true);
     }
 
@@ -533,6 +562,8 @@ private:
     backup_owner owner_;
     backup_contents contents_;
     std::uint64_t salt_ = 0, bytes_ = 0;
+    time_point seen_at_{}; ///< Of the last job.
+    std::uint64_t seen_ms_ = 0; ///< Its wall clock. At first, the newest time in the storage.
 
     backup_manifest manifest_;              ///< As the storage should have it.
     std::optional<backup_manifest> stored_; ///< As the storage has it, if that is known.
@@ -546,6 +577,7 @@ private:
     int attempts_ = 0;         ///< To read the next one.
     error_code refusal_;       ///< Why that snapshot could not be sent.
     bool distrusts_ = false;
+    std::optional<time_point> packs_read_at_; ///< When the stored packs were last distrusted.
 };
 
 } // namespace perdure::detail

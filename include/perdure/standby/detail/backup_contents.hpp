@@ -53,6 +53,8 @@ public:
         std::set<std::string> packs{};
         /// Its chunks in packs: the pack, the offset and the checksum. Only the newest keeps them.
         std::set<std::array<std::uint64_t, 3>> chunks{};
+        /// Why the storage could not read it. It stays for its time, but no state relies on it.
+        error_code unread{};
     };
 
     backup_contents() = default;
@@ -74,16 +76,29 @@ public:
     }
 
     /// Call it for each older history, the oldest first.
-    void add_older_history(std::uint32_t history, std::vector<stored_object> const& objects)
+    /// @param positions  of its snapshots. It is given up in steps, each of which ends at one
+    void add_older_history(std::uint32_t history, std::vector<stored_object> const& objects,
+                           std::map<std::string, position> const& positions)
     {
-        auto& older = older_.emplace_back();
+        constexpr auto end = ~position{0};
+        std::map<position, older_history> steps{{end, {}}};
+        for (auto const& o : objects)
+            if (!o.put_aside && positions.contains(o.name))
+                steps.try_emplace(positions.at(o.name));
         // Snapshots go first. Without its records, one would pass for the history's end.
         for (bool const snapshots : {true, false})
-            for (auto const& o : objects)
-                if (!o.put_aside && is_ours(o.name) && o.name.ends_with(".snap") == snapshots) {
-                    older.names.push_back(backup_names::in_history(history, o.name));
-                    older.bytes += backup_format::range_of(o.name) ? o.size : 0;
-                }
+            for (auto const& o : objects) {
+                if (o.put_aside || !is_ours(o.name) || o.name.ends_with(".snap") != snapshots)
+                    continue;
+                auto const records = backup_format::range_of(o.name);
+                auto const at = records ? records->last : positions.contains(o.name) ? positions.at(o.name) : end;
+                auto& step = steps.upper_bound((std::min)(at, end - 1))->second;
+                step.names.push_back(backup_names::in_history(history, o.name));
+                step.bytes += records ? o.size : 0;
+            }
+        for (auto& [at, step] : steps)
+            if (!step.names.empty())
+                older_.push_back(std::move(step));
     }
 
     parts_type const& parts() const noexcept { return parts_; }
@@ -124,7 +139,7 @@ public:
         if (auto const end = reach(1); end != 0)
             all.push_back({history_, 1, end, first_record_ms_});
         for (auto const& s : snapshots_)
-            if (all.empty() || s.at - 1 > all.back().last)
+            if (!s.unread && (all.empty() || s.at - 1 > all.back().last))
                 if (auto const end = reach(s.at); end + 1 >= s.complete)
                     all.push_back({history_, s.complete - 1, end, s.unix_ms});
         return all;
@@ -140,9 +155,12 @@ public:
     /// Whether every object is sound, as far as is known.
     bool is_sound() const noexcept { return suspects_.empty() && unusable_.empty(); }
 
-    /// Why a part that the newest state needs cannot be read.
+    /// Why a snapshot cannot be read, or a part that the newest state needs.
     error_code unreadable() const
     {
+        for (auto const& s : snapshots_)
+            if (s.unread)
+                return s.unread;
         if (suspects_.empty())
             return {};
         auto const& [first, s] = *suspects_.rbegin();
@@ -268,6 +286,12 @@ public:
         is_merged_ = false;
     }
     void pack_stored(std::string const& name, std::uint64_t size) { packs_[name] = size; }
+    /// The next snapshot verifies all chunks that it shares with stored ones.
+    void distrust_packs()
+    {
+        if (!snapshots_.empty())
+            snapshots_.back().chunks.clear();
+    }
     void snapshot_found(snapshot s)
     {
         BOOST_ASSERT(s.at != 0 && s.complete >= s.at);
@@ -395,7 +419,7 @@ private:
     {
         for (std::size_t i = 0; i != snapshots_.size(); ++i)
             if (auto const& s = snapshots_[i];
-                (i != 0 || (!parts_.empty() && parts_.begin()->second.last < s.at)) &&
+                !s.unread && (i != 0 || (!parts_.empty() && parts_.begin()->second.last < s.at)) &&
                 (s.complete == s.at || reach(s.at) + 1 >= s.complete))
                 return i;
         return snapshots_.size();
@@ -418,7 +442,7 @@ private:
         for (std::size_t i = 1; i + 2 < snapshots_.size(); ++i) {
             auto const& before = snapshots_[i - 1];
             auto const distance = snapshots_[i + 1].at - before.at;
-            if (distance < least &&
+            if (distance < least && !before.unread &&
                 reach(before.at) + 1 >= (std::max)(before.complete, snapshots_[i].at)) {
                 best = i;
                 least = distance;

@@ -10,6 +10,7 @@
 #include <perdure/error.hpp>
 #include <perdure/snapshot/backend.hpp>
 #include <perdure/standby/detail/backup_names.hpp>
+#include <perdure/standby/detail/retention_clock.hpp>
 #include <perdure/standby/epochs.hpp>
 #include <perdure/wal/position.hpp>
 
@@ -56,6 +57,7 @@ struct backup_manifest {
     std::map<std::string, snapshot_facts> facts{};
     /// When this history took the place of an older one. 0: it did not.
     std::uint64_t began_ms = 0;
+    retention_clock clock{};
 
     friend bool operator==(backup_manifest const&, backup_manifest const&) = default;
 
@@ -97,8 +99,9 @@ struct backup_manifest {
         byte_writer out(bytes);
         out.bytes(as_bytes(magic));
         out.u16(major_version);
-        bool const is_extended = !facts.empty() || began_ms != 0;
-        out.u16(is_extended ? 1 : 0);
+        bool const has_pauses = !clock.pauses.empty();
+        bool const is_extended = has_pauses || !facts.empty() || began_ms != 0;
+        out.u16(has_pauses ? std::uint16_t{2} : std::uint16_t{is_extended});
         out.sized_bytes(manifest_format::encode(state));
         epochs.encode(bytes);
         out.sized_text(owner);
@@ -118,6 +121,12 @@ struct backup_manifest {
             out.u64(f.complete);
             out.u64(f.unix_ms);
             out.u8(static_cast<std::uint8_t>((f.has_log_keys ? 1 : 0) | (f.closes_gap ? 2 : 0)));
+        }
+        if (has_pauses)
+            out.u32(static_cast<std::uint32_t>(clock.pauses.size()));
+        for (auto const& p : clock.pauses) {
+            out.u64(p.from);
+            out.u64(p.to);
         }
         out.u32(crc32c(bytes));
         return bytes;
@@ -149,7 +158,8 @@ struct backup_manifest {
             std::string const name(in.sized_text(in.remaining()));
             m.snapshots[name] = in.u64();
         }
-        if (byte_reader(bytes.subspan(magic.size() + 2)).u16() != 0) {
+        auto const minor = byte_reader(bytes.subspan(magic.size() + 2)).u16();
+        if (minor >= 1) {
             m.began_ms = in.u64();
             for (auto count = in.u32(); count != 0 && in.ok(); --count) {
                 std::string const name(in.sized_text(in.remaining()));
@@ -158,6 +168,13 @@ struct backup_manifest {
                 f.has_log_keys = (flags & 1) != 0;
                 f.closes_gap = (flags & 2) != 0;
             }
+        }
+        auto& pauses = m.clock.pauses;
+        for (auto count = minor >= 2 ? in.u32() : 0U; count != 0 && in.ok(); --count) {
+            retention_clock::pause const p{in.u64(), in.u64()};
+            if (count > retention_clock::pauses_max || p.from >= p.to || (!pauses.empty() && p.from < pauses.back().to))
+                in.fail();
+            pauses.push_back(p);
         }
         if (!ec && !in.ok())
             ec = errc::malformed;

@@ -188,7 +188,18 @@ inline backup_contents read_contents(backup_storage& from, std::uint32_t history
             auto object = from.find(o.name, ec);
             return ec ? snapshot_frame() : read_frame(object, o.size, ec);
         };
-        auto s = described(o, confirming_damage(read, ec), backup_names::is_of_group(objects));
+        auto frame = read();
+        if (std::exchange(ec, {})) // One odd answer is no proof.
+            frame = read();
+        auto s = described(o, frame, backup_names::is_of_group(objects));
+        // If the manifest can still be read, the error is about this one object.
+        if (error_code away; ec && ec != condition::corruption && ec != errc::unsupported_version &&
+            manifest.snapshots.contains(o.name) && read_manifest(from, objects, away)) {
+            s.at = s.complete = manifest.snapshots.at(o.name);
+            s.unread = std::exchange(ec, {});
+            for (auto const& [name, size] : contents.packs()) // It may need any of them.
+                s.packs.insert(name);
+        }
         bool const is_usable = !ec && s.at != 0 && std::ranges::all_of(s.packs, [&](auto const& p) {
             return contents.packs().contains(p);
         });
@@ -221,6 +232,8 @@ inline std::vector<restorable_range> read_ranges(backup_storage& from,
         from.select(history);
         auto const manifest = sound_manifest(from, objects, ec).value_or(backup_manifest());
         auto const contents = read_contents(from, history, objects, manifest, 0, ec);
+        if (!ec) // A shorter list would hide the fault.
+            ec = contents.unreadable();
         for (auto r : contents.ranges()) {
             for (auto const& s : contents.snapshots())
                 if (s.complete == r.last + 1)

@@ -71,6 +71,8 @@ public:
             s.bytes += earlier_.bytes;
             s.failures += earlier_.failures;
             s.shortened += earlier_.shortened;
+            if (!s.cause && term_->lacks_snapshot)
+                s.cause = snapshot_error_;
         }
         auto const now = world_.now();
         s.age = now - missing_since(now);
@@ -88,9 +90,7 @@ public:
             ec = life_.begin_opening();
         if (ec)
             return who->complete_all(ec);
-        opened_at_ = world_.now();
-        opened_ms_ = options_.unix_time_ms();
-        times_.begin(committed(), opened_at_, opened_ms_);
+        times_.begin(committed(), world_.now(), options_.unix_time_ms());
         undated_since_ = world_.now();
         state_->after_batches([weak = this->weak_from_this()] {
             auto const self = weak.lock();
@@ -224,14 +224,14 @@ private:
             term_->state = std::move(copy);
         }
         note_commit(last_in_snapshot());
-        // The minute allows for rounding and for small corrections of the clock.
-        auto const elapsed = world_.now() - opened_at_ + std::chrono::minutes(1);
+        auto const& keys = state_->options().snapshots.keys;
         return {term_->state,
                 state_->newest_snapshot(),
                 times_.of(last_in_snapshot()).unix_ms,
                 options_.unix_time_ms(),
                 world_.entropy(),
-                opened_ms_ + static_cast<std::uint64_t>(elapsed / std::chrono::milliseconds(1))};
+                world_.now(),
+ keys ? std::optional(keys->key_id()) : std::nullopt};
     }
 
     // -- a term
@@ -386,7 +386,7 @@ private:
                 bool const has_newer = offered != state_->newest_snapshot().id;
                 term_->lacks_snapshot = r.lacks_snapshot && !has_newer;
                 if (core.has(core.first_needed() - 1))
-                    snapshot_pause_ = {};
+                    snapshot_pause_ = ec || r.lacks_snapshot ? snapshot_pause_ : std::chrono::nanoseconds();
                 else if (!ec && has_newer)
                     core.want(last_in_snapshot());
                 else // The snapshot that closes the gap must not wait for the next interval.
@@ -410,9 +410,11 @@ private:
     }
     void snapshot_taken(error_code const& ec)
     {
-        if (ec != errc::overloaded)
+        if (ec != errc::overloaded) {
+            snapshot_error_ = ec;
             snapshot_pause_ = std::clamp<std::chrono::nanoseconds>(2 * snapshot_pause_, pause(),
                                                                    std::chrono::seconds(30));
+        }
         snapshot_at_ = after(world_.now(), (std::max)(snapshot_pause_, pause()));
         if (!ec && is_sending()) {
             term_->lacks_snapshot = false;
@@ -496,11 +498,10 @@ private:
     backup_status earlier_;      ///< The sums of earlier terms, and why the last one ended.
     time_point retry_at_ = (time_point::min)(), snapshot_at_ = (time_point::min)();
     std::chrono::nanoseconds snapshot_pause_{};
+    error_code snapshot_error_; ///< Of the last snapshot that the backup has asked for.
     time_point undated_since_{}; ///< Stands in for the time of the records from before the opening.
     /// While this leader does not know the storage: commands may be missing from this time on.
     std::optional<time_point> unknown_since_;
-    time_point opened_at_{};
-    std::uint64_t opened_ms_ = 0; ///< The same instant in Unix time.
     waiting<> opening_;
     std::multimap<position, waiting<>> reaching_;
 };

@@ -44,7 +44,7 @@ public:
      *  @par Errors  wrong_log: the storage has other objects under these names, as it does if the
      *               directory went back.
      */
-    void prepare(any_files& files, backup_storage& storage, backup_contents const& contents,
+    void prepare(any_files& files, backup_contents const& contents,
                  error_code& ec)
     {
         if (contents.is_taken(snapshot.name) ||
@@ -60,18 +60,12 @@ public:
             return nullptr;
         };
         snapshot_files::verify_chunks(frame_, local, ec);
-        backup_object pack;
-        auto const stored = [&](snapshot_chunk const& c) -> backup_object* {
-            auto const name = backup_reading::pack_of(snapshot.name, c.pack);
-            if (files_.contains(c.pack) || is_verified(contents, name, c))
-                return nullptr;
-            pack = storage.find(name, ec);
-            return &pack;
-        };
-        snapshot_files::verify_chunks(frame_, stored, ec);
+        for (auto const& c : frame_.chunks)
+            if (!files_.contains(c.pack) && !is_verified(contents, backup_reading::pack_of(snapshot.name, c.pack), c))
+                shared_.push_back(c);
     }
 
-    /// Whether the directory caused the last error of send().
+    /// Whether the last error of send() lies in the snapshot's own files or in its stored packs.
     bool is_unreadable() const noexcept { return is_unreadable_; }
     bool is_done() const noexcept { return files_.empty(); }
     /// The file that is being sent. The storage may have it although its upload has failed.
@@ -81,6 +75,10 @@ public:
     std::size_t send(backup_storage& storage, backup_contents& contents, std::size_t bytes_max,
                      error_code& ec)
     {
+        if (verified_ != shared_.size()) {
+            verify_shared(storage, bytes_max, ec);
+            return 0;
+        }
         auto const id = files_.rbegin()->first;
         auto& [object, file] = files_.rbegin()->second;
         std::vector<std::byte> piece(
@@ -122,6 +120,28 @@ private:
                all.back().chunks.contains({c.pack, c.offset, c.stored_crc});
     }
 
+    /// Reads only some chunks, because the records wait meanwhile.
+    void verify_shared(backup_storage& storage, std::size_t bytes_max, error_code& ec)
+    {
+        snapshot_frame some;
+        some.header = frame_.header;
+        auto next = verified_;
+        for (std::uint64_t bytes = 0; next != shared_.size() && bytes < bytes_max; ++next) {
+            some.chunks.push_back(shared_[next]);
+            bytes += shared_[next].stored_size;
+        }
+        backup_object pack;
+        auto const stored = [&](snapshot_chunk const& c) {
+            pack = storage.find(backup_reading::pack_of(snapshot.name, c.pack), ec);
+            return &pack;
+        };
+        snapshot_files::verify_chunks(some, stored, ec);
+        failures_ = ec ? failures_ + 1 : 0;
+        is_unreadable_ = ec == condition::corruption || failures_ == 3;
+        if (!ec)
+            verified_ = next;
+    }
+
     local_file& add(any_files& files, std::uint64_t pack, std::string const& name, error_code& ec)
     {
         auto& f = files_[pack];
@@ -134,6 +154,9 @@ private:
     snapshot_frame frame_;
     std::map<std::uint64_t, local_file> files_; ///< The unsent packs by id, and the snapshot as 0.
     std::uint64_t sent_ = 0;                    ///< Of the last file.
+    std::vector<snapshot_chunk> shared_; ///< In stored packs. They are read before anything is sent.
+    std::size_t verified_ = 0; ///< So many of them.
+    int failures_ = 0; ///< To read the next ones.
     bool is_unreadable_ = false;
 };
 
