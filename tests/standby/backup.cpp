@@ -1572,3 +1572,46 @@ TEST_CASE("backup: at its limit, an older history loses its oldest part first", 
     CHECK(restore(s.stored, {.last = 1, .history = 1}).error == errc::no_snapshot);
     CHECK(restore(s.stored, {.history = 1}).values.size() == 8);
 }
+
+TEST_CASE("backup: uploads that fail at any call leave a bounded rest", "[standby]")
+{
+    auto const bucket = std::make_shared<test::object_store>();
+    bucket->after_effect = GENERATE(false, true);
+    bucket->fail_count = 1000;
+    detail::backup_storage_of storage(object_backend<test::local_client>(test::local_client(bucket), {.part_bytes = 8}));
+    auto const bytes = as_bytes(std::string_view("12345678"));
+    error_code ec;
+    storage.open(ec);
+    storage.begin_file("slow", ec);
+    storage.append_to_file(bytes, ec);
+    for (std::uint64_t i = 0; i != 1000; ++i) {
+        bucket->fail_at = i % 2 == 0 ? 0 : bucket->calls + 1 + i / 2 % 2;
+        storage.put("a", bytes, ec);
+        if (!ec)
+            storage.remove_one("a", ec);
+    }
+    bucket->fail_at = 0;
+    storage.end_file(ec);
+    REQUIRE_FALSE(ec);
+    std::vector<std::byte> read(bytes.size());
+    CHECK(storage.find("slow", ec).read_at(0, read, ec) == bytes.size());
+    CHECK(decode_object_catalogue(bucket->objects.at("catalogue").bytes, ec).pending.size() < 70);
+    CHECK(bucket->objects.size() < 70);
+}
+
+TEST_CASE("backup: a repeated object does not hide that its name is not durable", "[standby]")
+{
+    struct unsyncing_files : simulation::disk_files {
+        error_code const* fault;
+        void sync_directory(std::string const&, error_code& ec) const { ec = *fault; }
+    };
+    simulation::disk disk;
+    error_code ec, fault;
+    detail::backup_storage_of storage(directory_backend(unsyncing_files{simulation::disk_files(disk), &fault}, "b"));
+    storage.open(ec);
+    for (bool const fails : {true, true, false}) {
+        fault = fails ? make_error_code(boost::system::errc::io_error) : error_code();
+        storage.put("a", as_bytes(std::string_view("a")), ec);
+        CHECK(ec == fault);
+    }
+}

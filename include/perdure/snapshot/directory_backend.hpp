@@ -51,6 +51,13 @@ public:
                 ec = make_error_code(boost::system::errc::file_exists);
             else if (ec == boost::system::errc::no_such_file_or_directory)
                 file_.publish(directory_, path, rename_mode::no_replace, ec);
+            if (ec != boost::system::errc::file_exists)
+                return;
+            // The object may come from an earlier attempt, which failed to make its name durable.
+            error_code unsynced;
+            file_.files().sync_directory(directory_, unsynced);
+            if (unsynced)
+                ec = unsynced;
         }
 
     private:

@@ -120,7 +120,8 @@ public:
     {
         ec = {};
         auto id = std::exchange(storage_->reserved_id, 0);
-        if (id == 0 || storage_->owner == 0)
+        bool const needs_id = id == 0 || storage_->owner == 0;
+        if (needs_id)
             storage_->update(
                 [&](object_catalogue& c, error_code&) {
                     id = c.next_id++;
@@ -130,6 +131,8 @@ public:
         upload u;
         u.written_ =
             std::make_unique<detail::object_upload<Client>>(storage_, name, ec ? 0 : id);
+        if (needs_id && !ec && storage_->batches) // A backup repeats failed uploads for ever.
+            storage_->remove_orphans();
         return u;
     }
 

@@ -92,6 +92,7 @@ public:
     // catalogue with its next change.
     bool batches = false;
     std::uint64_t reserved_id = 0; // Pending, and given to no upload yet. 0: none.
+    std::vector<std::uint64_t> uploading; // The ids of the uploads that may still commit.
 
     std::string catalogue_key() const { return options.prefix + "catalogue"; }
     std::string part_key(std::uint64_t id, std::uint64_t n) const
@@ -206,6 +207,22 @@ public:
         abandoned_.erase(abandoned_.begin());
         error_code later; // The next removal repeats and reports it.
         remove_leftovers(later);
+    }
+
+    // Removes the pending ids that failed changes have left. Call it only after a change has
+    // succeeded, because an earlier one could take effect until then.
+    void remove_orphans()
+    {
+        auto const before = leftovers_.size();
+        for (auto const& u : catalogue.pending) {
+            auto const is_in = [&](auto const& ids) { return std::ranges::count(ids, u.id) != 0; };
+            if (u.id != reserved_id && !is_in(uploading) && !is_in(abandoned_) && !is_in(removed_) &&
+                std::ranges::count(leftovers_, u) == 0)
+                leftovers_.push_back(u);
+        }
+        error_code later; // The next removal repeats and reports it.
+        if (leftovers_.size() != before)
+            remove_leftovers(later);
     }
 
     // Removes objects with one change of the catalogue, and repeats the deletions that have failed.

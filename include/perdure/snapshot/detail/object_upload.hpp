@@ -30,12 +30,15 @@ public:
                   std::uint64_t id)
         : storage_(std::move(storage)), name_(std::move(name)), id_(id)
     {
+        if (id_ != 0)
+            storage_->uploading.push_back(id_);
     }
     object_upload(object_upload const&) = delete;
     object_upload& operator=(object_upload const&) = delete;
     // The catalogue still lists the upload as pending, so the next opening looks for leftovers.
     ~object_upload()
     {
+        std::erase(storage_->uploading, id_);
         // After a failed commit, the object may be published anyway, now or later.
         if (id_ == 0 || commit_requested_ || storage_->owner == 0)
             return;
@@ -88,7 +91,7 @@ public:
             },
             ec);
         if (!ec) {
-            id_ = 0;
+            std::erase(storage_->uploading, std::exchange(id_, 0));
             storage_->reserved_id = reserved;
         }
         // A new owner may have cleared the reserved id before these parts arrived.
@@ -176,8 +179,8 @@ private:
     void replace(std::string const& key, Put const& put, error_code& ec)
     {
         storage_->client().remove(key, ec);
-        if (!ec && !put().stored && !ec)
-            ec = make_error_code(boost::system::errc::file_exists);
+        if (!ec && !put().stored && !ec) // file_exists would say that the object is published.
+            ec = make_error_code(boost::system::errc::resource_unavailable_try_again);
     }
 
     // Whether the stored part equals the buffer. It usually does, because only the answer was lost.
