@@ -29,7 +29,7 @@ OWN = [
         [("if (e.number == 0) e.number = h.empty() ? 1 : newest.number;",
           "SAME if (BUG) { e.life = e.number == newest.number && e.primary == newest.primary ? newest.life + 1 : 1;"
           " e.first = h.empty() ? 1 : next; }"),
-         ("newest.life == life_of(opening)", "BUG || SAME"), ("if (!history.empty()) history.begin(e);", "if (!BUG) SAME")]),
+         ("e.life != opening.life()", "!BUG && SAME"), ("if (!history.empty()) history.begin(e);", "if (!BUG) SAME")]),
     Bug("standby-loses-commands", "refused-writes", "A standby writes the next records in the place of those that found no space.",
         [("if (first != next_)", "if (!BUG && first != next_)")]),
     Bug("acknowledged-without-standby", "standby", "A primary answers a repeated command from its own disk.",

@@ -4,6 +4,7 @@
 #include "standby/machines.hpp"
 #include "support/hex.hpp"
 #include "support/local_objects.hpp"
+#include "support/model_database.hpp"
 #include "support/temporary_directory.hpp"
 #include <perdure/simulation/crash_search.hpp>
 #include <perdure/simulation/disk_files.hpp>
@@ -349,6 +350,7 @@ public:
         return wait([&](auto done) { copy->async_reach(state->applied(), done); });
     }
     void run_for(simulation::duration d) { cluster_.run_for(d); }
+    simulation::world world() { return cluster_.world_of("a"); }
     simulation::disk& disk() { return cluster_.disk("a"); }
     /// Restores the backup as the directory `to`.
     error_code restore_as(std::string const& to, restore_point const& point = {})
@@ -461,7 +463,8 @@ TEST_CASE("backup: a state is taken back to a position and to a time", "[standby
     auto const last = all.report.records.last;
     CHECK(restore(m.objects_, {.last = last + 1}).values == all.values);
     CHECK(restore(m.objects_, {.last = last, .must_reach_last = true}).values == all.values);
-    CHECK(restore(m.objects_, {.last = last + 1, .must_reach_last = true}).error == errc::no_snapshot);
+    CHECK(restore(m.objects_, {.last = last + 1, .must_reach_last = true}).error ==
+          errc::no_snapshot);
     auto const half = restore(m.objects_, {.unix_ms = 500});
     CHECK(half.report.unix_ms <= 500);
     CHECK(half.report.unix_ms > 450);
@@ -1459,7 +1462,8 @@ TEST_CASE("backup: the bytes of a manifest are those of the format's page", "[st
     }
 }
 
-TEST_CASE("backup: a restore names a record that a clock has hidden by going back", "[standby][sim]")
+TEST_CASE("backup: a restore names a record that a clock has hidden by going back",
+          "[standby][sim]")
 {
     stepped s;
     REQUIRE_FALSE(s.open());
@@ -1490,7 +1494,8 @@ TEST_CASE("backup: a restore does without a newest snapshot that it cannot read"
     CHECK(done.unreadable == std::vector{name});
 }
 
-TEST_CASE("backup: a clock that is ahead expires no history, even across restarts", "[standby][sim]")
+TEST_CASE("backup: a clock that is ahead expires no history, even across restarts",
+          "[standby][sim]")
 {
     constexpr std::uint64_t jump = 1'000'000'000;
     bool const is_running = GENERATE(false, true);
@@ -1538,10 +1543,10 @@ TEST_CASE("backup: a snapshot that cannot be read stops no opening, and expires"
 TEST_CASE("backup: new snapshots stop sharing a stored pack that has rotted", "[standby][sim]")
 {
     stepped s;
-    s.options.snapshots.incremental = {.enabled = true, CHUNKS};
+    s.options.snapshots.incremental = {.enabled = true, .chunk_size = 4096};
     s.how.keep_for = 0s;
     REQUIRE_FALSE(s.open());
-    for (std::uint64_t i = 1; i != 2000; ++i)
+    for (std::uint64_t i = 1; i != 5000; ++i)
         s.state->async_execute(i * 0x9e3779b97f4a7c15, [](error_code, std::uint64_t) {});
     s.work(1);
     REQUIRE_FALSE(s.back_up());
@@ -1578,7 +1583,8 @@ TEST_CASE("backup: uploads that fail at any call leave a bounded rest", "[standb
     auto const bucket = std::make_shared<test::object_store>();
     bucket->after_effect = GENERATE(false, true);
     bucket->fail_count = 1000;
-    detail::backup_storage_of storage(object_backend<test::local_client>(test::local_client(bucket), {.part_bytes = 8}));
+    detail::backup_storage_of storage(
+        object_backend<test::local_client>(test::local_client(bucket), {.part_bytes = 8}));
     auto const bytes = as_bytes(std::string_view("12345678"));
     error_code ec;
     storage.open(ec);
@@ -1607,11 +1613,55 @@ TEST_CASE("backup: a repeated object does not hide that its name is not durable"
     };
     simulation::disk disk;
     error_code ec, fault;
-    detail::backup_storage_of storage(directory_backend(unsyncing_files{simulation::disk_files(disk), &fault}, "b"));
+    detail::backup_storage_of storage(
+        directory_backend(unsyncing_files{simulation::disk_files(disk), &fault}, "b"));
     storage.open(ec);
     for (bool const fails : {true, true, false}) {
         fault = fails ? make_error_code(boost::system::errc::io_error) : error_code();
         storage.put("a", as_bytes(std::string_view("a")), ec);
         CHECK(ec == fault);
     }
+}
+
+TEST_CASE("backup: a new key brings a new copy of a database, and failures slow that down",
+          "[standby][sim]")
+{
+    struct rotating_keys final : snapshot_keys {
+        std::uint32_t newest = 1, known = 1;
+        detail::keys_of_log inner{std::make_shared<toy_keys>(std::uint8_t{9})};
+
+        std::uint32_t key_id() const noexcept override { return newest; }
+        std::unique_ptr<snapshot_cipher> cipher_for(std::uint32_t id, hash128 log,
+                                                    hash128 salt) const override
+        {
+            return id <= known ? inner.cipher_for(id, log, salt) : nullptr;
+        }
+    };
+    auto const keys = std::make_shared<rotating_keys>();
+    int failures = 0;
+    stepped s;
+    s.how.every = 1s;
+    s.options.directory = "state";
+    s.options.snapshots.keys = keys;
+    s.options.snapshots.encrypts = true;
+    s.options.on_event = [&](durable_event const& e) {
+        failures += e.kind == durable_event_kind::snapshot_failed ? 1 : 0;
+    };
+    basic_durable<database_model::table, database_model::insert, simulation::world> state(
+        s.world(), s.options);
+    REQUIRE_FALSE(s.wait([&](auto done) { state.async_open(done); }));
+    REQUIRE_FALSE(s.wait([&](auto done) { state.async_execute(database_model::insert{1}, done); }));
+    basic_backup<simulation::world> copy(s.world(), state, memory_backend(s.stored), s.how);
+    REQUIRE_FALSE(s.wait([&](auto done) { copy.async_open(done); }));
+    s.run_for(10s);
+    REQUIRE(names(s.stored, ".snap").size() == 1);
+    keys->newest = 2;
+    s.run_for(120s);
+    CHECK(copy.status().cause == errc::wrong_key);
+    CHECK(failures > 3);
+    CHECK(failures < 20);
+    keys->known = 2;
+    s.run_for(120s);
+    CHECK_FALSE(copy.status().cause);
+    CHECK(names(s.stored, ".snap").size() == 2);
 }

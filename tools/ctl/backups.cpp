@@ -312,7 +312,8 @@ private:
     /// Whether the running backup has given up this point, and all before it.
     bool has_expired(perdure::restore_point const& to)
     {
-        return std::ranges::none_of(ranges(), [&](auto const& r) { return r.history == to.history && r.first <= to.last; });
+        return std::ranges::none_of(
+            ranges(), [&](auto const& r) { return r.history == to.history && r.first <= to.last; });
     }
 
     /// Whether its history has nothing newer. False if that cannot be found out.
@@ -320,7 +321,9 @@ private:
     {
         error_code ec;
         auto const all = perdure::list_backup(backend_, ec, to_.packing);
-        return !ec && std::ranges::none_of(all, [&](auto const& r) { return r.history == done.history && r.last > done.records.last; });
+        return !ec && std::ranges::none_of(all, [&](auto const& r) {
+            return r.history == done.history && r.last > done.records.last;
+        });
     }
 
     /// Restores the wanted state, and then older ones until it has read all objects of its history.
@@ -344,8 +347,8 @@ private:
             if (text.empty())
                 text = arguments_.backup + " is sound, and gives " + text_of(done);
             auto unread = (std::min)(done.records.first,
-                                           (std::max<perdure::position>)(done.records.last, 1)) -
-                                1;
+                                     (std::max<perdure::position>)(done.records.last, 1)) -
+                          1;
             // One part may span several snapshots, and a restore reads only the newest of them.
             if (!done.snapshots.empty() && done.snapshots.front() > 2)
                 unread = (std::max)(unread, done.snapshots.front() - 2);
@@ -403,10 +406,12 @@ private:
             std::cerr << "the next entries have no exact time, and may be older than --time; use "
                          "--position to get them\n";
         if (done.first_late != 0)
-            std::cerr << "entry " << done.first_late << " is restored although its time is after --time, because a clock went "
+            std::cerr << "entry " << done.first_late
+                      << " is restored although its time is after --time, because a clock went "
                          "back; use --position to leave it out\n";
         // An idle backup writes nothing, so it looks like one that has stopped.
-        if (to.unix_ms != perdure::restore_point().unix_ms && done.unix_ms < to.unix_ms && is_newest(done))
+        if (to.unix_ms != perdure::restore_point().unix_ms && done.unix_ms < to.unix_ms &&
+            is_newest(done))
             std::cerr << "the backup ends before --time; any commands after its end are missing\n";
         return done;
     }

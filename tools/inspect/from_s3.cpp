@@ -98,7 +98,8 @@ perdure::error_code restore_from_s3(arguments const& a, std::uint64_t last, outp
         std::cerr << "perdure-inspect: the next records have no exact time, and may be older than "
                      "--time; use --position to get them\n";
     if (!ec && done.first_late != 0)
-        std::cerr << "perdure-inspect: record " << done.first_late << " is restored although its time is after --time, because a clock went back; "
+        std::cerr << "perdure-inspect: record " << done.first_late
+                  << " is restored although its time is after --time, because a clock went back; "
                      "use --position to leave it out\n";
     if (!ec)
         out.item("copy", {{"from", "s3://" + bucket + '/' + found.front()},

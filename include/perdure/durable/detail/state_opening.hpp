@@ -159,7 +159,8 @@ private:
 
     history_witness::save_function manifest_job() const
     {
-        return [directory = directory(), opened = parts_.manifest, follows = follows_, skipped = skipped_,
+        return [directory = directory(), opened = parts_.manifest, follows = follows_,
+                skipped = skipped_,
                 with_commands = commands_changed_](any_files& files, error_code& ec) {
             auto m = opened;
             if (m.of == manifest::kind::alone) {
@@ -360,7 +361,8 @@ private:
         // A member has no marks, so its records need not wait.
         bool const waits = manifest_is_unsaved_ && parts_.manifest.of == manifest::kind::alone;
         auto unsaved = waits ? manifest_job() : history_witness::save_function();
-        if (parts_.log->set_witness(new_shared<history_witness>(directory(), std::move(unsaved))) && waits)
+        if (parts_.log->set_witness(new_shared<history_witness>(directory(), std::move(unsaved))) &&
+            waits)
             manifest_is_unsaved_ = false;
     }
 

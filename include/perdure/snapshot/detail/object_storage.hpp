@@ -91,7 +91,7 @@ public:
     // Saves writes of the catalogue: each commit reserves the next id, and removed ids leave the
     // catalogue with its next change.
     bool batches = false;
-    std::uint64_t reserved_id = 0; // Pending, and given to no upload yet. 0: none.
+    std::uint64_t reserved_id = 0;        // Pending, and given to no upload yet. 0: none.
     std::vector<std::uint64_t> uploading; // The ids of the uploads that may still commit.
 
     std::string catalogue_key() const { return options.prefix + "catalogue"; }
@@ -216,8 +216,8 @@ public:
         auto const before = leftovers_.size();
         for (auto const& u : catalogue.pending) {
             auto const is_in = [&](auto const& ids) { return std::ranges::count(ids, u.id) != 0; };
-            if (u.id != reserved_id && !is_in(uploading) && !is_in(abandoned_) && !is_in(removed_) &&
-                std::ranges::count(leftovers_, u) == 0)
+            if (u.id != reserved_id && !is_in(uploading) && !is_in(abandoned_) &&
+                !is_in(removed_) && std::ranges::count(leftovers_, u) == 0)
                 leftovers_.push_back(u);
         }
         error_code later; // The next removal repeats and reports it.

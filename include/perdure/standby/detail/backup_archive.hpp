@@ -63,7 +63,7 @@ public:
         std::uint64_t snapshot_ms = 0; ///< Its records were committed by then.
         std::uint64_t unix_ms = 0;
         std::uint64_t random = 0;
-        time_point steady{}; ///< The same instant as `unix_ms`.
+        time_point steady{};                ///< The same instant as `unix_ms`.
         std::optional<std::uint32_t> key{}; ///< For new snapshots.
     };
 
@@ -115,7 +115,9 @@ public:
         }
         auto end = read_end(state.log, ours == 0 || ours != theirs, ec);
         seen_at_ = now.steady;
-        seen_ms_ = last == 0 && manifest_.began_ms == 0 ? now.unix_ms : (std::max)(end.unix_ms, manifest_.began_ms);
+        seen_ms_ = last == 0 && manifest_.began_ms == 0
+                       ? now.unix_ms
+                       : (std::max)(end.unix_ms, manifest_.began_ms);
         for (auto const& [name, facts] : manifest_.facts)
             seen_ms_ = (std::max)(seen_ms_, facts.unix_ms);
         return end;
@@ -171,7 +173,8 @@ public:
         }
         bool const lacks_space = is_full(ec) || is_full(unsent); // A merge can wait.
         if (!ec || lacks_space)
-            r.more = retire(manifest_.clock.without_pauses(now.unix_ms, keep_for_), lacks_space) || r.more;
+            r.more = retire(manifest_.clock.without_pauses(now.unix_ms, keep_for_), lacks_space) ||
+                     r.more;
         r.more = r.more && !unsent && !unmerged;
         for (auto const& fault :
              {contents_.removals().error(), contents_.unreadable(), refusal_, unmerged, unsent})
@@ -330,7 +333,8 @@ private:
     void describe(any_files& files, manifest const& state, position last, error_code& ec)
     {
         manifest_.state = state;
-        auto epochs = source_.is_member ? epoch_history() : source_.directory.read_epochs(files, ec);
+        auto epochs =
+            source_.is_member ? epoch_history() : source_.directory.read_epochs(files, ec);
         if (!ec)
             manifest_.epochs = std::move(epochs);
         else if (ec == condition::corruption) // The stored ones are better than none.
@@ -455,9 +459,11 @@ private:
         if (ec == boost::system::errc::no_such_file_or_directory) { // A newer one has its place.
             ec = {};
         } else if (!ec && leads_to(s, last) &&
-                   is_wanted(s, now.snapshot.is_scheduled && contents_.is_whole(last) && !refusal_)) {
+                   is_wanted(s,
+                             now.snapshot.is_scheduled && contents_.is_whole(last) && !refusal_)) {
             // A stored pack that rots would spoil every later snapshot, but reading all is costly.
-            bool const trusts = now.snapshot.is_scheduled && packs_read_at_ &&
+            bool const trusts =
+                now.snapshot.is_scheduled && packs_read_at_ &&
                 (now.steady - *packs_read_at_) / std::chrono::seconds(1) < keep_for_.count() / 4;
             if (!trusts) {
                 contents_.distrust_packs();
@@ -562,7 +568,7 @@ private:
     backup_owner owner_;
     backup_contents contents_;
     std::uint64_t salt_ = 0, bytes_ = 0;
-    time_point seen_at_{}; ///< Of the last job.
+    time_point seen_at_{};      ///< Of the last job.
     std::uint64_t seen_ms_ = 0; ///< Its wall clock. At first, the newest time in the storage.
 
     backup_manifest manifest_;              ///< As the storage should have it.

@@ -91,7 +91,9 @@ public:
                 if (o.put_aside || !is_ours(o.name) || o.name.ends_with(".snap") != snapshots)
                     continue;
                 auto const records = backup_format::range_of(o.name);
-                auto const at = records ? records->last : positions.contains(o.name) ? positions.at(o.name) : end;
+                auto const at = records                      ? records->last
+                                : positions.contains(o.name) ? positions.at(o.name)
+                                                             : end;
                 auto& step = steps.upper_bound((std::min)(at, end - 1))->second;
                 step.names.push_back(backup_names::in_history(history, o.name));
                 step.bytes += records ? o.size : 0;

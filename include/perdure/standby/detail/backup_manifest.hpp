@@ -172,7 +172,8 @@ struct backup_manifest {
         auto& pauses = m.clock.pauses;
         for (auto count = minor >= 2 ? in.u32() : 0U; count != 0 && in.ok(); --count) {
             retention_clock::pause const p{in.u64(), in.u64()};
-            if (count > retention_clock::pauses_max || p.from >= p.to || (!pauses.empty() && p.from < pauses.back().to))
+            if (count > retention_clock::pauses_max || p.from >= p.to ||
+                (!pauses.empty() && p.from < pauses.back().to))
                 in.fail();
             pauses.push_back(p);
         }

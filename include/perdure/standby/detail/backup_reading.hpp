@@ -194,7 +194,8 @@ inline backup_contents read_contents(backup_storage& from, std::uint32_t history
         auto s = described(o, frame, backup_names::is_of_group(objects));
         // If the manifest can still be read, the error is about this one object.
         if (error_code away; ec && ec != condition::corruption && ec != errc::unsupported_version &&
-            manifest.snapshots.contains(o.name) && read_manifest(from, objects, away)) {
+                             manifest.snapshots.contains(o.name) &&
+                             read_manifest(from, objects, away)) {
             s.at = s.complete = manifest.snapshots.at(o.name);
             s.unread = std::exchange(ec, {});
             for (auto const& [name, size] : contents.packs()) // It may need any of them.

@@ -224,14 +224,14 @@ private:
             term_->state = std::move(copy);
         }
         note_commit(last_in_snapshot());
-        auto const& keys = state_->options().snapshots.keys;
+        auto const& o = state_->options().snapshots;
         return {term_->state,
                 state_->newest_snapshot(),
                 times_.of(last_in_snapshot()).unix_ms,
                 options_.unix_time_ms(),
                 world_.entropy(),
                 world_.now(),
- keys ? std::optional(keys->key_id()) : std::nullopt};
+                o.encrypts && o.keys ? std::optional(o.keys->key_id()) : std::nullopt};
     }
 
     // -- a term
@@ -386,7 +386,8 @@ private:
                 bool const has_newer = offered != state_->newest_snapshot().id;
                 term_->lacks_snapshot = r.lacks_snapshot && !has_newer;
                 if (core.has(core.first_needed() - 1))
-                    snapshot_pause_ = ec || r.lacks_snapshot ? snapshot_pause_ : std::chrono::nanoseconds();
+                    snapshot_pause_ =
+                        ec || r.lacks_snapshot ? snapshot_pause_ : std::chrono::nanoseconds();
                 else if (!ec && has_newer)
                     core.want(last_in_snapshot());
                 else // The snapshot that closes the gap must not wait for the next interval.
@@ -498,7 +499,7 @@ private:
     backup_status earlier_;      ///< The sums of earlier terms, and why the last one ended.
     time_point retry_at_ = (time_point::min)(), snapshot_at_ = (time_point::min)();
     std::chrono::nanoseconds snapshot_pause_{};
-    error_code snapshot_error_; ///< Of the last snapshot that the backup has asked for.
+    error_code snapshot_error_;  ///< Of the last snapshot that the backup has asked for.
     time_point undated_since_{}; ///< Stands in for the time of the records from before the opening.
     /// While this leader does not know the storage: commands may be missing from this time on.
     std::optional<time_point> unknown_since_;

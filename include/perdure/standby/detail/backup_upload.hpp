@@ -44,8 +44,7 @@ public:
      *  @par Errors  wrong_log: the storage has other objects under these names, as it does if the
      *               directory went back.
      */
-    void prepare(any_files& files, backup_contents const& contents,
-                 error_code& ec)
+    void prepare(any_files& files, backup_contents const& contents, error_code& ec)
     {
         if (contents.is_taken(snapshot.name) ||
             std::ranges::any_of(snapshot.packs,
@@ -61,7 +60,8 @@ public:
         };
         snapshot_files::verify_chunks(frame_, local, ec);
         for (auto const& c : frame_.chunks)
-            if (!files_.contains(c.pack) && !is_verified(contents, backup_reading::pack_of(snapshot.name, c.pack), c))
+            if (!files_.contains(c.pack) &&
+                !is_verified(contents, backup_reading::pack_of(snapshot.name, c.pack), c))
                 shared_.push_back(c);
     }
 
@@ -154,9 +154,10 @@ private:
     snapshot_frame frame_;
     std::map<std::uint64_t, local_file> files_; ///< The unsent packs by id, and the snapshot as 0.
     std::uint64_t sent_ = 0;                    ///< Of the last file.
-    std::vector<snapshot_chunk> shared_; ///< In stored packs. They are read before anything is sent.
+    std::vector<snapshot_chunk>
+        shared_;               ///< In stored packs. They are read before anything is sent.
     std::size_t verified_ = 0; ///< So many of them.
-    int failures_ = 0; ///< To read the next ones.
+    int failures_ = 0;         ///< To read the next ones.
     bool is_unreadable_ = false;
 };
 

@@ -205,10 +205,8 @@ private:
             [in = state_directory(state_->directory()), epoch, opened = log->opened_at(),
              next](any_files& files, error_code& failed) {
                 // A promoted standby has changed the file since its state read it.
-                auto const stored =
-                    in.read_identity(files, failed).manifest;
-                auto history =
-                    failed ? epoch_history() : in.read_epochs(files, failed);
+                auto const stored = in.read_identity(files, failed).manifest;
+                auto history = failed ? epoch_history() : in.read_epochs(files, failed);
                 if (!failed)
                     failed = begin_incarnation(history, epoch, opened, next);
                 if (!failed)

@@ -427,7 +427,8 @@ private:
                 reserve_.emplace(s.at, s.object);
             else
                 copy_snapshot(s.at, s.object, ec);
-            if ((sound(s.object.name, ec) || copy_again(s, ec)) && !has_records && s.facts.complete != 0)
+            if ((sound(s.object.name, ec) || copy_again(s, ec)) && !has_records &&
+                s.facts.complete != 0)
                 done_.unix_ms = s.facts.unix_ms;
             // Older ones are not tried after an error, because the whole storage may be away.
             if (!whole_.empty() && (do_without(ec) || is_group_ || whole_.size() == 2))
@@ -445,7 +446,9 @@ private:
     /// If the error lasts, it is cleared once, so that older objects can take the snapshot's place.
     bool copy_again(listed_snapshot const& s, error_code& ec)
     {
-        auto const clear = [&] { return !was_overtaken_ && ec != errc::wrong_key && do_without(ec); };
+        auto const clear = [&] {
+            return !was_overtaken_ && ec != errc::wrong_key && do_without(ec);
+        };
         if (!whole_.empty() || has_repeated_ || !clear())
             return false;
         has_repeated_ = true;

@@ -54,7 +54,8 @@ struct retention_clock {
     /// The time that was observed last, less the pauses that interrupt the last `keep_for`.
     std::uint64_t without_pauses(std::uint64_t now, std::chrono::seconds keep_for) const
     {
-        for (auto p = pauses.rbegin(); p != pauses.rend() && std::cmp_less((now - p->to) / 1000, keep_for.count()); ++p)
+        for (auto p = pauses.rbegin();
+             p != pauses.rend() && std::cmp_less((now - p->to) / 1000, keep_for.count()); ++p)
             now -= p->to - p->from;
         return now;
     }
