@@ -56,10 +56,14 @@ struct driven : temporary_directory, State {
 
     void install(perdure::embedded_database::frozen_copy const& copy)
     {
-        copy([this](std::string_view file, std::span<std::byte const> bytes) {
-            std::ofstream(*this / std::string(file), std::ios::app | std::ios::binary)
-                << std::string_view(reinterpret_cast<char const*>(bytes.data()), bytes.size());
-        });
+        for (auto const& file : copy) {
+            std::string text(file.size, '\0');
+            auto const bytes = std::as_writable_bytes(std::span(text));
+            auto const third = bytes.size() / 3;
+            file.read(third, bytes.subspan(third));
+            file.read(0, bytes.first(third));
+            std::ofstream(*this / file.name, std::ios::binary) << text;
+        }
         open(false);
     }
 };

@@ -87,6 +87,7 @@ TEST_CASE("RocksDB: a copy and a restart have the data of their notes")
     {
         auto const copy = s.base.freeze();
         s.commit_value("compacted");
+        s.base.sync();
         auto& real = dynamic_cast<perdure::detail::rocksdb_database&>(s.base).for_query();
         REQUIRE(real.CompactRange({}, nullptr, nullptr).ok());
         other.install(copy);

@@ -272,12 +272,13 @@ TEST_CASE("SQLite: a copy keeps its contents while commands continue")
     s.raw_command("INSERT INTO t VALUES (2, zeroblob(17000000))"); // A checkpoint is due.
     s.base.put_note(0, "second");
     s.base.commit();
+    s.base.sync();
     other.install(copy);
     CHECK(other.ids() == "1");
     CHECK(other.base.notes().at(0) == "first");
     CHECK(other.value<std::string>("PRAGMA integrity_check") == "ok");
 
-    copy = nullptr;
+    copy.clear();
     s.base.begin();
     s.base.commit();
     CHECK(std::filesystem::file_size(s / "state.sqlite") > 17'000'000);

@@ -1,10 +1,10 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-// The notes in a database, and its part of a snapshot. The input is read as each of them.
+// The notes in a database, its offer, and its part of a snapshot. The input is read as each of them.
 
 #include "fuzz/fuzz.hpp"
-#include <perdure/durable/detail/database_image.hpp>
+#include <perdure/durable/detail/database_offer.hpp>
 #include <perdure/snapshot/codec.hpp>
 
 #include <algorithm>
@@ -24,6 +24,15 @@ extern "C" int LLVMFuzzerTestOneInput(std::uint8_t const* data, std::size_t size
         [&] {
             for (auto const& [at, result] : noted_result::decode_all(as_text(bytes)))
                 fuzz::require(result.bytes.size() < size, "a result lies in its note");
+        },
+        ec);
+
+    translate_decode(
+        [&] {
+            std::span<std::byte const> rest = bytes;
+            if (auto const listing = offer_listing::take_from(rest))
+                fuzz::require(std::ranges::equal(listing->encode(), bytes.first(size - rest.size())),
+                              "a listing means the same");
         },
         ec);
 

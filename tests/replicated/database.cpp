@@ -15,6 +15,7 @@
 #include <boost/asio/executor_work_guard.hpp>
 #include <boost/asio/io_context.hpp>
 
+#include <algorithm>
 #include <atomic>
 #include <chrono>
 #include <filesystem>
@@ -138,6 +139,16 @@ struct database_fixture {
         return all;
     }
 };
+
+/// A copy of one file, which has the bytes "ab".
+auto frozen_ab(char const* name)
+{
+    auto const read = [](std::uint64_t offset, std::span<std::byte> out) {
+        std::copy_n(perdure::as_bytes("ab").data() + offset, out.size(), out.data());
+    };
+    return std::make_shared<perdure::detail::frozen_database>(
+        perdure::embedded_database::frozen_copy(1, {name, 2, read}));
+}
 
 } // namespace
 
@@ -290,8 +301,7 @@ TEST_CASE("database: notes and copies have the documented bytes")
     database_image image(nullptr);
     image.commands = {1, 2};
     auto const copy_of = [&](char const* name) {
-        image.frozen = std::make_shared<frozen_database>(
-            [&](auto const& sink) { sink(name, std::span(note).last(2)); });
+        image.frozen = frozen_ab(name);
         perdure::memory_sink sink;
         perdure::portable_oarchive archive(sink);
         image.save(archive);
@@ -302,4 +312,54 @@ TEST_CASE("database: notes and copies have the documented bytes")
     INFO(bytes);
     CHECK(bytes.ends_with("504552445552454201000000000000000200000000000000016602000000616200"));
     CHECK_THROWS(copy_of("../f"));
+}
+
+TEST_CASE("database: an offer arrives in any parts, and an opening finishes its installation")
+{
+    using namespace perdure::detail;
+    database_fixture f;
+    auto const loading = std::make_shared<database_loading>();
+    auto const restart = [&]() -> database_files& {
+        return loading->files.emplace(perdure::any_files(perdure::posix_files<>()),
+                                      f.directory / "a", 5);
+    };
+    database_model::create(restart().files(), f.directory / "a/database", 1);
+    database_offer offer(loading, frozen_ab("f"), {1, 2}, {std::byte{7}, std::byte{8}});
+    std::vector<std::byte> bytes(100);
+    bytes.resize(offer.read(0, bytes));
+    CHECK(hex(bytes) == "000000001d00000001000000000000000200000000000000"
+                        "0100000066020000000000000061620708");
+
+    std::string checkpoint;
+    auto const receive = [&](std::size_t size) {
+        auto const to = std::make_shared<arriving_offer>(
+            erase_source<perdure::asio_world>(f.io), loading, [] {},
+            [&](error_code ec, std::span<std::byte const> rest) {
+                f.result = ec;
+                checkpoint = hex(rest);
+            });
+        for (std::size_t i = 0; i != size; ++i) {
+            to->add(std::span(bytes).subspan(i, 1), i + 1 == size);
+            f.io.run_one_for(1ms);
+        }
+        return f.wait();
+    };
+    CHECK(receive(bytes.size() - 3) == errc::truncated);
+    CHECK(!restart().has_incoming());
+    REQUIRE(!receive(bytes.size()));
+    CHECK(checkpoint == "0708");
+    CHECK(!restart().find_received({1, 3}));
+    for (int interruptions = 0; interruptions != 3; ++interruptions) {
+        auto& disk = restart();
+        disk.begin_replacing(disk.find_received({1, 2}).value(), false);
+        CHECK(!disk.exists());
+    }
+    loading->files->end_replacing();
+    CHECK(f.files().at(f.directory / "a/database/f") == "ab");
+    CHECK(!fs::exists(f.directory / "a/database/rows"));
+    CHECK(!restart().find_received({1, 2}));
+
+    fs::resize_file(f.directory / "a/database/f", 300 << 20);
+    CHECK_THROWS(offer.read(0, bytes));
+    CHECK(loading->has_outgrown_offer);
 }

@@ -8,6 +8,7 @@
 #include <perdure/bytes/crc32c.hpp>
 #include <perdure/durable/database.hpp>
 
+#include <algorithm>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -111,18 +112,20 @@ public:
 
     void sync() override
     {
-        BOOST_ASSERT(is_idle() && copies_.use_count() == 1);
+        BOOST_ASSERT(is_idle());
         if (syncs)
             file_.sync(perdure::sync_mode::all, ec_);
         check();
     }
     frozen_copy freeze() override
     {
-        return [bytes = stored_, counted = copies_](copy_sink const& sink) {
-            sink("empty", {});
-            sink("rows", std::span(bytes).first(bytes.size() / 2));
-            sink("rows", std::span(bytes).subspan(bytes.size() / 2));
+        BOOST_ASSERT(copies_.use_count() == 1);
+        auto const read = [bytes = stored_, counted = copies_](std::uint64_t offset,
+                                                               std::span<std::byte> out) {
+            BOOST_ASSERT(offset + out.size() <= bytes.size());
+            std::copy_n(bytes.data() + offset, out.size(), out.data());
         };
+        return {frozen_file{"empty", 0, nullptr}, frozen_file{"rows", stored_.size(), read}};
     }
 
 private:

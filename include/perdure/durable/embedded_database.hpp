@@ -13,6 +13,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <vector>
 
 namespace perdure {
 
@@ -33,11 +34,15 @@ namespace perdure {
  */
 class embedded_database {
 public:
-    /// Appends bytes to a file of a copy. Its name has no directory. Give one file after the other.
-    /// It throws if the copy has failed or was cancelled.
-    using copy_sink = std::function<void(std::string_view file, std::span<std::byte const> bytes)>;
-    /// Writes files that open() accepts: see freeze().
-    using frozen_copy = std::function<void(copy_sink const&)>;
+    /// A file of a copy: see freeze().
+    struct frozen_file {
+        std::string name;       ///< 1 to 200 bytes, without a directory.
+        std::uint64_t size = 0; ///< In bytes.
+        /// Fills `out`, which ends within the file, or throws.
+        std::function<void(std::uint64_t offset, std::span<std::byte> out)> read;
+    };
+    /// Files that open() accepts.
+    using frozen_copy = std::vector<frozen_file>;
 
     virtual ~embedded_database() = default;
 
@@ -80,9 +85,9 @@ public:
     virtual void sync() = 0;
     /** Fixes the present contents for a copy, quickly. It directly follows sync().
      *
-     *  The result is called at most once, on another thread, **while transactions continue**. It is
-     *  destroyed on any thread, before the next sync() or close(). An exception of either function
-     *  fails only the copy.
+     *  The files are read on other threads, one call at a time, **while transactions and syncs
+     *  continue**. They are destroyed on any thread, before close(), and before the sync() of the next
+     *  copy. An exception of freeze() or of a read fails only the copy.
      */
     virtual frozen_copy freeze() = 0;
 };

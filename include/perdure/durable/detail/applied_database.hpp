@@ -115,9 +115,15 @@ public:
         BOOST_ASSERT(commands_ == 0);
         close();
         disk.begin_replacing(image.copy.value_or(database_files::unpacked()), keeps_old);
-        open(disk, !image.copy);
-        if (header_.applied != image.commands)
-            throw_if(errc::malformed, "the copy has other commands than its snapshot names");
+        try {
+            open(disk, !image.copy);
+            if (header_.applied != image.commands)
+                throw_if(errc::malformed, "the copy has other commands than its snapshot names");
+        } catch (boost::system::system_error const& e) {
+            if (image.copy && e.code() == condition::corruption)
+                disk.remove_receipt(*image.copy);
+            throw;
+        }
         header_.log = log;
         store_header();
         disk.end_replacing();
@@ -195,11 +201,10 @@ public:
     command_chain sync()
     {
         commit();
-        release_copy();
         database_.sync();
         return chain_;
     }
-    /// Directly after sync(). Its exception leaves this object usable.
+    /// Directly after release_copy() and sync(). Its exception leaves this object usable.
     std::shared_ptr<frozen_database> freeze()
     {
         return frozen_ = std::make_shared<frozen_database>(database_.freeze());

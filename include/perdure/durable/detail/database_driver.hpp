@@ -10,8 +10,10 @@
 #include <perdure/durable/detail/refused_clients.hpp>
 #include <perdure/durable/report.hpp>
 #include <perdure/error.hpp>
+#include <perdure/snapshot/report.hpp>
 
 #include <cstddef>
+#include <cstdint>
 #include <exception>
 #include <memory>
 #include <span>
@@ -24,6 +26,14 @@ class state_core;
 struct durable_image;
 template <class Types>
 struct state_parts;
+
+/// Bytes that other members fetch: a stored snapshot, or a database_offer.
+struct served_snapshot {
+    snapshot_info info{};
+    /// Blocks. It reads fewer bytes only at the end.
+    shared_function<std::size_t(std::uint64_t offset, std::span<std::byte>, error_code&)> read{};
+    bool is_offer = false; ///< Then it cannot be opened a second time.
+};
 
 /* The part of the state engine that only a database_state has, so that other programs do not compile
  * it: see database_runner. The engine's own applied_state then has nothing but the position.
@@ -88,6 +98,21 @@ public:
     virtual void close(done_function) = 0;
     /// Waits for a running command or query, because another object may open the directory next.
     virtual void abandon() = 0;
+
+    // -- transfers between members
+
+    /// Takes the next part of an offer, and whether it is the last.
+    using part_function = shared_function<void(std::span<std::byte const>, bool)>;
+    /// The files of an offer are safe, and this is its encoded checkpoint.
+    using arrived_function = shared_function<void(error_code, std::span<std::byte const>)>;
+
+    /// Begins a snapshot that another member can fetch, if one may begin now.
+    virtual void save_for_member() = 0;
+    /// The offer that belongs to the snapshot which is being reported as taken. Null if it has none.
+    virtual std::shared_ptr<served_snapshot> take_offer() = 0;
+    /// Empty unless `first` begins an offer. `more` is called when there is room for another part.
+    virtual part_function receive(std::span<std::byte const> first, shared_function<void()> more,
+                                  arrived_function done) = 0;
 };
 
 } // namespace perdure::detail

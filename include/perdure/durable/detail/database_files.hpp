@@ -4,8 +4,10 @@
 #ifndef PERDURE_DURABLE_DETAIL_DATABASE_FILES_HPP
 #define PERDURE_DURABLE_DETAIL_DATABASE_FILES_HPP
 
+#include <perdure/durable/detail/database_notes.hpp>
 #include <perdure/error.hpp>
 #include <perdure/world/any_files.hpp>
+#include <perdure/world/detail/small_file.hpp>
 
 #include <boost/system/errc.hpp>
 #include <boost/system/system_error.hpp>
@@ -14,6 +16,7 @@
 #include <cstdint>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -30,25 +33,28 @@ inline void throw_if(error_code const& ec, std::string const& path)
 /* The files of a state's database. All functions block, and throw boost::system::system_error.
  *
  *     database/             the database's own files
- *     database/incoming/    unpacked copies. The names of each have their own prefix
+ *     database/incoming/    unpacked copies, as ID-NAME. One that no snapshot contains has a receipt
  *     database/aside/       the last database that an opening could not use
- *     database/.unfinished  the files are being replaced, so the database counts as missing
+ *     database/.unfinished  the files are being replaced, so the database counts as missing.
+ *                           It has the copy's id once the old files are gone
  *
  * The directory may be a mount point. The mark is inside it, so it cannot condemn another disk.
  *
- * Invariant: files are replaced only if a stored snapshot, the log or other members can do it again.
+ * Invariant: files are replaced only if an opening can finish that, or do it again.
  */
 class database_files {
 public:
     /// A copy in incoming/. Its files stay at least as long as this object.
     struct unpacked {
-        std::string prefix; ///< Of the paths.
-        std::vector<std::string> names;
-        std::shared_ptr<void> in_use;
+        std::string id{};
+        std::vector<std::string> names{};
+        std::shared_ptr<void> in_use{};
+        std::string receipt{};  ///< The name of an empty file, which proves that it is complete.
+        bool is_moving = false; ///< Its installation was interrupted. `names` has the rest.
     };
 
     database_files(any_files files, std::string root, std::uint64_t random)
-        : files_(std::move(files)), root_(std::move(root)), next_prefix_(random)
+        : files_(std::move(files)), root_(std::move(root)), next_id_(random)
     {
     }
 
@@ -67,8 +73,51 @@ public:
         remove_unused();
         create(incoming());
         std::lock_guard const lock(mutex_);
-        return {incoming() + '/' + std::to_string(next_prefix_++) + '-', {}, in_use_};
+        return {std::to_string(next_id_++), {}, in_use_};
     }
+    /// Adds an empty file to a copy. Safe on any thread.
+    any_files::file add_file(unpacked& copy, std::string const& name)
+    {
+        return open(path_in(copy, copy.names.emplace_back(name)), open_mode::create_new);
+    }
+    /// The files of the copy are synced, and have these commands. Safe on any thread.
+    void add_receipt(unpacked const& copy, command_chain const& commands)
+    {
+        sync_directory(directory());
+        sync_directory(incoming());
+        open(path_of(incoming(), receipt_of(copy.id, commands) + std::to_string(copy.names.size())),
+             open_mode::create_new);
+        sync_directory(incoming());
+        std::lock_guard const lock(mutex_);
+        received_ = copy.id;
+    }
+    /// The complete copy that has these commands. Safe on any thread.
+    std::optional<unpacked> find_received(command_chain const& commands)
+    {
+        std::lock_guard const lock(mutex_);
+        auto const all = names_in(incoming());
+        for (auto const& receipt : all) {
+            unpacked copy{receipt.substr(0, receipt.find('.')), {}, in_use_, receipt};
+            auto const front = receipt_of(copy.id, commands), prefix = copy.id + '-';
+            // This process may be installing an earlier one.
+            if (!receipt.starts_with(front) || (!received_.empty() && copy.id != received_))
+                continue;
+            for (auto const& name : all)
+                if (name.starts_with(prefix))
+                    copy.names.push_back(name.substr(prefix.size()));
+            copy.is_moving = read_mark() == copy.id;
+            if (copy.is_moving || receipt.substr(front.size()) == std::to_string(copy.names.size()))
+                return copy;
+        }
+        return std::nullopt;
+    }
+    /// The copy is damaged, so the next opening must not try it again.
+    void remove_receipt(unpacked const& copy)
+    {
+        if (!copy.receipt.empty())
+            remove(path_of(incoming(), copy.receipt));
+    }
+    bool has_incoming() { return !names_in(incoming()).empty(); }
     /// Removes the copies that will not be installed. Safe on any thread.
     void remove_unused()
     {
@@ -84,18 +133,24 @@ public:
     void begin_replacing(unpacked const& copy, bool keeps_old)
     {
         create(directory());
-        error_code ec;
-        files_.open(mark_path(), open_mode::create, ec);
-        throw_if(ec, mark_path());
-        sync_directory(directory());
-        sync_directory(root_);
-        if (keeps_old)
-            put_aside();
-        empty(directory());
+        if (!copy.is_moving) {
+            write_mark({});
+            sync_directory(directory());
+            sync_directory(root_);
+            if (keeps_old)
+                put_aside();
+            empty(directory());
+        }
+        if (!copy.receipt.empty()) {
+            sync_directory(directory());
+            write_mark(copy.id);
+        }
         for (auto const& name : copy.names)
-            move(copy.prefix + name, directory() + '/' + name);
-        if (!copy.names.empty())
+            move(path_in(copy, name), path_of(directory(), name));
+        if (!copy.id.empty()) {
+            sync_directory(directory());
             sync_directory(incoming());
+        }
     }
     /// Call it when the new database is synced.
     void end_replacing()
@@ -103,6 +158,16 @@ public:
         sync_directory(directory());
         remove(mark_path());
         sync_directory(directory());
+    }
+
+    /// The size of the database's files. 0 if it is unknown. Safe on any thread.
+    std::uint64_t size()
+    {
+        error_code ignored;
+        std::uint64_t sum = 0;
+        for (auto const& e : files_.list(directory(), ignored))
+            sum += e.size;
+        return sum;
     }
 
     /// Syncs files that another process has written.
@@ -128,6 +193,43 @@ private:
     }
     std::string mark_path() const { return path_of(directory(), mark); }
     std::string incoming() const { return directory() + "/incoming"; }
+    std::string path_in(unpacked const& copy, std::string const& name) const
+    {
+        return path_of(incoming(), copy.id + '-' + name);
+    }
+    /// The number of files follows, so that a half-removed copy does not count.
+    static std::string receipt_of(std::string const& id, command_chain const& commands)
+    {
+        return id + '.' + std::to_string(commands.last) + '.' + std::to_string(commands.hash) + '.';
+    }
+
+    any_files::file open(std::string const& path, open_mode mode)
+    {
+        error_code ec;
+        auto file = files_.open(path, mode, ec);
+        throw_if(ec, path);
+        return file;
+    }
+    std::string read_mark()
+    {
+        error_code ec;
+        auto const bytes = read_small_file(files_, mark_path(), ec);
+        if (ec != boost::system::errc::no_such_file_or_directory)
+            throw_if(ec, mark_path());
+        return std::string(as_text(bytes));
+    }
+    void write_mark(std::string_view id)
+    {
+        error_code ec;
+        auto file = open(mark_path(), open_mode::create);
+        if (id.empty())
+            file.truncate(0, ec);
+        else if (read_mark() != id)
+            file.write_at(0, as_bytes(id), ec);
+        if (!ec)
+            file.sync(sync_mode::all, ec);
+        throw_if(ec, mark_path());
+    }
 
     /// The files other than the mark.
     std::vector<std::string> names_in(std::string const& in)
@@ -189,7 +291,8 @@ private:
     any_files files_;
     std::string root_;
     std::mutex mutex_; ///< Guards the members below.
-    std::uint64_t next_prefix_;
+    std::uint64_t next_id_;
+    std::string received_; ///< The id in the last receipt that this object has made.
     std::shared_ptr<void> in_use_ = std::make_shared<bool>();
 };
 

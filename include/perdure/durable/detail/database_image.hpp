@@ -29,35 +29,52 @@
 
 namespace perdure::detail {
 
-/// The result of embedded_database::freeze, shared by the database's thread and the snapshot's.
+/// A file of a copy.
+struct copied_file {
+    std::string name;
+    std::uint64_t size = 0;
+
+    static void check_name(std::string_view text)
+    {
+        if (text.empty() || text.size() > 200 || text == "." || text == ".." ||
+            text.find_first_of(std::string_view("/\\:\0", 4)) != text.npos)
+            throw_archive_error(
+                errc::malformed,
+                "a database's file needs a name of 1 to 200 bytes, without a directory");
+    }
+};
+
+/// The result of embedded_database::freeze, shared by the database's thread and those that read it.
 class frozen_database {
 public:
-    explicit frozen_database(embedded_database::frozen_copy copy) : copy_(std::move(copy)) {}
+    explicit frozen_database(embedded_database::frozen_copy copy) : copy_(std::move(copy))
+    {
+        for (auto const& file : copy_) {
+            copied_file::check_name(file.name);
+            files_.push_back({file.name, file.size});
+        }
+    }
 
-    void write(embedded_database::copy_sink const& sink)
+    std::vector<copied_file> const& files() const noexcept { return files_; }
+
+    /// @param file  an index into files()
+    void read(std::size_t file, std::uint64_t offset, std::span<std::byte> out)
     {
         std::lock_guard const lock(mutex_);
-        throw_if_released();
-        std::exchange(copy_, nullptr)([&](std::string_view file, std::span<std::byte const> bytes) {
-            throw_if_released();
-            sink(file, bytes);
-        });
+        if (is_released_)
+            throw_if(make_error_code(boost::system::errc::operation_canceled), "the copy");
+        copy_[file].read(offset, out);
     }
-    /// Ends a write, and waits for that.
+    /// Waits for a read, and fails all later ones.
     void release() noexcept
     {
         is_released_ = true;
         std::lock_guard const lock(mutex_);
-        copy_ = nullptr;
+        copy_.clear();
     }
 
 private:
-    void throw_if_released() const
-    {
-        if (is_released_)
-            throw_if(make_error_code(boost::system::errc::operation_canceled), "the copy");
-    }
-
+    std::vector<copied_file> files_;
     std::atomic<bool> is_released_ = false;
     std::mutex mutex_;
     embedded_database::frozen_copy copy_;
@@ -72,12 +89,14 @@ struct database_loading {
     std::size_t unfit = 0;      ///< The snapshots that are sound, but do not fit the database.
     std::exception_ptr failure; ///< This disk could not take a copy.
     std::atomic<bool> has_ended = false;
+    std::atomic<bool> has_outgrown_offer = false; ///< So the next member gets a stored copy.
 };
 
 /* A database in a snapshot: docs/formats/durable.md#databases.
  *
  * A *checkpoint* only names the commands that the database had when it was synced. A *copy* also has
  * its files. A load fails if it cannot lead to a database, so that the store tries an older snapshot.
+ * The checkpoint of another member leads to the files that came with it: see database_offer.
  */
 class database_image final : public any_state {
 public:
@@ -94,19 +113,8 @@ public:
     void save(portable_oarchive& ar) const override
     {
         ar << magic << commands.last << commands.hash;
-        if (frozen)
-            frozen->write([&ar](std::string_view file, std::span<std::byte const> bytes) {
-                check_name(file);
-                do {
-                    auto const size = (std::min)(bytes.size(), piece_bytes_max);
-                    ar << static_cast<std::uint8_t>(file.size());
-                    ar.save_binary(file.data(), file.size());
-                    ar << static_cast<std::uint32_t>(size);
-                    if (size != 0)
-                        ar.save_binary(bytes.data(), size);
-                    bytes = bytes.subspan(size);
-                } while (!bytes.empty());
-            });
+        for (std::size_t i = 0; frozen && i != frozen->files().size(); ++i)
+            save_file(ar, i);
         ar << std::uint8_t{0};
     }
 
@@ -123,7 +131,7 @@ public:
                 more = p.read(ar);
         } else if (more && loading_->may_replace) {
             unpack(ar, p);
-        } else {
+        } else if (!loading_->may_replace || !find_received()) {
             if (loading_->is_opening)
                 ++loading_->unfit;
             throw_archive_error(errc::wrong_log, "the snapshot does not fit the database");
@@ -134,7 +142,7 @@ public:
 
 private:
     static constexpr std::uint64_t magic = 0x4245'5255'4452'4550; // "PERDUREB"
-    static constexpr std::size_t piece_bytes_max = 1 << 20, name_bytes_max = 200;
+    static constexpr std::size_t piece_bytes_max = 1 << 20, piece_bytes = 1 << 16;
 
     struct piece {
         std::string file;
@@ -150,7 +158,7 @@ private:
                 return false;
             file.resize(name_size);
             ar.load_binary(file.data(), file.size());
-            check_name(file);
+            copied_file::check_name(file);
             ar >> size;
             if (size > piece_bytes_max)
                 throw_archive_error(errc::malformed, "a piece of a database exceeds 1 MiB");
@@ -161,13 +169,23 @@ private:
         }
     };
 
-    static void check_name(std::string_view name)
+    void save_file(portable_oarchive& ar, std::size_t index) const
     {
-        if (name.empty() || name.size() > name_bytes_max || name == "." || name == ".." ||
-            name.find_first_of(std::string_view("/\\:\0", 4)) != name.npos)
-            throw_archive_error(
-                errc::malformed,
-                "a database's file needs a name of 1 to 200 bytes, without a directory");
+        auto const& file = frozen->files()[index];
+        std::vector<std::byte> bytes;
+        std::uint64_t offset = 0;
+        do {
+            bytes.resize(
+                static_cast<std::size_t>(std::min<std::uint64_t>(file.size - offset, piece_bytes)));
+            ar << static_cast<std::uint8_t>(file.name.size());
+            ar.save_binary(file.name.data(), file.name.size());
+            ar << static_cast<std::uint32_t>(bytes.size());
+            if (!bytes.empty()) {
+                frozen->read(index, offset, bytes);
+                ar.save_binary(bytes.data(), bytes.size());
+            }
+            offset += bytes.size();
+        } while (offset != file.size);
     }
 
     /// An opening must not take an error of `f(ec)` for a fault of the snapshot.
@@ -188,6 +206,12 @@ private:
         }
     }
 
+    bool find_received()
+    {
+        on_disk([&](error_code&) { copy = loading_->files->find_received(commands); });
+        return copy.has_value();
+    }
+
     void unpack(portable_iarchive& ar, piece& p)
     {
         auto& disk = *loading_->files;
@@ -205,11 +229,9 @@ private:
     /// Returns whether `p` begins another file.
     bool unpack_file(portable_iarchive& ar, piece& p)
     {
-        auto const& name = copy->names.emplace_back(p.file);
         any_files::file file;
-        on_disk([&](error_code& ec) {
-            file = loading_->files->files().open(copy->prefix + name, open_mode::create_new, ec);
-        });
+        on_disk([&](error_code&) { file = loading_->files->add_file(*copy, p.file); });
+        auto const& name = copy->names.back();
         bool more = true;
         for (std::uint64_t size = 0; more && p.file == name; more = p.read(ar)) {
             on_disk([&](error_code& ec) { file.write_at(size, p.bytes, ec); });

@@ -10,6 +10,7 @@
 #include <perdure/detail/bad_value.hpp>
 #include <perdure/detail/fifo.hpp>
 #include <perdure/durable/detail/applied_database.hpp>
+#include <perdure/durable/detail/arriving_offer.hpp>
 #include <perdure/durable/detail/command_log.hpp>
 #include <perdure/durable/detail/database_driver.hpp>
 #include <perdure/durable/detail/database_recovery.hpp>
@@ -27,6 +28,7 @@
 #include <exception>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <span>
 #include <string>
 #include <utility>
@@ -158,7 +160,12 @@ public:
     void opened() override
     {
         report_ = nullptr;
-        add({.work = [this] { remove_unused_copies(); }}); // Its job commits the replay.
+        add({.work = [this] { // Its job commits the replay.
+            // A fetched checkpoint may name commands that only its own files have synced.
+            if (loading_->files->has_incoming())
+                database_.sync();
+            remove_unused_copies();
+        }});
     }
 
     // -- commands and queries
@@ -261,11 +268,12 @@ public:
         s->image.complete = (std::max)(last_decided_, parts().state.reached()) + 1;
         s->is_own = &to == parts().snapshots.get();
         s->done = std::move(done);
-        if (is_copying_) // A sync would end the copy that founds a group.
-            s->ec = s->image.is_checkpoint ? error_code(asio::error::operation_aborted)
-                                           : error_code(errc::overloaded);
-        else
-            is_copying_ = s->is_copy = !s->image.is_checkpoint;
+        if (is_copying_ && (is_offering_ || !s->image.is_checkpoint))
+            s->ec = errc::overloaded; // It would end the copy that founds a group.
+        else if (!s->image.is_checkpoint)
+            is_copying_ = s->is_copy = true;
+        else if (is_offering_)
+            s->offer_codec = parts().codec;
         add({.work = [this, raw = s.get()] { prepare_saving(*raw); },
              .done =
                  [this, s, &to, before = installations_](error_code ec) {
@@ -280,6 +288,27 @@ public:
                              self->saved(*s, failed, info);
                          });
                  }});
+    }
+
+    // -- transfers between members
+
+    void save_for_member() override
+    {
+        is_offering_ = !loading_->has_outgrown_offer;
+        host.owner->save(is_offering_);
+        is_offering_ = false;
+    }
+
+    std::shared_ptr<served_snapshot> take_offer() override { return std::move(offer_); }
+
+    part_function receive(std::span<std::byte const> first, shared_function<void()> more,
+                          arrived_function done) override
+    {
+        if (!offer_listing::begins(first))
+            return nullptr;
+        return [to = std::make_shared<arriving_offer>(world_.apart(), loading_, std::move(more),
+                                                      std::move(done))](
+                   std::span<std::byte const> part, bool is_last) { to->add(part, is_last); };
     }
 
     // -- the end
@@ -328,6 +357,8 @@ private:
         durable_image image;
         database_image contents{nullptr};
         bool is_own = false, is_copy = false;
+        std::optional<durable_codec> offer_codec; ///< If an offer is wanted.
+        std::shared_ptr<database_offer> offer;
         error_code ec;
         std::string detail;
         durable_snapshots::saved_function done;
@@ -404,7 +435,7 @@ private:
     void saved(saving& s, error_code const& ec, snapshot_info const& info)
     {
         if (s.is_copy)
-            is_copying_ = false;
+            loading_->has_outgrown_offer = is_copying_ = false;
         if (!is_abandoned_ && !is_closing_) {
             // The log reaches back beyond the first snapshot, so that one frees no results.
             auto const kept = s.is_own && !ec ? parts().snapshots->kept() : std::nullopt;
@@ -417,7 +448,26 @@ private:
                 remove_unused_copies();
             }});
         }
+        if (auto const offer = std::exchange(s.offer, nullptr); offer && !ec)
+            offer_ = to_serve(offer, info.position);
         std::exchange(s.done, nullptr)(ec, info);
+        offer_ = nullptr;
+    }
+
+    std::shared_ptr<served_snapshot> to_serve(std::shared_ptr<database_offer> const& offer,
+                                              position at)
+    {
+        auto served = std::make_shared<served_snapshot>();
+        served->is_offer = true;
+        served->info.position = at;
+        served->info.raw_size = offer->size();
+        served->info.digest.low = world_.entropy(); // The same commands may be in other bytes.
+        served->read = [offer](std::uint64_t offset, std::span<std::byte> out, error_code& ec) {
+            std::size_t size = 0;
+            translate_encode([&] { size = offer->read(offset, out); }, ec);
+            return size;
+        };
+        return served;
     }
 
     void add(task t)
@@ -509,14 +559,31 @@ private:
 
     void prepare_saving(saving& s)
     {
-        if (s.is_copy && database_.is_ahead())
+        bool const freezes = s.is_copy || s.offer_codec;
+        if (freezes && database_.is_ahead())
             s.ec = errc::overloaded;
         if (s.ec)
             return;
+        if (freezes) // A member that fetches the last offer begins again.
+            database_.release_copy();
         s.contents.commands = database_.sync();
         s.image.sessions = database_.sessions();
-        if (s.is_copy)
-            translate_encode([&] { s.contents.frozen = database_.freeze(); }, s.ec, &s.detail);
+        if (freezes)
+            translate_encode([&] { freeze(s); }, s.ec, &s.detail);
+        if (s.ec)
+            database_.release_copy();
+    }
+
+    void freeze(saving& s)
+    {
+        if (!s.offer_codec) {
+            s.contents.frozen = database_.freeze();
+            return;
+        }
+        memory_sink checkpoint;
+        s.offer_codec->encode(s.image, checkpoint);
+        s.offer = std::make_shared<database_offer>(loading_, database_.freeze(),
+                                                   s.contents.commands, checkpoint.release());
     }
 
     void remove_unused_copies()
@@ -543,6 +610,8 @@ private:
     durable_report* report_ = nullptr; ///< During the opening.
     bool has_others_ = false, has_synced_log_ = false;
     bool is_busy_ = false, is_copying_ = false, is_closing_ = false;
+    bool is_offering_ = false;               ///< During save_for_member().
+    std::shared_ptr<served_snapshot> offer_; ///< While its checkpoint is reported.
     fifo<task> waiting_;
     fifo<std::vector<std::byte>> proposed_; ///< A disk_log decides them without their bytes.
     fifo<std::shared_ptr<batch>> batches_;  ///< The core has borrowed them.

@@ -242,10 +242,13 @@ public:
         });
         std::vector<rocksdb::LiveFileStorageInfo> files;
         check(db_->GetLiveFilesStorageInfo({}, &files));
-        return [pinned, files = std::move(files)](copy_sink const& sink) {
-            for (auto const& file : files)
-                copy_file(*pinned->GetEnv(), file, sink);
-        };
+        frozen_copy copy;
+        for (auto const& file : files)
+            copy.push_back({file.relative_filename, file.size,
+                            [pinned, file](std::uint64_t offset, std::span<std::byte> out) {
+                                read_file(*pinned->GetEnv(), file, offset, out);
+                            }});
+        return copy;
     }
 
 private:
@@ -292,24 +295,22 @@ private:
                                                       : rocksdb::ColumnFamilyOptions(options_));
     }
 
-    static void copy_file(rocksdb::Env& env, rocksdb::LiveFileStorageInfo const& file,
-                          copy_sink const& sink)
+    static void read_file(rocksdb::Env& env, rocksdb::LiveFileStorageInfo const& file,
+                          std::uint64_t offset, std::span<std::byte> out)
     {
-        auto const& name = file.relative_filename;
-        if (!file.replacement_contents.empty() || file.size == 0)
-            return sink(name, std::as_bytes(std::span(file.replacement_contents)));
-        std::unique_ptr<rocksdb::SequentialFile> in;
-        check(env.NewSequentialFile(file.directory + '/' + name, &in, {}));
-        std::string buffer(std::size_t{256} << 10, '\0');
-        for (auto left = file.size; left != 0;) { // The manifest grows meanwhile.
-            rocksdb::Slice part;
-            check(in->Read(static_cast<std::size_t>(std::min<std::uint64_t>(left, buffer.size())),
-                           &part, buffer.data()));
-            if (part.empty())
-                fail(errc::truncated, name);
-            sink(name, std::as_bytes(std::span(part.data(), part.size())));
-            left -= part.size();
+        auto* const to = reinterpret_cast<char*>(out.data());
+        rocksdb::Slice part = file.replacement_contents;
+        std::unique_ptr<rocksdb::RandomAccessFile> in;
+        if (part.empty()) {
+            check(env.NewRandomAccessFile(file.directory + '/' + file.relative_filename, &in, {}));
+            check(in->Read(offset, out.size(), &part, to));
+        } else {
+            part.remove_prefix(static_cast<std::size_t>(offset));
         }
+        if (part.size() < out.size())
+            fail(errc::truncated, file.relative_filename);
+        if (part.data() != to)
+            std::copy_n(part.data(), out.size(), to);
     }
 
     rocksdb::Options options_;

@@ -10,8 +10,6 @@
 #include <perdure/durable/embedded_database.hpp>
 #include <perdure/durable/sqlite_options.hpp>
 
-#include <boost/assert.hpp>
-
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
@@ -183,7 +181,10 @@ public:
 
     void sync() override
     {
-        BOOST_ASSERT(copy_.expired());
+        if (!copy_.expired()) { // A checkpoint would change the file that the copy reads.
+            auto& wal = file_of(db_.get(), SQLITE_FCNTL_JOURNAL_POINTER);
+            return check_file(wal.pMethods->xSync(&wal, SQLITE_SYNC_FULL));
+        }
         reset_statements();
         adopt();
         check(db_.get(), sqlite3_wal_checkpoint_v2(db_.get(), "main", SQLITE_CHECKPOINT_FULL,
@@ -191,12 +192,19 @@ public:
         wal_pages_ = 0;
     }
 
+    /// VACUUM INTO would change rowids, and it and the backup API need a second file on the disk.
     frozen_copy freeze() override
     {
         // SQLite opens the file, because closing any other descriptor would drop its POSIX lock.
         std::shared_ptr<sqlite3> const reader = open_connection(path_, SQLITE_OPEN_READONLY);
         copy_ = reader;
-        return [reader](copy_sink const& sink) { copy_main_file(reader.get(), sink); };
+        auto& file = file_of(reader.get(), SQLITE_FCNTL_FILE_POINTER);
+        sqlite3_int64 size = 0;
+        check_file(file.pMethods->xFileSize(&file, &size));
+        auto const read = [reader, &file](std::uint64_t offset, std::span<std::byte> out) {
+            read_file(file, offset, out);
+        };
+        return {frozen_file{file_name, static_cast<std::uint64_t>(size), read}};
     }
 
 private:
@@ -363,24 +371,28 @@ private:
         return SQLITE_OK;
     }
 
-    /// VACUUM INTO would change rowids, and it and the backup API need a second file on the disk.
-    static void copy_main_file(sqlite3* reader, copy_sink const& sink)
+    static void check_file(int result)
     {
-        auto const require = [](int result) {
-            if (result != SQLITE_OK)
-                fail(result, "cannot read the database for a copy");
-        };
+        if (result != SQLITE_OK)
+            fail(result, "cannot read or sync the database during a copy");
+    }
+
+    static sqlite3_file& file_of(sqlite3* db, int control)
+    {
         sqlite3_file* file = nullptr;
-        require(sqlite3_file_control(reader, "main", SQLITE_FCNTL_FILE_POINTER, &file));
-        sqlite3_int64 size = 0;
-        require(file->pMethods->xFileSize(file, &size));
-        constexpr sqlite3_int64 read_bytes_max = 65536; // SQLite's largest page.
-        std::vector<std::byte> buffer;
-        for (sqlite3_int64 at = 0; at < size; at += read_bytes_max) {
-            buffer.resize(static_cast<std::size_t>((std::min)(read_bytes_max, size - at)));
-            require(
-                file->pMethods->xRead(file, buffer.data(), static_cast<int>(buffer.size()), at));
-            sink(file_name, buffer);
+        check_file(sqlite3_file_control(db, "main", control, static_cast<void*>(&file)));
+        return *file;
+    }
+
+    static void read_file(sqlite3_file& file, std::uint64_t offset, std::span<std::byte> out)
+    {
+        constexpr std::size_t read_bytes_max = 65536; // SQLite's largest page.
+        while (!out.empty()) {
+            auto const size = (std::min)(read_bytes_max, out.size());
+            check_file(file.pMethods->xRead(&file, out.data(), static_cast<int>(size),
+                                            static_cast<sqlite3_int64>(offset)));
+            offset += size;
+            out = out.subspan(size);
         }
     }
 

@@ -98,8 +98,10 @@ public:
     }
 
     /// Connects the services to the state that runs on this member. @returns the state's group.
-    std::shared_ptr<replicated_group> serve(std::weak_ptr<state_engine> const& state)
+    std::shared_ptr<replicated_group> serve(std::weak_ptr<state_engine> const& state,
+                                            std::weak_ptr<database_driver> const& database)
     {
+        database_ = database;
         operations_.attach(this->weak_from_this(), state);
         admin_ = new_shared<admin_service>(operations_, core_.consensus(), core_.voters(), state,
                                            parts_.peers);
@@ -387,9 +389,14 @@ private:
             run_later();
         });
         c.wanted = this->on_loop([this](group_message::snapshot_ask const& a) {
-            if (core_.takes_part() && core_.consensus().point().index >= a.reaching)
-                parts_.owner->save(a.may_be_ahead && !parts_.codec.types.database);
+            if (!core_.takes_part() || core_.consensus().point().index < a.reaching)
+                return;
+            if (auto const database = database_.lock())
+                database->save_for_member();
+            else
+                parts_.owner->save(a.may_be_ahead);
         });
+        c.database = database_;
         auto const timeout = (std::max)(10 * parts_.options.consensus.election_timeout,
                                         std::chrono::nanoseconds(std::chrono::seconds(1)));
         exchange_ = new_shared<snapshot_exchange<World>>(parts_.world, store_, parts_.codec,
@@ -502,6 +509,7 @@ private:
     std::shared_ptr<snapshot_trials> trials_;
     std::shared_ptr<exchanged_snapshots<World>> store_;
     std::shared_ptr<snapshot_exchange<World>> exchange_; ///< From listen() until the close.
+    std::weak_ptr<database_driver> database_;
     std::shared_ptr<admin_service> admin_;
     std::shared_ptr<client_service<World>> clients_;
 

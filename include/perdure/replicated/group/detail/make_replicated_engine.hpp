@@ -43,7 +43,7 @@ replicated_engine make_replicated_engine(World const& world, replicated_options&
         world, storage, codec, new_shared<group_log<World>>(member),
         [member](durable_options const&) { return member->make_snapshots(); }, trials, database);
     *watcher = state;
-    return {state, member->serve(state)};
+    return {state, member->serve(state, database)};
 }
 
 } // namespace perdure::detail

@@ -9,6 +9,7 @@
 #include <perdure/detail/invariant.hpp>
 #include <perdure/detail/new_shared.hpp>
 #include <perdure/detail/shared_function.hpp>
+#include <perdure/durable/detail/database_driver.hpp>
 #include <perdure/durable/detail/durable_image.hpp>
 #include <perdure/durable/detail/snapshot_trials.hpp>
 #include <perdure/error.hpp>
@@ -23,6 +24,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <span>
 #include <utility>
 #include <vector>
 
@@ -31,6 +33,7 @@ namespace perdure::detail {
 /* Transfers snapshots between members, from file to file. A member fetches one, and serves one.
  *
  * This is Raft's InstallSnapshot, except that the receiver requests each part, and so sets the pace.
+ * The files of a database bypass both stores: see database_offer.
  *
  * Invariants:
  * 1. Parts are kept only during a fetch, and begin with the first byte.
@@ -51,6 +54,7 @@ public:
         shared_function<void(std::shared_ptr<durable_image>)> fetched;
         /// A member asks for a snapshot, and no stored one is suitable.
         shared_function<void(group_message::snapshot_ask const&)> wanted;
+        std::weak_ptr<database_driver> database; ///< Empty for other states.
     };
 
     /// @param timeout  the time that the other side may be silent
@@ -69,7 +73,7 @@ public:
     /// Releases a snapshot that nobody fetches any more, and ends a fetch that has timed out.
     void expire(time_point now)
     {
-        BOOST_ASSERT(incoming_ ? fetching() : received_ == 0);
+        BOOST_ASSERT(has_parts() ? fetching() : received_ == 0);
         if (now >= release_at_)
             served_ = nullptr;
         if (from_ != 0 && now >= fetch_deadline_) {
@@ -112,20 +116,19 @@ public:
     {
         if (from_ == 0 || from != from_)
             return;
-        if (incoming_ && (p.index != index_ || p.size != size_ || digest != digest_))
+        if (has_parts() && (p.index != index_ || p.size != size_ || digest != digest_))
             discard_parts(); // The sender has a newer one by now.
         if (p.offset != received_)
             return received_ == 0 ? request_part() : void(); // Otherwise it is a duplicate.
-        if (!incoming_)
+        if (!has_parts())
             begin(p);
         digest_ = digest;
         received_ += p.bytes.size();
         fetch_deadline_ = (time_point::max)(); // The local disk has no timeout.
         bool const last = received_ == size_;
-        incoming_->add(p.bytes, [weak = this->weak_from_this(), last, attempt = attempt_] {
-            if (auto const self = weak.lock(); self && !last && self->attempt_ == attempt)
-                self->request_part();
-        });
+        if (to_database_)
+            return to_database_(p.bytes, last);
+        incoming_->add(p.bytes, next_request());
         if (last)
             incoming_->finish();
     }
@@ -139,8 +142,12 @@ public:
     {
         if (whole)
             whole_ = index;
+        auto const database = calls_.database.lock();
+        auto const offer = database ? database->take_offer() : nullptr;
+        if (offer)
+            served_ = offer;
         for (auto const& [to, a] : std::exchange(awaits_snapshot_, {}))
-            serve(to, a, !whole && codec_.types.database); // A checkpoint was in the way.
+            serve(to, a, database && !whole && !offer); // A checkpoint was in the way.
     }
 
 private:
@@ -153,23 +160,28 @@ private:
     /// @param may_wait  If no snapshot is suitable, the request waits for a new one.
     void serve(member_id to, group_message::snapshot_ask const& a, bool may_wait)
     {
-        release_at_ = after(world_.now_with_suspend(), timeout_);
-        if (!served_ || !is_suitable(*served_, a))
+        if (!can_serve(a))
             return open(to, a, may_wait);
-        auto const offset = a.offset < served_->info().raw_size ? a.offset : 0;
+        auto const offset = a.offset < served_->info.raw_size ? a.offset : 0;
+        // A pause of the receiver's disk must not cost it all parts of an offer.
+        bool const lasts =
+            served_->is_offer && offset + snapshot_part_bytes < served_->info.raw_size;
+        release_at_ = after(world_.now_with_suspend(), (lasts ? 10 : 1) * timeout_);
         auto const bytes = new_shared<std::vector<std::byte>>(snapshot_part_bytes);
         world_.file_job(
-            [store = store_, served = served_, bytes, offset](auto&, error_code& ec) {
-                bytes->resize(store->read_at(*served, offset, *bytes, ec));
+            [served = served_, bytes, offset](auto&, error_code& ec) {
+                bytes->resize(served->read(offset, *bytes, ec));
                 return crc32c(*bytes);
             },
             on_loop([this, to, a, may_wait, offset, bytes,
                      served = served_](error_code ec, std::uint32_t checksum) {
-                auto const& of = served->info();
+                auto const& of = served->info;
                 group_message::checked_part const p{
                     of.digest.low, checksum, {of.position, of.raw_size, offset, *bytes}};
                 if (!ec)
                     return calls_.send(to, a.wants_check ? encode(p) : encode(p.part));
+                if (served_ && served_ != served)
+                    return serve(to, a, may_wait);
                 served_ = nullptr;
                 if (may_wait) // The file is damaged, so the state is saved again.
                     wait_for_snapshot(to, a);
@@ -183,11 +195,47 @@ private:
                                .reaching = reaching_, .offset = received_, .wants_check = true}));
     }
 
+    bool has_parts() const noexcept { return incoming_ || to_database_; }
+
+    shared_function<void()> next_request()
+    {
+        return [weak = this->weak_from_this(), attempt = attempt_] {
+            if (auto const self = weak.lock();
+                self && self->attempt_ == attempt && self->received_ != self->size_)
+                self->request_part();
+        };
+    }
+
     void begin(group_message::snapshot_part const& p)
     {
-        BOOST_ASSERT(!incoming_ && p.offset == 0);
+        BOOST_ASSERT(!has_parts() && p.offset == 0);
         index_ = p.index;
         size_ = p.size;
+        auto const arrived = [weak = this->weak_from_this(), attempt = attempt_](
+                                 error_code ec, std::span<std::byte const> checkpoint) {
+            if (auto const self = weak.lock(); self && self->attempt_ == attempt)
+                self->store_checkpoint(ec, checkpoint);
+        };
+        if (auto const database = calls_.database.lock())
+            to_database_ = database->receive(p.bytes, next_request(), arrived);
+        if (!to_database_)
+            begin_storing(codec_.version());
+    }
+
+    void store_checkpoint(error_code const& ec, std::span<std::byte const> checkpoint)
+    {
+        if (ec) {
+            failure_ = ec;
+            stop_fetching();
+            return calls_.fetched(nullptr);
+        }
+        begin_storing(checkpoint_version);
+        incoming_->add(checkpoint, nullptr);
+        incoming_->finish();
+    }
+
+    void begin_storing(std::uint32_t version)
+    {
         auto const image = new_shared<durable_image>();
         incoming_ = store_->take([image, codec = codec_, trials = trials_](byte_source& source) {
             auto const bytes = source.rest();
@@ -203,22 +251,27 @@ private:
                 stop_fetching();
                 calls_.fetched(ec ? nullptr : image);
             }));
-        incoming_->start(p.index, codec_.id(), codec_.version());
+        incoming_->start(index_, codec_.id(), version);
     }
 
     void discard_parts()
     {
         ++attempt_;
         received_ = 0;
+        to_database_ = nullptr;
         if (incoming_)
             std::exchange(incoming_, nullptr)->cancel();
     }
 
-    bool is_suitable(opened const& s, group_message::snapshot_ask const& a) const
+    bool can_serve(group_message::snapshot_ask const& a) const
+    {
+        return served_ && is_suitable(served_->info, a);
+    }
+    bool is_suitable(snapshot_info const& s, group_message::snapshot_ask const& a) const
     {
         bool const may_be_ahead = codec_.types.snapshots_may_be_ahead;
-        return s.info().position >= a.reaching && s.info().codec_version != checkpoint_version &&
-               (a.may_be_ahead || !may_be_ahead || s.info().position == whole_);
+        return s.position >= a.reaching && s.codec_version != checkpoint_version &&
+               (a.may_be_ahead || !may_be_ahead || s.position == whole_);
     }
 
     void open(member_id to, group_message::snapshot_ask const& a, bool may_wait)
@@ -231,15 +284,26 @@ private:
             on_loop([this, to, a, may_wait](error_code ec, std::shared_ptr<opened> const& found) {
                 BOOST_ASSERT(opening_);
                 opening_ = false;
-                if (!ec && is_suitable(*found, a)) {
-                    served_ = found;
+                if (!ec && is_suitable(found->info(), a))
+                    served_ = to_serve(found);
+                if (can_serve(a)) // An offer may have come meanwhile.
                     serve(to, a, may_wait);
-                } else if (may_wait) {
+                else if (may_wait)
                     wait_for_snapshot(to, a);
-                }
                 for (auto const& [next, r] : std::exchange(awaits_opening_, {}))
                     serve(next, r.ask, r.may_wait);
             }));
+    }
+
+    std::shared_ptr<served_snapshot> to_serve(std::shared_ptr<opened> const& found) const
+    {
+        auto served = new_shared<served_snapshot>();
+        served->info = found->info();
+        served->read = [store = store_, found](std::uint64_t offset, std::span<std::byte> out,
+                                               error_code& ec) {
+            return store->read_at(*found, offset, out, ec);
+        };
+        return served;
     }
 
     void wait_for_snapshot(member_id to, group_message::snapshot_ask const& a)
@@ -262,10 +326,11 @@ private:
     std::uint64_t digest_ = 0;   ///< Of the sender's file.
     std::uint64_t received_ = 0; ///< The bytes that have arrived.
     std::shared_ptr<typename store_type::arriving> incoming_; ///< Null before the first part.
+    database_driver::part_function to_database_; ///< It takes the parts of an offer.
     std::uint64_t attempt_ = 0; ///< Results with another number are stale.
     time_point fetch_deadline_{};
 
-    std::shared_ptr<opened> served_; ///< It stays open while members fetch it.
+    std::shared_ptr<served_snapshot> served_; ///< It stays open while members fetch it.
     bool opening_ = false;
     log_index whole_ = 0; ///< The last stored snapshot without effects of later entries.
     id_map<member_id, request> awaits_opening_; ///< They came while `opening_` was set.
