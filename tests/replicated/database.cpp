@@ -225,6 +225,33 @@ TEST_CASE("database: a single state refuses one that does not fit, and changes n
     CHECK(f.read(*f.state) == rows{1, 2, 3, 4, 5});
 }
 
+TEST_CASE("database: a member that refuses to open leaves its database in place")
+{
+    database_fixture f;
+    auto const open = [&](std::optional<member>& m) {
+        m.emplace(f.io, perdure::replicated_options{.directory = f.directory / "a",
+                                                    .self = 1,
+                                                    .members = {{1, "127.0.0.1:0"}},
+                                                    .patience = 100s});
+        m->async_open(f.done());
+        return f.wait();
+    };
+    std::optional<member> alone;
+    REQUIRE(!open(alone));
+    for (insert c; c.row != 4; ++c.row) {
+        alone->async_execute_once(std::to_string(c.row), c, f.into(f.number));
+        REQUIRE(!f.wait());
+        alone->async_snapshot(f.done());
+        REQUIRE(!f.wait());
+    }
+    alone->async_close(f.done());
+    REQUIRE(!f.wait());
+    fs::remove_all(f.directory / "a/snapshots");
+    auto const before = f.files().at(f.directory / "a/database/rows");
+    CHECK(open(alone) == errc::acknowledged_data_lost);
+    CHECK((f.files().at(f.directory / "a/database/rows") == before));
+}
+
 TEST_CASE("database: a group begins with an existing one, and a stuck member limits its backlog")
 {
     database_fixture f;

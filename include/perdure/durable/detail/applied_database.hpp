@@ -108,20 +108,20 @@ public:
         return header_;
     }
 
-    /// Replaces the database with a copy. An image without one stands for the initial state.
-    void replace(database_files& disk, database_image const& image, wal_format::log_id const& log,
-                 bool keeps_old)
+    /// Replaces the database with a copy. One without an id stands for the initial state.
+    void replace(database_files& disk, database_files::unpacked const& copy,
+                 command_chain const& commands, wal_format::log_id const& log, bool keeps_old)
     {
         BOOST_ASSERT(commands_ == 0);
         close();
-        disk.begin_replacing(image.copy.value_or(database_files::unpacked()), keeps_old);
+        disk.begin_replacing(copy, keeps_old);
         try {
-            open(disk, !image.copy);
-            if (header_.applied != image.commands)
+            open(disk, copy.id.empty());
+            if (header_.applied != commands)
                 throw_if(errc::malformed, "the copy has other commands than its snapshot names");
         } catch (boost::system::system_error const& e) {
-            if (image.copy && e.code() == condition::corruption)
-                disk.remove_receipt(*image.copy);
+            if (e.code() == condition::corruption)
+                disk.remove_receipt(copy);
             throw;
         }
         header_.log = log;

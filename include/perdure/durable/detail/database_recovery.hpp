@@ -14,6 +14,7 @@
 #include <cstdint>
 #include <exception>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -24,7 +25,8 @@ namespace perdure::detail {
  *
  * Invariants:
  *   1. a database that perdure has never used is not replaced;
- *   2. a state without other copies replaces only a missing database.
+ *   2. a state without other copies replaces only a missing database;
+ *   3. a database is moved aside only when its successor is needed, because the log may still refuse.
  */
 class database_recovery {
 public:
@@ -124,12 +126,27 @@ public:
         // A failed replacement leaves its mark, which would delete the database of a returning disk.
         if (facts_.is_member && !exists_ && !facts_.is_unused)
             disk().check_writable();
-        if (!keeps)
-            database_.replace(disk(), from, facts_.log, exists_);
-        database_.resume(from.commands, std::move(sessions), facts_.log);
         loading_->is_opening = false;
+        if (!keeps)
+            successor_ = from.copy.value_or(database_files::unpacked());
+        commands_ = from.commands;
+        sessions_ = std::move(sessions);
+        if (keeps || !exists_)
+            finish();
         return next - 1;
     }
+
+    /// Call it before each use of the database.
+    void finish()
+    {
+        auto sessions = std::exchange(sessions_, std::nullopt);
+        if (!sessions)
+            return;
+        if (auto const copy = std::exchange(successor_, std::nullopt))
+            database_.replace(disk(), *copy, commands_, facts_.log, exists_);
+        database_.resume(commands_, std::move(*sessions), facts_.log);
+    }
+    bool is_finished() const noexcept { return !sessions_; }
 
 private:
     database_files& disk() { return *loading_->files; }
@@ -143,6 +160,11 @@ private:
     facts facts_;
     bool exists_ = false;
     std::string fault_ = "it is missing"; ///< The reason if the database cannot be kept.
+
+    // From resume() until finish().
+    std::optional<database_files::unpacked> successor_;
+    command_chain commands_;
+    std::optional<client_sessions> sessions_;
 };
 
 } // namespace perdure::detail

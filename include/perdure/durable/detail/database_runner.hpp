@@ -110,6 +110,10 @@ public:
                 s.reason = errc::
                     acknowledged_data_lost; // So a member takes it for damaged, and fetches another.
             }
+        if (loaded) {
+            clients = loaded->sessions.size();
+            refused = loaded->sessions.refused();
+        }
         auto const reached = std::make_shared<position>();
         add({.work =
                  [this, image = loaded ? std::move(*loaded) : durable_image(), next, undecoded,
@@ -119,11 +123,8 @@ public:
                  },
              .done =
                  [this, reached, done = std::move(done)](error_code ec) {
-                     if (!ec) {
-                         clients = database_.sessions().size();
-                         refused = database_.sessions().refused();
+                     if (!ec)
                          changed(*reached);
-                     }
                      done(ec);
                  }});
     }
@@ -132,6 +133,7 @@ public:
     {
         BOOST_ASSERT(running_.empty());
         try {
+            recovery_.finish();
             auto const out = database_.apply(c, true);
             if (database_.is_transaction_full()) {
                 sync_log();
@@ -151,7 +153,7 @@ public:
     error_code end_replay() override
     {
         // A member applies most of its log after the opening, and the others have the rest.
-        if (!parts().has_own_disk || !database_.is_ahead())
+        if (!parts().has_own_disk || !recovery_.is_finished() || !database_.is_ahead())
             return {};
         report_->detail = name() + "it has commands that the log has lost; restore a backup";
         return errc::acknowledged_data_lost;
@@ -244,9 +246,9 @@ public:
         host.core->on_hold();
         add({.work =
                  [this, image = std::move(fetched)]() mutable {
-                     database_.replace(*loading_->files, *image_in(image), log_id_, false);
-                     database_.resume(image_in(image)->commands, std::move(image.sessions),
-                                      log_id_);
+                     auto const& from = *image_in(image);
+                     database_.replace(*loading_->files, from.copy.value(), from.commands, log_id_, false);
+                     database_.resume(from.commands, std::move(image.sessions), log_id_);
                  },
              .done = [this](error_code) { host.core->on_release(); }});
         host.owner->then([this, at, count](error_code halted) {
@@ -528,6 +530,7 @@ private:
             return ended_by_;
         try {
             if (running_.front().work) {
+                recovery_.finish();
                 for (auto const& t : running_)
                     t.work();
                 database_.commit();
