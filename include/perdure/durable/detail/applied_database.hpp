@@ -57,6 +57,7 @@ public:
         std::exception_ptr thrown;
         std::uint64_t digest = 0;            ///< Of the result.
         std::unique_ptr<any_command> result; ///< If a caller waits for it.
+        std::size_t noted_bytes = 0; ///< The size of its result in the notes.
         std::size_t clients = 0;
         std::optional<std::uint64_t> client; ///< If sessions open late.
         bool is_refused = false;             ///< See refused_clients.
@@ -77,7 +78,7 @@ public:
     bool is_ahead() const noexcept { return chain_.last < header_.applied.last; }
     bool is_transaction_full() const noexcept
     {
-        return commands_ >= commands_max || bytes_ >= bytes_max;
+        return commands_ >= commands_max || bytes_ + command_.results().size() >= bytes_max;
     }
 
     /// Returns nothing if perdure has never used the database.
@@ -162,10 +163,14 @@ public:
             bytes_ += c.record.size();
             command_.run(command);
         } else {
-            command_.repeat(result_at(c.at));
+            auto const result = result_at(c.at);
+            out.noted_bytes = result.bytes.size();
+            command_.repeat(result);
         }
+        auto const noted = command_.results().size();
         out.ec = apply_record(c, is_replay);
         if (out.is_new) {
+            out.noted_bytes = command_.results().size() - noted;
             out.thrown = state_.thrown();
             out.digest = out.ec ? 0 : command.plain().digest();
         } else if (!is_ahead()) {

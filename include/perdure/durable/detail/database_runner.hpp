@@ -195,6 +195,10 @@ public:
         host.owner->then([this](error_code) {
             backlog_ -= batches_.front()->memory();
             batches_.pop_front();
+            // The schedule counts only commands, but their results stay until a snapshot too.
+            if (auto const every = parts().options.snapshot_every_bytes;
+                every != 0 && noted_bytes_ >= every)
+                host.owner->save(true);
         });
     }
 
@@ -270,6 +274,7 @@ public:
         s->image.complete = (std::max)(last_decided_, parts().state.reached()) + 1;
         s->is_own = &to == parts().snapshots.get();
         s->done = std::move(done);
+        noted_bytes_ = 0;
         if (is_copying_ && (is_offering_ || !s->image.is_checkpoint))
             s->ec = errc::overloaded; // It would end the copy that founds a group.
         else if (!s->image.is_checkpoint)
@@ -426,6 +431,7 @@ private:
     void publish(position at, applied_database::outcome const& out)
     {
         changed(at);
+        noted_bytes_ += out.noted_bytes;
         clients = out.clients;
         if (out.client && out.is_refused)
             refused.add(*out.client, at, parts().options.sessions.clients);
@@ -619,6 +625,7 @@ private:
     fifo<std::vector<std::byte>> proposed_; ///< A disk_log decides them without their bytes.
     fifo<std::shared_ptr<batch>> batches_;  ///< The core has borrowed them.
     std::size_t backlog_ = 0;               ///< Their memory.
+    std::uint64_t noted_bytes_ = 0; ///< Of the results since the last snapshot.
     position last_decided_ = 0;
     std::uint64_t installations_ = 0;
 };
