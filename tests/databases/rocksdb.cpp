@@ -113,6 +113,8 @@ TEST_CASE("RocksDB: damage is no result, even if apply ignores it")
     for (auto const& file : std::filesystem::directory_iterator(s.path()))
         if (file.path().extension() == ".sst")
             std::fstream(file.path()) << "damage";
+    CHECK(thrown([&] { s.base.run_query([&] { thrown const ignored([&] { s.get("a"); }); }); }) %
+          "Corruption");
     s.base.begin();
     CHECK(thrown([&] { s.command([&] { thrown const ignored([&] { s.get("a"); }); }); }) %
           "Corruption");

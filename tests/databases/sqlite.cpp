@@ -222,6 +222,8 @@ TEST_CASE("SQLite: a fault of the machine is no result, even if apply ignores it
         s.base.close();
         std::fstream(s / "state.sqlite").seekp((page - 1) * 4096) << "damage";
         s.open(false);
+        auto const query = [&] { sqlite3_exec(s.db(), "SELECT * FROM t", nullptr, nullptr, nullptr); };
+        CHECK(thrown([&] { s.base.run_query(query); }) % "a fault of this machine");
         CHECK(ignoring("SELECT * FROM t") % "a fault of this machine");
     }
 }

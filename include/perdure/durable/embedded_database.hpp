@@ -62,7 +62,7 @@ public:
 
     /// Begins a transaction.
     virtual void begin() = 0;
-    /// Sets a savepoint.
+    /// May set a savepoint.
     virtual void begin_command() = 0;
     /// `apply` has returned. It may throw to reject the command, for example for a deferred
     /// constraint. Unlike all others, this exception is the command's result.
@@ -70,7 +70,7 @@ public:
     /** Keeps the command's changes, or undoes them. It must throw if the command has met a fault of
      *  this machine, even if `apply` has ignored that.
      *
-     *  @returns false if a rejected command has ended the whole transaction. perdure then begins
+     *  @returns false if the whole transaction was undone with the command. perdure then begins
      *           another one, and repeats the earlier commands.
      */
     virtual bool end_command(bool keep) = 0;
@@ -80,6 +80,10 @@ public:
     virtual void erase_note(std::uint64_t key) = 0;
     /// Ends the transaction atomically. It should not wait for the disk.
     virtual void commit() = 0;
+
+    /// Calls `query`, which does not throw. It should then throw if the query has met damage or an
+    /// I/O error. Otherwise the query's caller would take that for its result.
+    virtual void run_query(std::function<void()> const& query) { query(); }
 
     /// Makes all commits survive a power cut. No transaction is open.
     virtual void sync() = 0;

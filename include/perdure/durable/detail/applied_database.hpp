@@ -72,7 +72,6 @@ public:
     applied_database& operator=(applied_database const&) = delete;
     ~applied_database() { close(); }
 
-    any_state const& value() const noexcept { return state_.value(); }
     client_sessions const& sessions() const noexcept { return state_.sessions(); }
     /// Whether it has commands that the log has not given yet.
     bool is_ahead() const noexcept { return chain_.last < header_.applied.last; }
@@ -179,6 +178,22 @@ public:
         }
         describe_sessions(c, out);
         return out;
+    }
+
+    /// Returns the code of the exception of `read`.
+    error_code query(shared_function<void(any_state const&)> const& read)
+    {
+        if (is_ahead()) // Its history is not proven.
+            return errc::unavailable;
+        error_code thrown;
+        database_.run_query([&] {
+            try {
+                read(state_.value());
+            } catch (...) {
+                thrown = code_of(std::current_exception(), errc::query_threw);
+            }
+        });
+        return thrown;
     }
 
     void commit()

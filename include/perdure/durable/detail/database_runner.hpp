@@ -227,14 +227,7 @@ public:
         auto const thrown = std::make_shared<error_code>();
         add({.work =
                  [this, read = std::move(read), thrown] {
-                     try {
-                         if (database_.is_ahead()) // Its history is not proven.
-                             *thrown = errc::unavailable;
-                         else
-                             read(database_.value());
-                     } catch (...) {
-                         *thrown = code_of(std::current_exception(), errc::query_threw);
-                     }
+*thrown = database_.query(read);
                  },
              .done = [thrown, done = std::move(done)](error_code ec) { done(ec ? ec : *thrown); },
              .is_query = true});

@@ -14,6 +14,7 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -219,6 +220,13 @@ public:
         write.disableWAL = true;
         check(db_->Write(write, batch_.GetWriteBatch()));
         batch_.Clear();
+    }
+
+    void run_query(std::function<void()> const& query) override
+    {
+        fault_ = {};
+        query();
+        check(fault_);
     }
 
     void sync() override

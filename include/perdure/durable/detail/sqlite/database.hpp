@@ -14,6 +14,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <filesystem>
+#include <functional>
 #include <map>
 #include <memory>
 #include <span>
@@ -179,6 +180,17 @@ public:
             sync();
     }
 
+    /// A lack of memory or space is the query's result, because it could stop one member after another.
+    void run_query(std::function<void()> const& query) override
+    {
+        thread_errors::first_local = SQLITE_OK;
+        query();
+        if (int const met = thread_errors::first_local;
+            primary(met) == SQLITE_CORRUPT ||
+            (primary(met) == SQLITE_IOERR && met != SQLITE_IOERR_NOMEM))
+            fail_locally(met);
+    }
+
     void sync() override
     {
         if (!copy_.expired()) { // A checkpoint would change the file that the copy reads.
@@ -293,7 +305,7 @@ private:
 
     [[noreturn]] void fail_locally(int result) const
     {
-        fail(result, "a command has met a fault of this machine in " + path_);
+        fail(result, "SQL has met a fault of this machine in " + path_);
     }
 
     /// FTS5 has one code for damage, and for external content that differs from the index on all
