@@ -123,6 +123,54 @@ TEST_CASE("SQLite: SQL that could split a group is refused by name, even if appl
     CHECK_THAT(s.raw_command("CREATE TABLE counted (id INTEGER PRIMARY KEY AUTOINCREMENT);"
                              "INSERT INTO counted VALUES (9223372036854775807), (NULL)"),
                Contains("rowid"));
+    CHECK(s.raw_command("CREATE TABLE counted (id INTEGER PRIMARY KEY AUTOINCREMENT);"
+                        "INSERT INTO counted VALUES (5); ALTER TABLE counted RENAME TO c") == "ok");
+    CHECK_THAT(s.raw_command("UPDATE sqlite_sequence SET seq = 9"), Contains("is refused"));
+    CHECK_THAT(s.raw_command("CREATE VIRTUAL TABLE words USING FTS4 (v, CONTENT=t)"),
+               Contains("use FTS5"));
+}
+
+TEST_CASE("SQLite: settings that would split or stop a group are refused")
+{
+    std::string pragma;
+    test::driven<perdure::sqlite_state> s(perdure::sqlite_options{.on_open = [&](sqlite3* db) {
+        sqlite3_exec(db, ("PRAGMA " + pragma).c_str(), nullptr, nullptr, nullptr);
+    }});
+    s.open(true);
+    for (auto const* name : {"foreign_keys", "recursive_triggers", "max_page_count"}) {
+        s.base.close();
+        pragma = std::string(name) + " = 1";
+        CHECK(thrown([&] { s.open(false); }) % name);
+    }
+    s.base.close();
+    pragma = "cache_size = 100";
+    s.open(false);
+}
+
+TEST_CASE("SQLite: a failed command leaves nothing of the full-text index that it has created")
+{
+    tables s;
+    s.create_and_begin();
+    for (std::string const kind : {"fts4", "fts5"}) {
+        CHECK_THAT(s.raw_command("CREATE VIRTUAL TABLE words USING " + kind +
+                                 " (v); INSERT INTO words VALUES ('red'); SELECT random()"),
+                   Contains("is refused"));
+        if (!s.has_kept_batch)
+            s.base.begin();
+        CHECK(s.raw_command("REPLACE INTO t VALUES (1, 0)") == "ok");
+    }
+    s.base.commit();
+    CHECK(s.ids() == "1");
+}
+
+TEST_CASE("SQLite: errors that quote their input leave room for the texts of others")
+{
+    tables s;
+    s.open(true);
+    for (int i = 0; i != 1100; ++i)
+        thrown const ignored([&] { s.execute("SELECT c" + std::to_string(i)); });
+    CHECK(thrown([&] { s.execute("SELECT unknown"); }) % "no such column: unknown");
+    CHECK(thrown([&] { s.execute("PRAGMA cache_spill"); }) % "cache_spill is refused");
 }
 
 TEST_CASE("SQLite: migrations, dates and virtual tables work")
@@ -193,9 +241,7 @@ TEST_CASE("SQLite: a query may read the clock, and cannot write")
 TEST_CASE("SQLite: a fault of the machine is no result, even if apply ignores it")
 {
     test::driven<perdure::sqlite_state> s(perdure::sqlite_options{
-        .schema = "CREATE TABLE t (v); INSERT INTO t VALUES (1)", .on_open = [](sqlite3* db) {
-            sqlite3_exec(db, "PRAGMA max_page_count = 50", nullptr, nullptr, nullptr);
-        }});
+        .schema = "CREATE TABLE t (v); INSERT INTO t VALUES (1)"});
     s.open(true);
     auto const ignoring = [&](char const* sql) {
         s.base.begin();
@@ -209,6 +255,8 @@ TEST_CASE("SQLite: a fault of the machine is no result, even if apply ignores it
     };
     SECTION("disk")
     {
+        sqlite3_set_authorizer(s.db(), nullptr, nullptr); // The limit stands in for the disk.
+        s.execute("PRAGMA max_page_count = 50");
         CHECK(ignoring("INSERT INTO t VALUES (zeroblob(1000000))") % "disk is full");
     }
     SECTION("memory")

@@ -17,10 +17,10 @@ struct sqlite_options {
     /// an empty member may replay the log from here. Change the schema with a command.
     std::string schema{};
     /// If true, SQLite enforces foreign keys. Deferred ones are checked after each command.
-    /// Never change it once a state exists, because a replay must have the same results.
+    /// A database refuses to open with another value than its first, because results would differ.
     bool foreign_keys = false;
     /// Called for each new connection, to add deterministic functions and collations, and to set
-    /// pragmas such as `cache_size`, which is 32 MiB. It must not write.
+    /// pragmas such as `cache_size`, which is 32 MiB. It must not write, or lower `max_page_count`.
     std::function<void(sqlite3*)> on_open{};
     /// Called before that connection closes, to finalize the statements that you have kept. They
     /// are invalid afterwards in any case. It must not throw.

@@ -88,10 +88,15 @@ public:
         script("PRAGMA locking_mode = EXCLUSIVE; PRAGMA synchronous = NORMAL; PRAGMA "
                "checkpoint_fullfsync = ON; BEGIN EXCLUSIVE; ROLLBACK");
         sqlite3_wal_hook(db_.get(), &on_wal, &wal_pages_); // It replaces automatic checkpoints.
+        refuse_page_limit();
         if (is_new)
-            create_schema();
-        else if (!has_notes())
-            refuse_orphans();
+            return create_schema();
+        guard_.may_have_virtual_tables =
+            !own<int>("SELECT 1 FROM sqlite_schema WHERE type = 'table' AND rootpage = 0").empty();
+        if (has_notes())
+            return refuse_other_settings();
+        refuse_orphans();
+        refuse_external_fts4();
     }
 
     void close() noexcept override
@@ -106,7 +111,7 @@ public:
         std::map<std::uint64_t, std::string> all;
         if (has_notes())
             for (auto& [key, bytes] :
-                 own<std::uint64_t, std::string>("SELECT key, bytes FROM perdure_notes"))
+                 own<std::uint64_t, std::string>("SELECT key, bytes FROM perdure_notes WHERE key >= 0"))
                 all.emplace(key, std::move(bytes));
         return all;
     }
@@ -139,6 +144,8 @@ public:
             fail(SQLITE_CORRUPT_VTAB, "a full-text index differs from its content; rebuild it");
         if (!is_in_transaction())
             fail(SQLITE_ABORT_ROLLBACK, "the command has met OR ROLLBACK or RAISE(ROLLBACK)");
+        if (guard_.creates_virtual_table)
+            refuse_external_fts4();
         int violations = 0, most = 0;
         sqlite3_db_status(db_.get(), SQLITE_DBSTATUS_DEFERRED_FKS, &violations, &most, 0);
         if (violations != 0)
@@ -154,7 +161,7 @@ public:
         if (thread_errors::first_local != SQLITE_OK)
             fail_locally(thread_errors::first_local);
         if (!keep && is_in_transaction())
-            own("ROLLBACK TO command");
+            undo_command();
         if (thread_errors::suspects_index && !are_indexes_sound())
             fail_locally(thread_errors::first_local != SQLITE_OK ? thread_errors::first_local
                                                                  : SQLITE_CORRUPT);
@@ -242,6 +249,8 @@ private:
         return own_.run<Columns...>(db_.get(), statement_cache::all_rows, sql, arguments...);
     }
 
+    std::int64_t number(std::string_view sql) { return std::get<0>(own<std::int64_t>(sql).at(0)); }
+
     /// As own(), without the cache's lookup, for the statements that each command needs.
     void run_kept(statement& kept, char const* sql)
     {
@@ -277,11 +286,46 @@ private:
         return !own<int>("SELECT 1 FROM sqlite_schema WHERE name = 'perdure_notes'").empty();
     }
 
+    /// The settings of a connection that change the results of commands.
+    std::string settings()
+    {
+        return "foreign_keys = " + std::to_string(number("PRAGMA foreign_keys")) +
+               ", recursive_triggers = " + std::to_string(number("PRAGMA recursive_triggers"));
+    }
+
+    void refuse_other_settings()
+    {
+        auto const stored = own<std::string>("SELECT bytes FROM perdure_notes WHERE key = -1");
+        if (!stored.empty() && std::get<0>(stored.front()) != settings())
+            fail(SQLITE_MISUSE, path_ + " needs " + std::get<0>(stored.front()) +
+                                    ", but the sqlite_options give " + settings() +
+                                    "; a change would make members and replays differ");
+    }
+
+    void refuse_page_limit()
+    {
+        constexpr std::int64_t smallest_default = 1'073'741'823;
+        if (number("PRAGMA max_page_count") < smallest_default)
+            fail(SQLITE_MISUSE, "PRAGMA max_page_count is refused, because the limit looks like a "
+                                "full disk, and would stop all members; count your data in apply");
+    }
+
+    void refuse_external_fts4()
+    {
+        auto const tables = own<std::string>(
+            R"(SELECT name FROM sqlite_schema WHERE rootpage = 0 AND lower(sql) GLOB '*content=*'
+               AND name || '_segdir' IN (SELECT name FROM sqlite_schema))");
+        if (!tables.empty())
+            fail(SQLITE_AUTH, "the FTS4 table " + std::get<0>(tables.front()) +
+                                  " with content= is refused, because a stale index looks like "
+                                  "damage, and would stop all members; use FTS5");
+    }
+
     /// Repairing an orphan can make SQLite's count of deferred violations negative. That would hide
     /// the violation of a later command, but only in the same batch.
     void refuse_orphans()
     {
-        if (std::get<0>(own<int>("PRAGMA foreign_keys").at(0)) == 0)
+        if (number("PRAGMA foreign_keys") == 0)
             return;
         auto const tables =
             own<std::string>("SELECT [table] FROM pragma_foreign_key_check LIMIT 1");
@@ -300,6 +344,7 @@ private:
         if (std::get<0>(own<std::string>("PRAGMA journal_mode = WAL").at(0)) != "wal")
             fail(SQLITE_CANTOPEN, path_ + " cannot use WAL mode");
         own("CREATE TABLE IF NOT EXISTS perdure_notes (key INTEGER PRIMARY KEY, bytes BLOB)");
+        own("INSERT OR IGNORE INTO perdure_notes VALUES (-1, ?)", settings());
         is_adopted_ = true;
     }
 
@@ -315,7 +360,7 @@ private:
         auto const tables = own<std::string, std::string>(
             R"(SELECT name, printf('"%w"', name) FROM sqlite_schema
                WHERE type = 'table' AND rootpage = 0 AND sql NOT LIKE '%USING%fts5vocab%')");
-        return !tables.empty() && std::all_of(tables.begin(), tables.end(), [this](auto const& t) {
+        return guard_.may_have_virtual_tables && std::all_of(tables.begin(), tables.end(), [this](auto const& t) {
             return this->is_index_sound(std::get<0>(t), std::get<1>(t));
         });
     }
@@ -341,6 +386,15 @@ private:
     }
 
     bool is_in_transaction() const noexcept { return sqlite3_get_autocommit(db_.get()) == 0; }
+
+    void undo_command()
+    {
+        auto const schema = number("PRAGMA schema_version");
+        own("ROLLBACK TO command");
+        // A full-text index that the command has created would still write its words.
+        if (guard_.may_have_virtual_tables && number("PRAGMA schema_version") != schema)
+            own("ROLLBACK");
+    }
 
     void finish_command() noexcept
     {

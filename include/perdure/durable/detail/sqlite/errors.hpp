@@ -10,6 +10,10 @@
 #include <boost/config.hpp>
 #include <boost/system/system_error.hpp>
 
+#include <array>
+#include <atomic>
+#include <cstddef>
+#include <functional>
 #include <sqlite3.h>
 #include <string>
 #include <utility>
@@ -80,6 +84,17 @@ struct BOOST_SYMBOL_VISIBLE thread_errors {
         sqlite3_config(SQLITE_CONFIG_LOG, &from_log, static_cast<void*>(nullptr));
 };
 
+/// SQLite's messages may quote a user's input, and must not use up the room of explained().
+inline bool may_keep(std::string const& text)
+{
+    static std::array<std::atomic<std::size_t>, 256> kept{};
+    auto const hash = std::hash<std::string>()(text);
+    for (auto& place : kept)
+        if (std::size_t found = 0; place.compare_exchange_strong(found, hash) || found == hash)
+            return true;
+    return false;
+}
+
 [[noreturn]] inline void fail(int result, std::string text)
 {
     thread_errors::note(result);
@@ -89,6 +104,8 @@ struct BOOST_SYMBOL_VISIBLE thread_errors {
         code = errc::malformed;
     else if (kind == SQLITE_BUSY)
         code = errc::locked;
+    if (kind == SQLITE_ERROR && !may_keep(text))
+        throw boost::system::system_error(code, text);
     throw boost::system::system_error(explained(code, std::move(text)));
 }
 

@@ -27,6 +27,8 @@ enum class author : std::uint8_t { query, command, library };
 class guard {
 public:
     author running = author::query;
+    bool creates_virtual_table = false; ///< Since forget().
+    bool may_have_virtual_tables = false;
 
     /// The guard must outlive the connection.
     void watch(sqlite3* db)
@@ -53,7 +55,7 @@ public:
     void forget() noexcept
     {
         reason_[0] = '\0';
-        has_used_up_rowids_ = false;
+        has_used_up_rowids_ = creates_virtual_table = false;
     }
     void throw_if_refused() const
     {
@@ -94,6 +96,12 @@ private:
         auto& g = *static_cast<guard*>(self);
         if (g.running == author::library)
             return SQLITE_OK;
+        if (action == SQLITE_CREATE_VTABLE)
+            g.creates_virtual_table = g.may_have_virtual_tables = true;
+        if (is_among(first, {"sqlite_sequence"}) &&
+            (action == SQLITE_INSERT || (action == SQLITE_UPDATE && is_among(second, {"seq"}))))
+            return g.refuse("a value in ", first,
+                            "the largest looks like a full disk; insert a row with that id");
         if (action == SQLITE_TRANSACTION || action == SQLITE_SAVEPOINT)
             return g.refuse("", action == SQLITE_SAVEPOINT ? "SAVEPOINT" : first,
                             "each command is a transaction; throw to roll it back");
