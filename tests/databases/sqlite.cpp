@@ -32,6 +32,14 @@ struct tables : test::driven<perdure::sqlite_state> {
     {
     }
 
+    /// After a failure, commands get savepoints. So the tests need not repeat a batch.
+    void create_and_begin()
+    {
+        driven::create_and_begin();
+        raw_command("SELECT random()");
+        base.begin();
+    }
+
     /// As a careless `apply`, which ignores errors.
     void raw(std::string const& sql) { sqlite3_exec(db(), sql.c_str(), nullptr, nullptr, nullptr); }
     std::string raw_command(std::string const& sql)
@@ -71,6 +79,24 @@ TEST_CASE("SQLite: a failed command is undone, and the rest of its batch commits
     CHECK(s.ids() == "1,4");
     CHECK(s.base.notes() ==
           std::map<std::uint64_t, std::string>{{0, std::string("a\0b", 3)}, {1, ""}});
+}
+
+TEST_CASE("SQLite: only the first failure in a long time costs the batch")
+{
+    tables s;
+    s.open(true);
+    s.base.begin();
+    auto const ids_after_failure = [&](int successes) {
+        for (int i = 0; i != successes; ++i)
+            s.command([&] { s.execute("REPLACE INTO t VALUES (1, 0)"); });
+        CHECK(s.raw_command("INSERT INTO t VALUES (2, 0); INSERT INTO child VALUES (9)") != "ok");
+        CHECK(s.has_kept_batch == !s.ids().empty());
+        return s.ids();
+    };
+    CHECK(ids_after_failure(1).empty());
+    s.base.begin();
+    CHECK(ids_after_failure(4095) == "1");
+    CHECK(ids_after_failure(4096).empty());
 }
 
 TEST_CASE("SQLite: OR ROLLBACK reports the lost batch, and later statements do not commit")
@@ -361,8 +387,9 @@ TEST_CASE("SQLite: an existing database opens unchanged and locked, and other fi
 
     s.open(false);
     s.base.begin();
-    s.base.put_note(0, "odd");
     CHECK_THAT(s.raw_command("SELECT random()"), Contains("is refused"));
+    s.base.begin();
+    s.base.put_note(0, "odd");
     s.base.commit();
     CHECK(s.base.notes().at(0) == "odd");
     s.base.close();

@@ -29,6 +29,9 @@ namespace perdure::detail::sqlite {
 
 /** SQLite in WAL mode, whose commits do not sync.
  *
+ *  A savepoint copies each page that its command changes. So commands get one only after a recent
+ *  failure. Without one, a failure undoes the whole transaction, and the engine repeats the rest.
+ *
  *  Invariants:
  *  - Only a checkpoint writes to the main file, and none runs while a copy reads that file.
  *  - The connection holds an exclusive lock, so no other one writes, or delays a checkpoint.
@@ -125,8 +128,10 @@ public:
 
     void begin_command() override
     {
-        // This comes first, because it makes FTS4 write the previous command's words.
-        run_kept(savepoint_, "SAVEPOINT command");
+        // This comes first, because it makes a full-text index write the previous command's words.
+        has_savepoint_ = savepoints_left_ != 0 || guard_.may_have_virtual_tables;
+        if (has_savepoint_)
+            run_kept(savepoint_, "SAVEPOINT command");
         sqlite3_set_last_insert_rowid(db_.get(), 0);
         if (sqlite3_changes(db_.get()) != 0) // Only a statement resets this count.
             run_kept(no_change_, "DELETE FROM perdure_notes WHERE 0");
@@ -160,6 +165,7 @@ public:
             thread_errors::first_local = SQLITE_OK;
         if (thread_errors::first_local != SQLITE_OK)
             fail_locally(thread_errors::first_local);
+        savepoints_left_ = keep ? (std::max)(savepoints_left_ - 1, 0) : savepoints_after_failure;
         if (!keep && is_in_transaction())
             undo_command();
         if (thread_errors::suspects_index && !are_indexes_sound())
@@ -167,7 +173,8 @@ public:
                                                                  : SQLITE_CORRUPT);
         if (!keep && !is_in_transaction())
             return false;
-        run_kept(release_, "RELEASE command");
+        if (has_savepoint_)
+            run_kept(release_, "RELEASE command");
         return true;
     }
 
@@ -229,6 +236,8 @@ public:
 private:
     static constexpr char const* file_name = "state.sqlite";
     static constexpr int wal_pages_max = 4096;
+    /// No transaction has more commands, so none is repeated twice for the lack of a savepoint.
+    static constexpr int savepoints_after_failure = 4096;
 
     class running_as {
     public:
@@ -389,6 +398,10 @@ private:
 
     void undo_command()
     {
+        if (!has_savepoint_) {
+            own("ROLLBACK");
+            return;
+        }
         auto const schema = number("PRAGMA schema_version");
         own("ROLLBACK TO command");
         // A full-text index that the command has created would still write its words.
@@ -471,6 +484,8 @@ private:
     statement savepoint_, no_change_, release_;
     std::weak_ptr<sqlite3> copy_;
     int wal_pages_ = 0;
+    int savepoints_left_ = 0;
+    bool has_savepoint_ = false;
     bool has_opened_ = false;
     bool is_adopted_ = false;
 };

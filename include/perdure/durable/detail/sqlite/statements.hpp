@@ -8,7 +8,6 @@
 
 #include <concepts>
 #include <cstddef>
-#include <functional>
 #include <limits>
 #include <map>
 #include <memory>
@@ -133,8 +132,9 @@ public:
     std::vector<std::tuple<Columns...>> run(sqlite3* db, std::size_t rows_max, std::string_view sql,
                                             Arguments const&... arguments)
     {
-        auto taken = take(db, sql); // An exception finalizes it.
-        auto* const s = taken.mapped().get();
+        auto const taken = take(db, sql);
+        auto* const s = taken.get();
+        std::unique_ptr<sqlite3_stmt, resetter> const in_use(s);
         check_count("parameters", sqlite3_bind_parameter_count(s), sizeof...(Arguments));
         [[maybe_unused]] int at = 0;
         (check(db, bind_value(s, ++at, arguments)), ...);
@@ -145,27 +145,42 @@ public:
                 rows.push_back(
                     row<Columns...>(s, std::make_integer_sequence<int, sizeof...(Columns)>()));
             }
-        check(db, sqlite3_reset(s));
-        sqlite3_clear_bindings(s);
-        prepared_.insert(std::move(taken));
+        if (rows.size() == rows_max) // It has not ended, and its end may fail.
+            check(db, sqlite3_reset(s));
         return rows;
     }
 
     void clear() noexcept { prepared_.clear(); }
 
 private:
-    using by_sql = std::map<std::string, statement, std::less<>>;
+    struct resetter {
+        void operator()(sqlite3_stmt* s) const noexcept
+        {
+            sqlite3_reset(s);
+            sqlite3_clear_bindings(s);
+        }
+    };
+    /// Most comparisons then need no text.
+    struct shorter_first {
+        using is_transparent = void;
+        bool operator()(std::string_view a, std::string_view b) const noexcept
+        {
+            return a.size() != b.size() ? a.size() < b.size() : a < b;
+        }
+    };
     static constexpr std::size_t statements_max = 256;
 
-    by_sql::node_type take(sqlite3* db, std::string_view sql)
+    /// A user's SQL function may run SQL itself, even the statement that has called it.
+    std::shared_ptr<sqlite3_stmt> take(sqlite3* db, std::string_view sql)
     {
-        auto at = prepared_.find(sql);
-        if (at == prepared_.end()) {
-            if (prepared_.size() >= statements_max)
-                clear();
-            at = prepared_.emplace(sql, prepare(db, std::string(sql))).first;
-        }
-        return prepared_.extract(at);
+        if (auto const at = prepared_.find(sql);
+            at != prepared_.end() && at->second.use_count() == 1)
+            return at->second;
+        if (prepared_.size() >= statements_max)
+            clear();
+        std::shared_ptr<sqlite3_stmt> made = prepare(db, std::string(sql));
+        prepared_.emplace(sql, made);
+        return made;
     }
 
     static bool step(sqlite3_stmt* s)
@@ -189,7 +204,7 @@ private:
                                    ", and the call has " + std::to_string(in_call));
     }
 
-    by_sql prepared_;
+    std::map<std::string, std::shared_ptr<sqlite3_stmt>, shorter_first> prepared_;
 };
 
 } // namespace perdure::detail::sqlite
