@@ -1,7 +1,7 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-/* One process for databases/measure.py: benchmark_databases perdure|dqlite|bare SELF DIRECTORY PORT...
+/* One process for databases/measure.py: benchmark_databases perdure|dqlite|bare|floor SELF DIRECTORY PORT...
  *
  * It reads orders from its input, and answers each with a line:
  *
@@ -13,6 +13,7 @@
  */
 
 #include "databases/dqlite_client.hpp"
+#include "databases/floor_log.hpp"
 #include "replicated/member.hpp"
 #include <perdure/durable/sqlite.hpp>
 #include <perdure/replicated/replicated.hpp>
@@ -28,6 +29,7 @@
 #include <iostream>
 #include <optional>
 #include <string>
+#include <thread>
 #include <vector>
 
 extern "C" {
@@ -192,8 +194,9 @@ void serve_dqlite(process const& p)
     }
 }
 
-/// The floor: SQLite with the same settings, but without savepoints, log and network.
-void serve_bare(process const& p)
+/// SQLite with the same settings, and without perdure. Its commits do not sync.
+/// @param is_replicated  each batch first goes through a floor_log
+void serve_bare(process const& p, bool is_replicated)
 {
     namespace sqlite = perdure::detail::sqlite;
     auto const db = sqlite::open_connection(p.directory + "/bare.sqlite",
@@ -209,7 +212,12 @@ void serve_bare(process const& p)
         require(sqlite3_step(s.get()) == SQLITE_DONE, "a statement");
         sqlite3_reset(s.get());
     };
+    std::optional<benchmark::floor_log> log;
+    if (is_replicated)
+        log.emplace(p.directory, p.ports.at(p.self - 1));
     auto const transact = [&](auto const& batch) {
+        if (log && p.self == 1)
+            log->replicate(batch);
         step(begin);
         for (auto const account : batch) {
             sqlite3_bind_int64(update.get(), 1, static_cast<sqlite3_int64>(account));
@@ -217,11 +225,17 @@ void serve_bare(process const& p)
         }
         step(commit);
     };
-    for (std::string order; std::cin >> order;)
+    if (log && p.self != 1) // It ends with the process, which is killed.
+        std::thread([&] { log->follow(transact); }).detach();
+    for (std::string order; std::cin >> order;) {
+        if (log && order == "lead")
+            log->lead({p.ports[1], p.ports[2]});
         if (order == "run")
             run_batches(transact);
         else
             std::cout << processor_seconds() << std::endl;
+    }
+    std::_Exit(0);
 }
 
 } // namespace
@@ -237,5 +251,5 @@ int main(int argc, char** argv)
     else if (kind == "dqlite")
         serve_dqlite(p);
     else
-        serve_bare(p);
+        serve_bare(p, kind == "floor");
 }

@@ -5,6 +5,8 @@
 
 A small transaction updates one of 10 000 rows. dqlite has one writer at a time, so it gets one connection to its leader with a prepared
 statement. It is also measured with 64 updates merged into one statement, which then succeed or fail together.
+
+Bare SQLite has the same batches and settings, but syncs no commit. The floor adds the least that any replication needs: see floor_log.hpp.
 """
 
 import argparse
@@ -15,7 +17,7 @@ import socket
 import subprocess
 import tempfile
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 from statistics import median
 
@@ -23,7 +25,7 @@ ROWS = ["throughput", "processor", "memory", "restart", "adding"]
 parser = argparse.ArgumentParser(description=__doc__)
 parser.add_argument("program", type=Path, help="benchmark_databases; the data goes into a temporary directory beside it")
 parser.add_argument("--rows", nargs="+", choices=ROWS, default=ROWS)
-parser.add_argument("--megabytes", nargs="+", type=int, default=[300, 3000], help="sizes of the database; the disk needs 7 times the largest")
+parser.add_argument("--megabytes", nargs=2, type=int, default=[300, 3000], help="a small and a large database; the disk needs 6 times the large one")
 parser.add_argument("--seconds", type=float, default=2, help="of each turn")
 parser.add_argument("--turns", type=int, default=5)
 options = parser.parse_args()
@@ -81,40 +83,61 @@ def running(kind: str, count: int = 3) -> Iterator[list[Process]]:
                 member.kill()
 
 
-def row(measure: str, ours: float, other: str, theirs: float, digits: int = 0) -> None:
-    print(f"| {measure} | {ours:.{digits}f} | {other}: {theirs:.{digits}f} | {ours / theirs:.2f} |", flush=True)
+def row(measure: str, ours: float, other: str, theirs: float, digits: int = 0, spread: str = "") -> None:
+    print(f"| {measure} | {ours:.{digits}f} | {other}: {theirs:.{digits}f} | {ours / theirs:.2f}{spread} |", flush=True)
+
+
+def compare(measure: str, ours: Sequence[float], other: str, theirs: Sequence[float], digits: int = 0) -> None:
+    """A row of medians, with the lowest and highest ratio of any turn."""
+    ratios = [a / b for a, b in zip(ours, theirs, strict=True)]
+    row(measure, median(ours), other, median(theirs), digits, f" ({min(ratios):.2f} to {max(ratios):.2f})")
 
 
 def throughput() -> None:
     with running("perdure") as ours, running("dqlite") as theirs:
         turns = [[group[0].run(at_once) for group in (ours, theirs) for at_once in (64, 1)] for _ in range(options.turns)]
-    many, one, merged, single = (median(count / seconds for count, seconds in runs) for runs in zip(*turns, strict=True))
-    row("small transactions a second, 64 in flight", many, "dqlite, 64 merged into one statement", merged)
-    row("small transactions a second, one at a time", one, "dqlite", single)
+    many, one, merged, single = ([count / seconds for count, seconds in runs] for runs in zip(*turns, strict=True))
+    compare("small transactions a second, 64 in flight", many, "dqlite, whose writers take turns", single)
+    compare("the same", many, "dqlite, 64 merged into one statement", merged)
+    compare("small transactions a second, one at a time", one, "dqlite", single)
+
+
+def microseconds(group: list[Process], member: int, batch: int, count: float) -> float:
+    """A member's processor time for a write."""
+    begin = group[member].ask("status")[0]
+    group[0].ask(f"run {batch} 3600 {count:.0f}")
+    return 1e6 * (group[member].ask("status")[0] - begin) / count
 
 
 def processor() -> None:
-    with running("perdure") as members, running("bare", 1) as (bare,):
-        samples: list[list[tuple[float, float, float]]] = [[] for _ in members]
+    with running("perdure") as members, running("bare", 1) as bare, running("floor") as floor:
+        samples: list[list[tuple[float, float, float, float]]] = [[], []]
         for _ in range(options.turns):
             before = [member.ask("status") for member in members]
             count, _ = members[0].run(64)
             after = [member.ask("status") for member in members]
-            for own, first, last in zip(samples, before, after, strict=True):
-                seconds, commits, writes, _ = (b - a for a, b in zip(first, last, strict=True))
+            for n, own in enumerate(samples):
+                seconds, commits, writes, _ = (b - a for a, b in zip(before[n], after[n], strict=True))
                 assert writes == count
                 batch = max(1, round(count / commits))
-                begin = bare.ask("status")[0]
-                bare.ask(f"run {batch} 3600 {count:.0f}")
-                own.append((1e6 * seconds / count, 1e6 * (bare.ask("status")[0] - begin) / count, batch))
-    for name, own in zip(("the leader, with the callers", "a follower", "the other follower"), samples, strict=True):
-        ours, floor, size = (median(values) for values in zip(*own, strict=True))
-        row(f"processor µs for a write: {name}", ours, f"bare SQLite, batches of {size:.0f}", floor, 1)
+                own.append((1e6 * seconds / count, microseconds(bare, 0, batch, count), microseconds(floor, n, batch, count), batch))
+    for name, own in zip(("the leader, with the callers", "a follower"), samples, strict=True):
+        ours, alone, least, sizes = zip(*own, strict=True)
+        compare(f"processor µs for a write: {name}", ours, f"bare SQLite, batches of {median(sizes):.0f}", alone, 1)
+        compare("the same", ours, "the floor", least, 1)
+
+
+def fill(members: list[Process], megabytes: float) -> None:
+    members[0].ask(f"fill 64 36000 {1 + megabytes * 1e6 / 16000:.0f}")
+    for member in members:
+        member.ask("status")
 
 
 def restart_milliseconds(members: list[Process]) -> float:
     """From the start of a killed follower until it answers a linearizable query."""
     members[0].ask("lead")
+    # A restart reads the log since the last checkpoint. So the turns cover one interval between checkpoints.
+    fill(members, min(64, *options.megabytes) / options.turns)
     members[0].ask("run 64 3600 5000")
     expected = members[2].ask("status")[2:]
     members[2].kill()
@@ -124,40 +147,40 @@ def restart_milliseconds(members: list[Process]) -> float:
     return 1000 * (time.monotonic() - begin)
 
 
+def seconds_to_copy(member: Process) -> float:
+    with tempfile.TemporaryDirectory(dir=member.directory.parent) as copy:
+        begin = time.monotonic()
+        for file in member.directory.glob("database/state.*"):
+            with Path(shutil.copy(file, copy)).open("rb") as copied:
+                os.fsync(copied.fileno())
+        return time.monotonic() - begin
+
+
 def add_member(members: list[Process], megabytes: int) -> None:
     leader = members[0]
-    work = leader.directory.parent
-    begin = time.monotonic()
-    for file in Path(shutil.copytree(leader.directory / "database", work / "copy")).iterdir():
-        with file.open("rb") as copied:
-            os.fsync(copied.fileno())
-    floor = time.monotonic() - begin
-    shutil.rmtree(work / "copy")
-
+    before = seconds_to_copy(leader)
     ports = leader.ports + free_ports(1)
     begin = time.monotonic()
-    members.append(Process("perdure", 4, work, ports))
+    members.append(Process("perdure", 4, leader.directory.parent, ports))
     assert leader.ask(f"add 127.0.0.1:{ports[3]}")[2:] == members[3].ask("status")[2:]
-    row(f"seconds to add a member, {megabytes} MB", time.monotonic() - begin, "copying and syncing the files", floor, 2)
+    seconds = time.monotonic() - begin
+    compare(f"seconds to add a member, {megabytes} MB", [seconds] * 2, "copying and syncing the files", [before, seconds_to_copy(leader)], 2)
 
 
 def large() -> None:
-    sizes = sorted(set(options.megabytes))
+    least, most = options.megabytes
     with running("perdure") as members:
-        peak, restarts = 0.0, []
-        for size in sizes:
-            members[0].ask(f"fill 64 36000 {size * 10**6 // 16000 - members[0].ask('status')[3]:.0f}")
-            for member in members:
-                member.ask("status")
-                peak = max(peak, member.peak_megabytes())
-            if "restart" in options.rows:
-                restarts.append(median(restart_milliseconds(members) for _ in range(options.turns)))
-        if restarts:
-            row(f"ms to restart after a kill, {sizes[-1]} MB", restarts[-1], f"with {sizes[0]} MB", restarts[0])
+        fill(members, most)
+        peak = max(member.peak_megabytes() for member in members)
+        if "restart" in options.rows:
+            with running("perdure") as small:
+                fill(small, least)
+                ours, theirs = zip(*[(restart_milliseconds(members), restart_milliseconds(small)) for _ in range(options.turns)], strict=True)
+            compare(f"ms to restart after a kill, {most} MB", ours, f"with {least} MB", theirs)
         if "adding" in options.rows:
-            add_member(members, sizes[-1])
+            add_member(members, most)
         if "memory" in options.rows:
-            row("peak MB of memory of any member", max(peak, *(member.peak_megabytes() for member in members)), "its data", sizes[-1])
+            row("peak MB of memory of any member", max(peak, *(member.peak_megabytes() for member in members)), "its data", most)
 
 
 print("| measure | perdure | beside | ratio |\n|---|---|---|---|")

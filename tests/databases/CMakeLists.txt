@@ -5,7 +5,7 @@ endif()
 
 perdure_test(sqlite.cpp PARTS durable_sqlite LABELS core)
 perdure_test(rocksdb.cpp PARTS durable_rocksdb LABELS core)
-perdure_test(founding.cpp PARTS replicated durable_sqlite LABELS system)
+perdure_test(operation.cpp PARTS replicated standby durable_sqlite durable_rocksdb wal_aes_gcm LABELS system)
 
 add_library(test_databases_ledger OBJECT ledger.cpp)
 perdure_link(test_databases_ledger PARTS replicated durable_sqlite durable_rocksdb)

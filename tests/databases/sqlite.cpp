@@ -266,8 +266,8 @@ TEST_CASE("SQLite: a query may read the clock, and cannot write")
 
 TEST_CASE("SQLite: a fault of the machine is no result, even if apply ignores it")
 {
-    test::driven<perdure::sqlite_state> s(perdure::sqlite_options{
-        .schema = "CREATE TABLE t (v); INSERT INTO t VALUES (1)"});
+    test::driven<perdure::sqlite_state> s(
+        perdure::sqlite_options{.schema = "CREATE TABLE t (v); INSERT INTO t VALUES (1)"});
     s.open(true);
     auto const ignoring = [&](char const* sql) {
         s.base.begin();
@@ -296,7 +296,9 @@ TEST_CASE("SQLite: a fault of the machine is no result, even if apply ignores it
         s.base.close();
         std::fstream(s / "state.sqlite").seekp((page - 1) * 4096) << "damage";
         s.open(false);
-        auto const query = [&] { sqlite3_exec(s.db(), "SELECT * FROM t", nullptr, nullptr, nullptr); };
+        auto const query = [&] {
+            sqlite3_exec(s.db(), "SELECT * FROM t", nullptr, nullptr, nullptr);
+        };
         CHECK(thrown([&] { s.base.run_query(query); }) % "a fault of this machine");
         CHECK(ignoring("SELECT * FROM t") % "a fault of this machine");
     }

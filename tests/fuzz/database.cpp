@@ -31,8 +31,9 @@ extern "C" int LLVMFuzzerTestOneInput(std::uint8_t const* data, std::size_t size
         [&] {
             std::span<std::byte const> rest = bytes;
             if (auto const listing = offer_listing::take_from(rest))
-                fuzz::require(std::ranges::equal(listing->encode(), bytes.first(size - rest.size())),
-                              "a listing means the same");
+                fuzz::require(
+                    std::ranges::equal(listing->encode(), bytes.first(size - rest.size())),
+                    "a listing means the same");
         },
         ec);
 

@@ -45,6 +45,9 @@ foreach(way installed subdirectory)
   perdure_consumer(ring ${way} OPTIONS ${without_boost})
   perdure_consumer(everything ${way})
 endforeach()
+if(durable_sqlite IN_LIST PERDURE_OPTIONAL_PARTS AND durable_rocksdb IN_LIST PERDURE_OPTIONAL_PARTS)
+  perdure_consumer(databases installed)
+endif()
 # Asking for a part whose dependency is missing says which part, and which dependency.
 perdure_consumer(durable_state installed OPTIONS ${without_boost} REFUSED "The part core needs Boost::headers")
 

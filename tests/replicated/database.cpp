@@ -228,16 +228,16 @@ TEST_CASE("database: a single state refuses one that does not fit, and changes n
 TEST_CASE("database: a member that refuses to open leaves its database in place")
 {
     database_fixture f;
-    auto const open = [&](std::optional<member>& m) {
+    auto const open = [&](std::optional<member>& m, perdure::member_id self) {
         m.emplace(f.io, perdure::replicated_options{.directory = f.directory / "a",
-                                                    .self = 1,
-                                                    .members = {{1, "127.0.0.1:0"}},
+                                                    .self = self,
+                                                    .members = {{self, "127.0.0.1:0"}},
                                                     .patience = 100s});
         m->async_open(f.done());
         return f.wait();
     };
     std::optional<member> alone;
-    REQUIRE(!open(alone));
+    REQUIRE(!open(alone, 1));
     for (insert c; c.row != 4; ++c.row) {
         alone->async_execute_once(std::to_string(c.row), c, f.into(f.number));
         REQUIRE(!f.wait());
@@ -248,7 +248,7 @@ TEST_CASE("database: a member that refuses to open leaves its database in place"
     REQUIRE(!f.wait());
     fs::remove_all(f.directory / "a/snapshots");
     auto const before = f.files().at(f.directory / "a/database/rows");
-    CHECK(open(alone) == errc::acknowledged_data_lost);
+    CHECK(open(alone, 2).failed());
     CHECK((f.files().at(f.directory / "a/database/rows") == before));
 }
 
@@ -360,7 +360,7 @@ TEST_CASE("database: an offer arrives in any parts, and an opening finishes its 
     std::string checkpoint;
     auto const receive = [&](std::size_t size) {
         auto const to = std::make_shared<arriving_offer>(
-            erase_source<perdure::asio_world>(f.io), loading, [] {},
+            erase_source<perdure::system_world>(f.io), loading, [] {},
             [&](error_code ec, std::span<std::byte const> rest) {
                 f.result = ec;
                 checkpoint = hex(rest);

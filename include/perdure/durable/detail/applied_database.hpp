@@ -57,7 +57,7 @@ public:
         std::exception_ptr thrown;
         std::uint64_t digest = 0;            ///< Of the result.
         std::unique_ptr<any_command> result; ///< If a caller waits for it.
-        std::size_t noted_bytes = 0; ///< The size of its result in the notes.
+        std::size_t noted_bytes = 0;         ///< The size of its result in the notes.
         std::size_t clients = 0;
         std::optional<std::uint64_t> client; ///< If sessions open late.
         bool is_refused = false;             ///< See refused_clients.

@@ -225,10 +225,7 @@ public:
     void query(shared_function<void(any_state const&)> read, done_function done) override
     {
         auto const thrown = std::make_shared<error_code>();
-        add({.work =
-                 [this, read = std::move(read), thrown] {
-*thrown = database_.query(read);
-                 },
+        add({.work = [this, read = std::move(read), thrown] { *thrown = database_.query(read); },
              .done = [thrown, done = std::move(done)](error_code ec) { done(ec ? ec : *thrown); },
              .is_query = true});
     }
@@ -244,7 +241,8 @@ public:
         add({.work =
                  [this, image = std::move(fetched)]() mutable {
                      auto const& from = *image_in(image);
-                     database_.replace(*loading_->files, from.copy.value(), from.commands, log_id_, false);
+                     database_.replace(*loading_->files, from.copy.value(), from.commands, log_id_,
+                                       false);
                      database_.resume(from.commands, std::move(image.sessions), log_id_);
                  },
              .done = [this](error_code) { host.core->on_release(); }});
@@ -618,7 +616,7 @@ private:
     fifo<std::vector<std::byte>> proposed_; ///< A disk_log decides them without their bytes.
     fifo<std::shared_ptr<batch>> batches_;  ///< The core has borrowed them.
     std::size_t backlog_ = 0;               ///< Their memory.
-    std::uint64_t noted_bytes_ = 0; ///< Of the results since the last snapshot.
+    std::uint64_t noted_bytes_ = 0;         ///< Of the results since the last snapshot.
     position last_decided_ = 0;
     std::uint64_t installations_ = 0;
 };

@@ -113,8 +113,8 @@ public:
     {
         std::map<std::uint64_t, std::string> all;
         if (has_notes())
-            for (auto& [key, bytes] :
-                 own<std::uint64_t, std::string>("SELECT key, bytes FROM perdure_notes WHERE key >= 0"))
+            for (auto& [key, bytes] : own<std::uint64_t, std::string>(
+                     "SELECT key, bytes FROM perdure_notes WHERE key >= 0"))
                 all.emplace(key, std::move(bytes));
         return all;
     }
@@ -369,9 +369,10 @@ private:
         auto const tables = own<std::string, std::string>(
             R"(SELECT name, printf('"%w"', name) FROM sqlite_schema
                WHERE type = 'table' AND rootpage = 0 AND sql NOT LIKE '%USING%fts5vocab%')");
-        return guard_.may_have_virtual_tables && std::all_of(tables.begin(), tables.end(), [this](auto const& t) {
-            return this->is_index_sound(std::get<0>(t), std::get<1>(t));
-        });
+        return guard_.may_have_virtual_tables &&
+               std::all_of(tables.begin(), tables.end(), [this](auto const& t) {
+                   return this->is_index_sound(std::get<0>(t), std::get<1>(t));
+               });
     }
 
     /// False also for a module that has no check.

@@ -326,7 +326,7 @@ private:
     std::uint64_t digest_ = 0;   ///< Of the sender's file.
     std::uint64_t received_ = 0; ///< The bytes that have arrived.
     std::shared_ptr<typename store_type::arriving> incoming_; ///< Null before the first part.
-    database_driver::part_function to_database_; ///< It takes the parts of an offer.
+    database_driver::part_function to_database_;              ///< It takes the parts of an offer.
     std::uint64_t attempt_ = 0; ///< Results with another number are stale.
     time_point fetch_deadline_{};
 

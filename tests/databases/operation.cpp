@@ -1,0 +1,249 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+// Real databases that a service already has, with groups, standbys and backups.
+
+#include "support/catch.hpp"
+#include "support/temporary_directory.hpp"
+#include "support/thrown.hpp"
+#include <perdure/durable/rocksdb.hpp>
+#include <perdure/durable/sqlite.hpp>
+#include <perdure/replicated/found_group.hpp>
+#include <perdure/replicated/replicated.hpp>
+#include <perdure/standby.hpp>
+#include <perdure/wal/aes_gcm.hpp>
+#include <perdure/world/loop_thread.hpp>
+
+#include <boost/asio/use_future.hpp>
+
+#include <atomic>
+#include <chrono>
+#include <cstdint>
+#include <filesystem>
+#include <functional>
+#include <future>
+#include <memory>
+#include <stdexcept>
+#include <string>
+#include <thread>
+#include <vector>
+
+namespace {
+
+namespace fs = std::filesystem;
+using namespace std::chrono_literals;
+using boost::asio::use_future;
+
+/// A text that commands append to. One type has both databases, so that the templates compile once.
+struct text {
+    static constexpr bool exactly_once = true;
+    static inline bool is_in_sqlite = true;
+
+    perdure::embedded_database& database()
+    {
+        return is_in_sqlite ? sql.database() : keys.database();
+    }
+
+    std::string apply(std::string const& more)
+    {
+        if (is_in_sqlite)
+            sql.execute("UPDATE t SET v = v || ?", more);
+        else
+            keys.batch().Put("v", read() + more);
+        if (more == "bad")
+            throw std::runtime_error("refused");
+        return read();
+    }
+    std::string read() const
+    {
+        return (is_in_sqlite ? sql.value<std::string>("SELECT v FROM t") : keys.get("v")).value();
+    }
+
+    perdure::sqlite_state sql;
+    perdure::rocksdb_state keys;
+};
+using single = perdure::durable<text, std::string>;
+using member = perdure::replicated<text, std::string>;
+
+/// Makes a database with the text "a", without perdure. RocksDB has it only in its own log.
+void create_database(std::string const& directory)
+{
+    fs::create_directories(directory);
+    if (text::is_in_sqlite) {
+        sqlite3* db = nullptr;
+        sqlite3_open((directory + "/state.sqlite").c_str(), &db);
+        sqlite3_exec(db, "CREATE TABLE t AS SELECT 'a' AS v", nullptr, nullptr, nullptr);
+        sqlite3_close(db);
+        return;
+    }
+    rocksdb::Options options;
+    options.create_if_missing = true;
+    std::unique_ptr<rocksdb::DB> db;
+#if ROCKSDB_MAJOR >= 10
+    REQUIRE(rocksdb::DB::Open(options, directory, &db).ok());
+#else
+    rocksdb::DB* opened = nullptr;
+    REQUIRE(rocksdb::DB::Open(options, directory, &opened).ok());
+    db.reset(opened);
+#endif
+    REQUIRE(db->Put({}, "v", "a").ok());
+}
+
+struct service {
+    explicit service(bool is_in_sqlite)
+    {
+        text::is_in_sqlite = is_in_sqlite;
+        create_database(work / "first/database");
+    }
+    service(service const&) = delete;
+    service& operator=(service const&) = delete;
+    ~service()
+    {
+        loop.join();
+        while (!objects.empty())
+            objects.pop_back();
+    }
+
+    template <class T, class... Arguments>
+    T& open(Arguments&&... arguments)
+    {
+        auto const made =
+            std::make_shared<T>(loop.get_executor(), std::forward<Arguments>(arguments)...);
+        objects.push_back(made);
+        made->async_open(use_future).get();
+        return *made;
+    }
+    perdure::durable_options in(char const* name) const { return {.directory = work / name}; }
+
+    temporary_directory work;
+    std::atomic<std::uint64_t> unix_ms = 1'000'000;
+    perdure::loop_thread loop;
+    std::vector<std::shared_ptr<void>> objects;
+};
+
+std::string append(auto& state, std::string const& more)
+{
+    return state.async_execute_once(more.substr(0, 9), more, use_future).get();
+}
+
+bool soon(std::function<bool()> const& holds)
+{
+    for (int i = 0; i != 3000; ++i, std::this_thread::sleep_for(20ms))
+        if (holds())
+            return true;
+    return false;
+}
+
+TEST_CASE("An existing database becomes a durable state, and then a group that grows")
+{
+    service s(GENERATE(true, false));
+    auto& alone = s.open<single>(s.in("first"));
+    std::vector<std::future<std::string>> batch;
+    for (std::string const more : {"b", "c", "bad", "d"})
+        batch.push_back(alone.async_execute_once(more, more, use_future));
+    CHECK_THROWS(batch[2].get());
+    CHECK(batch[3].get() == "abcd");
+
+    perdure::replicated_options o{
+        .directory = s.work / "1", .self = 1, .members = {{1, "127.0.0.1:0"}}, .patience = 100s};
+    perdure::async_found_group(s.loop.get_executor(), alone, o, use_future).get();
+    alone.async_close(use_future).get();
+    auto& first = s.open<member>(o);
+    CHECK(append(first, "b") == "ab");
+    std::string const large(900'000, 'e');
+    first.async_execute(large, use_future).get();
+    REQUIRE(soon([&] { // It displaces the copy that has founded the group.
+        return !(test::thrown([&] { first.async_snapshot(use_future).get(); }) %
+                 make_error_code(perdure::errc::overloaded).message());
+    }));
+
+    o.directory = s.work / "2";
+    o.self = 2;
+    o.members = {{1, first.address()}, {2, "127.0.0.1:0"}};
+    auto& second = s.open<member>(o);
+    first.async_add_member(2, second.address(), perdure::member_role::voter, use_future).get();
+    CHECK(append(second, "c") == "abc");
+    CHECK((second.async_query(&text::read, use_future).get() == "abcd" + large));
+    second.async_close(use_future).get();
+    for (auto const& file : fs::directory_iterator(s.work / "2/snapshots"))
+        CHECK(file.file_size() < 10'000);
+}
+
+TEST_CASE("A standby gets a copy of an existing database, follows it, and takes over")
+{
+    service s(GENERATE(true, false));
+    auto& first = s.open<single>(s.in("first"));
+    append(first, "b");
+    auto& primary = s.open<perdure::primary>(
+        first, perdure::primary_options{.self = 1, .listen = "127.0.0.1:0", .standbys = {{2, ""}}});
+    auto& second = s.open<perdure::standby<text, std::string>>(perdure::standby_options{
+        .directory = s.work / "second", .primary = primary.address(), .primary_id = 1, .self = 2});
+    second.async_reach(2, use_future).get();
+    CHECK_THROWS(append(first, "bad"));
+    append(first, "c");
+    first.async_close(use_future).get();
+    second.async_promote(use_future).get();
+    CHECK(append(*second, "b") == "ab");
+    CHECK(append(*second, "d") == "abcd");
+}
+
+TEST_CASE("A database is restored to a time, and a new key gives its backup a new copy")
+{
+    service s(GENERATE(true, false));
+    using aes = perdure::aes_gcm_encryption;
+    auto const keys = std::make_shared<aes>(1U, aes::key{std::byte{1}});
+    auto o = s.in("first");
+    o.log.packing.encryption = keys;
+    o.encrypts_copies = true;
+    auto const storage = [&] {
+        return perdure::directory_backend(perdure::posix_files<>(), s.work / "backup");
+    };
+    auto& first = s.open<single>(o);
+    auto& backup = s.open<perdure::backup>(
+        first, storage(),
+        perdure::backup_options{.every = 20ms, .unix_time_ms = [&s] { return s.unix_ms.load(); }});
+    perdure::position at = 1;
+    auto const append_later = [&](char const* more) {
+        s.unix_ms += 5000;
+        append(first, more);
+        backup.async_reach(++at, use_future).get();
+    };
+    o.directory = s.work / "restored";
+    auto const restore = [&](std::uint64_t unix_ms) {
+        fs::remove_all(o.directory);
+        auto from = storage();
+        perdure::error_code ec;
+        auto const restored = perdure::restore_backup(
+            from, o.directory, {.unix_ms = unix_ms, .packing = o.log.packing}, 1, ec);
+        REQUIRE(!ec);
+        return restored.snapshots;
+    };
+
+    append_later("b");
+    append_later("c");
+    auto const before_mistake = s.unix_ms + 1000;
+    auto const copies = restore(before_mistake);
+    keys->rotate(2, aes::key{std::byte{2}});
+    append_later("mistake");
+    CHECK(soon([&] { return restore(s.unix_ms) != copies; }));
+
+    restore(before_mistake);
+    auto& restored = s.open<single>(o);
+    CHECK(append(restored, "b") == "ab");
+    CHECK(append(restored, "d") == "abcd");
+}
+
+TEST_CASE("Large results of small commands cause a checkpoint, which lets their notes go")
+{
+    service s(true);
+    auto o = s.in("first");
+    o.snapshot_every_bytes = 64 << 10;
+    auto& state = s.open<single>(o);
+    append(state, std::string(4000, 'b'));
+    for (int i = 0; i != 20; ++i)
+        append(state, std::to_string(i));
+    CHECK(soon(
+        [&] { return fs::exists(s.work / "first/snapshots/snapshot-00000000000000000001.snap"); }));
+}
+
+} // namespace

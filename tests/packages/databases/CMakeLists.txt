@@ -1,0 +1,6 @@
+# A user's project with both databases, against the installed package.
+cmake_minimum_required(VERSION 3.16)
+project(consumer LANGUAGES CXX)
+find_package(perdure REQUIRED COMPONENTS durable_sqlite durable_rocksdb)
+add_executable(consumer main.cpp)
+target_link_libraries(consumer PRIVATE perdure::durable_sqlite perdure::durable_rocksdb)
