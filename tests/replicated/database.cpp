@@ -14,6 +14,7 @@
 
 #include <boost/asio/executor_work_guard.hpp>
 #include <boost/asio/io_context.hpp>
+#include <boost/asio/ip/tcp.hpp>
 
 #include <algorithm>
 #include <atomic>
@@ -225,19 +226,19 @@ TEST_CASE("database: a single state refuses one that does not fit, and changes n
     CHECK(f.read(*f.state) == rows{1, 2, 3, 4, 5});
 }
 
-TEST_CASE("database: a member that refuses to open leaves its database in place")
+TEST_CASE("database: a member that fails to open leaves its database in place")
 {
     database_fixture f;
-    auto const open = [&](std::optional<member>& m, perdure::member_id self) {
-        m.emplace(f.io, perdure::replicated_options{.directory = f.directory / "a",
-                                                    .self = self,
-                                                    .members = {{self, "127.0.0.1:0"}},
-                                                    .patience = 100s});
-        m->async_open(f.done());
+    std::optional<member> alone;
+    auto const open = [&](unsigned port) {
+        perdure::replicated_options const o{.directory = f.directory / "a",
+                                            .self = 1,
+                                            .members = {{1, "127.0.0.1:" + std::to_string(port)}},
+                                            .patience = 100s};
+        alone.emplace(f.io, o).async_open(f.done());
         return f.wait();
     };
-    std::optional<member> alone;
-    REQUIRE(!open(alone, 1));
+    REQUIRE(!open(0));
     for (insert c; c.row != 4; ++c.row) {
         alone->async_execute_once(std::to_string(c.row), c, f.into(f.number));
         REQUIRE(!f.wait());
@@ -248,8 +249,11 @@ TEST_CASE("database: a member that refuses to open leaves its database in place"
     REQUIRE(!f.wait());
     fs::remove_all(f.directory / "a/snapshots");
     auto const before = f.files().at(f.directory / "a/database/rows");
-    CHECK(open(alone, 2).failed());
+    boost::asio::ip::tcp::acceptor const taken(f.io, {boost::asio::ip::address_v4::loopback(), 0});
+    CHECK(open(taken.local_endpoint().port()).failed());
     CHECK((f.files().at(f.directory / "a/database/rows") == before));
+    REQUIRE(!open(0));
+    f.run_until([&] { return fs::exists(f.directory / "a/database/aside/rows"); });
 }
 
 TEST_CASE("database: a group begins with an existing one, and a stuck member limits its backlog")
