@@ -4,6 +4,7 @@
 #ifndef PERDURE_DURABLE_DETAIL_SQLITE_ERRORS_HPP
 #define PERDURE_DURABLE_DETAIL_SQLITE_ERRORS_HPP
 
+#include <perdure/bytes/hash.hpp>
 #include <perdure/error.hpp>
 #include <perdure/world/detail/explained.hpp>
 
@@ -12,8 +13,7 @@
 
 #include <array>
 #include <atomic>
-#include <cstddef>
-#include <functional>
+#include <cstdint>
 #include <sqlite3.h>
 #include <string>
 #include <utility>
@@ -87,10 +87,10 @@ struct BOOST_SYMBOL_VISIBLE thread_errors {
 /// SQLite's messages may quote a user's input, and must not use up the room of explained().
 inline bool may_keep(std::string const& text)
 {
-    static std::array<std::atomic<std::size_t>, 256> kept{};
-    auto const hash = std::hash<std::string>()(text);
+    static std::array<std::atomic<std::uint64_t>, 256> kept{};
+    auto const hash = xxh3_64(text.data(), text.size(), 0);
     for (auto& place : kept)
-        if (std::size_t found = 0; place.compare_exchange_strong(found, hash) || found == hash)
+        if (std::uint64_t found = 0; place.compare_exchange_strong(found, hash) || found == hash)
             return true;
     return false;
 }
