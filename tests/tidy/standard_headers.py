@@ -83,17 +83,30 @@ def without_comments(text):
 
 
 @functools.lru_cache(maxsize=None)
-def included_by(path):
-    """Standard headers that a file of ours includes, itself or by others of ours."""
-    found = set()
+def direct_includes(path: pathlib.Path) -> tuple[set[pathlib.Path], set[str]]:
+    """Our own files and the other headers that a file names."""
+    ours: set[pathlib.Path] = set()
+    found: set[str] = set()
     for name in re.findall(r'^\s*#\s*include\s+[<"]([^>"]+)[>"]', path.read_text(), re.M):
         for base in (path.parent, root / "include", root / "tests", root / "benchmarks", root / "examples"):
             if (base / name).is_file():
-                found |= included_by((base / name).resolve())
+                ours.add((base / name).resolve())
                 break
         else:
             found.add(name)
-    return frozenset(found)
+    return ours, found
+
+
+def included_by(path: pathlib.Path) -> set[str]:
+    """Standard headers that a file of ours includes, itself or by others of ours. Headers may include each other."""
+    found: set[str] = set()
+    seen, todo = {path}, [path]
+    while todo:
+        ours, others = direct_includes(todo.pop())
+        found |= others
+        todo += ours - seen
+        seen |= ours
+    return found
 
 
 def missing(path):
@@ -125,7 +138,7 @@ def mend(path):
             lines.insert(place, wanted)
         plain = [i for i, l in enumerate(lines) if re.match(r"#include <[a-z_0-9]+>$", l)]
     path.write_text("\n".join(lines))
-    included_by.cache_clear()
+    direct_includes.cache_clear()
 
 
 if __name__ == "__main__":

@@ -91,6 +91,7 @@ private:
 // The file that constructs one compiles its engine.
 #if !defined(PERDURE_SEPARATE_COMPILATION)
 #include <perdure/replicated/group/detail/log_share.hpp>
+#include <perdure/replicated/group/options.hpp> // The engine reads them.
 #endif
 
 #endif
