@@ -33,7 +33,7 @@ struct counter {
 
 boost::asio::awaitable<void> be_primary(boost::asio::io_context& io)
 {
-    perdure::durable<counter, long> total(io, {.directory = "counter-1"});
+    perdure::durable<counter, long> total(io, {.directory = "counter-primary"});
     co_await total.async_open();
     perdure::primary lead(io, total, {.listen = "127.0.0.1:7101"});
     co_await lead.async_open();
@@ -47,8 +47,8 @@ boost::asio::awaitable<void> be_primary(boost::asio::io_context& io)
 
 boost::asio::awaitable<void> be_standby(boost::asio::io_context& io, pid_t primary)
 {
-    perdure::standby<counter, long> copy(io,
-                                         {.directory = "counter-2", .primary = "127.0.0.1:7101"});
+    perdure::standby<counter, long> copy(
+        io, {.directory = "counter-standby", .primary = "127.0.0.1:7101"});
     co_await copy.async_open();
     std::cout << "the standby has caught up" << std::endl;
     co_await copy.async_reach(5);
@@ -60,7 +60,7 @@ boost::asio::awaitable<void> be_standby(boost::asio::io_context& io, pid_t prima
 
 int main()
 {
-    for (auto const* const directory : {"counter-1", "counter-2"})
+    for (auto const* const directory : {"counter-primary", "counter-standby"})
         std::filesystem::remove_all(directory);
     pid_t const primary = ::fork();
     boost::asio::io_context io;

@@ -46,7 +46,7 @@ asio::awaitable<void> run(asio::io_context& io)
     auto const one = member(io, 1), two = member(io, 2);
     //[ replicated_found
     perdure::replicated_options const first{
-        .directory = "counter-1", .self = 1, .members = {one}}; // a new directory
+        .directory = "founded-1", .self = 1, .members = {one}}; // a new directory
     co_await perdure::async_found_group(io, alone, first);
     perdure::replicated<counter, long> shared(io, first);
     co_await shared.async_open();
@@ -54,7 +54,7 @@ asio::awaitable<void> run(asio::io_context& io)
     std::cout << "first member of the group: " << co_await shared.async_execute(1) << std::endl;
 
     perdure::replicated<counter, long> second( // on another machine
-        io, {.directory = "counter-2", .self = 2, .members = {one, two}});
+        io, {.directory = "founded-2", .self = 2, .members = {one, two}});
     co_await second.async_open();
     co_await shared.async_add_member(two);
     std::cout << "with a second member: " << co_await second.async_execute(1) << std::endl;
@@ -62,7 +62,7 @@ asio::awaitable<void> run(asio::io_context& io)
 
 int main()
 {
-    for (auto const* const old : {"counter", "counter-1", "counter-2"})
+    for (auto const* const old : {"counter", "founded-1", "founded-2"})
         std::filesystem::remove_all(old);
     asio::io_context io;
     asio::co_spawn(io, run(io), [&](std::exception_ptr const& e) {
