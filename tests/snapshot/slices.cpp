@@ -622,12 +622,12 @@ TEST_CASE("snapshot slices: a load replaces the elements that a constructor made
     std::vector<int> const stock{7, 8};
     std::set<int> const first{1}, second{2};
     auto const bytes =
-        save_slices(slices_in_turn(perdure::sequence_slices(stock),
-                                   slices_in_turn(ordered_slices(first), ordered_slices(second))),
+        save_slices(slices_in_turn(ordered_slices(first),
+                                   slices_in_turn(perdure::sequence_slices(stock), ordered_slices(second))),
                     [](perdure::portable_oarchive&) {});
     std::vector<int> loaded_stock(2);
     std::set<int> joined{0};
-    load_all(bytes, loaded_stock, joined, joined);
+    load_all(bytes, joined, loaded_stock, joined);
     CHECK(loaded_stock == stock);
     CHECK(joined == std::set<int>{1, 2});
 }

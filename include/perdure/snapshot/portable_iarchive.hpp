@@ -28,6 +28,7 @@
 
 #include <algorithm>
 #include <memory>
+#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -102,7 +103,7 @@ private:
     {
         archive_reader::detach();
         versions_.clear();
-        sliced_container_ = nullptr;
+        sliced_containers_.clear();
         return !objects_ && registered_.empty() && classes_.empty() && !has_helpers_;
     }
     void attach(memory_source& source)
@@ -750,9 +751,9 @@ private:
                           std::size_t since) noexcept;
     // For load_slices_of, whose containers grow while they are read.
     friend std::size_t count_parts(portable_iarchive const& ar) noexcept { return ar.parts_; }
-    friend bool begins_container(portable_iarchive& ar, void const* container) noexcept
+    friend bool begins_container(portable_iarchive& ar, void const* container)
     {
-        return std::exchange(ar.sliced_container_, container) != container;
+        return ar.sliced_containers_.insert(container).second;
     }
     friend void relocate_parts(portable_iarchive& ar, void const* from, void const* to,
                                std::size_t size, std::size_t since)
@@ -781,7 +782,7 @@ private:
     bool holds_command_ = false; // see detail::has_schema
     std::type_info const* within_ = nullptr; // the innermost object's type, also after an exception
     void const* constructing_ = nullptr; // memory of a new object until its constructor has run
-    void const* sliced_container_ = nullptr; // the last one that load_slices_of filled
+    std::set<void const*> sliced_containers_; // those that load_slices_of filled
     detail::class_table versions_;
     std::shared_ptr<detail::loaded_objects> objects_; // see portable_oarchive::pointers_
     std::size_t parts_ = 0;  // how many of them it knows: those that are read from now on have this number and higher ones

@@ -386,7 +386,7 @@ private:
     bool first_done_ = false;
 };
 
-/// Replaces a container's elements with those that one of the generators above wrote. Consecutive
+/// Replaces a container's elements with those that one of the generators above wrote. Further
 /// calls with the same archive and container add to it.
 template <class Container>
 void load_slices_of(portable_iarchive& ar, Container& elements)
