@@ -49,3 +49,18 @@ TEST_CASE("failover_ring: a mark belongs to a node, not to its index", "[ring][c
     CHECK(nodes.mark_up("a"));
     CHECK(nodes.size() == 1);
 }
+
+TEST_CASE("failover_ring: processes agree on the light nodes behind a heavy one", "[ring][core]")
+{
+    perdure::slot_table table({.slots = 256});
+    for (auto const* const name : {"d", "gone", "b", "a", "c"})
+        table.add(name);
+    table.remove("gone");
+    table.set_weight("a", 100);
+    perdure::failover_ring here(table);
+    perdure::failover_ring there(perdure::slot_table{table.assignment()});
+    here.mark_down("a");
+    there.mark_down("a");
+    for (int key = 0; key != 200; ++key)
+        REQUIRE(here.nodes_for(key, 3) == there.nodes_for(key, 3));
+}

@@ -18,10 +18,10 @@ namespace perdure::detail {
  *
  *  Each attempt moves as little as the hash itself when nodes come and go, and so does the list. The
  *  load of a node that is down goes to all others in proportion. After 16 attempts a node, what has
- *  not come up (a node with a tiny share, or none) follows in the order of the index, from a place
- *  that the hash chooses.
+ *  not come up (a node with a tiny share, or none) follows in the order of the nodes, from a place
+ *  that the hash chooses. Indexes must not decide, because they differ between processes.
  *
- *  H has size(), bound() with indexes below it, present(n), and locate(hash).
+ *  H has size(), bound() with indexes below it, present(n), node(n), and locate(hash).
  */
 template <class H>
 class rehash_cursor {
@@ -37,17 +37,44 @@ public:
             if (seen_.insert(node, [&](node_index n) { return before(n, attempt_ - 1); }))
                 return node;
         }
-        auto const bound = h_->bound();
-        auto const start = reduce(hash_, bound);
-        for (;;) {
-            auto const node = static_cast<node_index>((start + swept_++) % bound);
-            if (h_->present(node) &&
-                seen_.insert(node, [&](node_index n) { return before(n, attempt_); }))
-                return node;
-        }
+        do {
+            swept_ = swept_ == no_node ? with_rank(reduce(hash_, h_->size())) : successor(swept_);
+        } while (!seen_.insert(swept_, [&](node_index n) { return before(n, attempt_); }));
+        return swept_;
     }
 
 private:
+    /// Whether `a` is the smaller node. no_node stands for an open end.
+    bool less(node_index a, node_index b) const noexcept
+    {
+        return a == no_node || b == no_node || h_->node(a) < h_->node(b);
+    }
+    /// The next greater node, or the smallest after the greatest. O(nodes).
+    node_index successor(node_index node) const noexcept
+    {
+        auto best = no_node;
+        for (node_index n = 0; n != h_->bound(); ++n)
+            if (h_->present(n) && less(node, n) && less(n, best))
+                best = n;
+        return best != no_node ? best : successor(no_node);
+    }
+    /// The node that has `rank` smaller ones: quickselect without memory, O(nodes log nodes).
+    node_index with_rank(std::uint64_t rank) const noexcept
+    {
+        for (auto low = no_node, high = no_node;;) {
+            auto pivot = no_node;
+            for (node_index n = 0; n != h_->bound(); ++n)
+                if (h_->present(n) && less(low, n) && less(n, high) &&
+                    (pivot == no_node || hash_key(n) < hash_key(pivot)))
+                    pivot = n;
+            std::uint64_t smaller = 0;
+            for (node_index n = 0; n != h_->bound(); ++n)
+                smaller += h_->present(n) && less(n, pivot);
+            if (smaller == rank)
+                return pivot;
+            (smaller < rank ? low : high) = pivot;
+        }
+    }
     std::size_t attempts_max() const noexcept { return 16 * h_->size(); }
     node_index at(std::size_t attempt) const noexcept
     {
@@ -66,7 +93,8 @@ private:
 
     H const* h_;
     std::uint64_t hash_;
-    std::size_t attempt_ = 0, swept_ = 0;
+    std::size_t attempt_ = 0;
+    node_index swept_ = no_node;
     seen_nodes seen_;
 };
 
