@@ -32,6 +32,7 @@
 #include <string>
 #include <sys/wait.h>
 #include <unistd.h>
+#include <utility>
 #include <vector>
 
 using namespace perdure;
@@ -458,4 +459,62 @@ TEST_CASE("heartbeats: three nodes with one set of options see one go", "[detect
     machines.crash("1");
     machines.run_for(5s);
     CHECK(nodes[2].lock()->status(1) == peer_status::down);
+}
+
+namespace {
+
+struct slow_names final : detail::streams_inside { ///< Answers lookups when the test says so.
+    explicit slow_names(std::shared_ptr<streams_inside const> s) : below(std::move(s)) {}
+    void resolve(std::string const&, std::string const&,
+                 std::unique_ptr<detail::resolve_operation> o) const override
+    {
+        waiting.push_back(std::move(o));
+    }
+    void answer(error_code ec, named_streams::endpoints const& found)
+    {
+        for (auto& o : std::exchange(waiting, {})) {
+            o->result = found;
+            auto const on = o->executor;
+            detail::run_on(on, [o = std::move(o), ec]() mutable { o.release()->complete(ec); });
+        }
+    }
+    std::unique_ptr<detail::stream_inside> make_stream() const override
+    {
+        return below->make_stream();
+    }
+    std::unique_ptr<detail::acceptor_inside> make_acceptor() const override { return nullptr; }
+
+    std::shared_ptr<streams_inside const> below;
+    mutable std::vector<std::unique_ptr<detail::resolve_operation>> waiting;
+};
+
+} // namespace
+
+TEST_CASE("check: a prober does not blame a server for slow DNS", "[detector][sim]")
+{
+    simulation::cluster machines(1);
+    machines.add("well", [](sim const& w) { return std::make_shared<taker>(w); });
+    machines.add("empty", [](sim const&) {});
+    machines.add("client", [](sim const&) {});
+    auto const client = detail::world_for_checks(machines.world_of("client"));
+    auto const dns = std::make_shared<slow_names>(client.streams());
+    std::optional<health> last;
+    prober probes(client.with(std::shared_ptr<detail::streams_inside const>(dns)),
+                  {.on_result = [&](node_id, check_result const& r) { last = r.found; }});
+    probes.add(7, "db.test:5432");
+    machines.run_for(3s);
+    auto const after_answer = [&](error_code ec, named_streams::endpoints const& found) {
+        dns->answer(ec, found);
+        last.reset();
+        machines.run_for(3s);
+        return last;
+    };
+    asio::ip::tcp::endpoint const well(machines.address("well"), 5432),
+        empty(machines.address("empty"), 5432);
+    CHECK(after_answer({}, {well}) == health::alive);
+    CHECK(after_answer(asio::error::host_not_found_try_again, {}) == health::alive);
+    CHECK(after_answer({}, {empty}) == health::refused);
+    CHECK(after_answer({}, {empty, well}) == health::alive);
+    CHECK(after_answer(asio::error::host_not_found, {}) == health::silent);
+    dns->waiting.clear();
 }

@@ -41,11 +41,14 @@ namespace perdure::detail {
 
 /// The target of a check, and the protocol with which it is probed.
 struct check_target {
+    using endpoints = std::vector<asio::ip::tcp::endpoint>;
     enum class kind : std::uint8_t { tcp, udp, http, call };
     kind what = kind::tcp;
     host_port at{};
     std::string path{};                                          ///< http
     std::function<void(std::function<void(error_code)>)> call{}; ///< call
+    /// The latest addresses of the name. Copies share them, so a late answer serves the next check.
+    std::shared_ptr<endpoints> known = std::make_shared<endpoints>();
 
     /// @throws std::invalid_argument
     static check_target parse(std::string const& text)
@@ -91,7 +94,8 @@ public:
           options_(o),
           done_(std::move(f)),
           cancelled_(std::move(cancelled)),
-          limit_(w)
+          limit_(w),
+          lookup_limit_(w)
     {
     }
 
@@ -126,19 +130,40 @@ private:
             return target_.call(if_current(number, &check_run::answered));
         if (address_)
             return probe(number);
+        find_addresses(number);
+    }
+
+    /// A slow or failing name server says nothing about the target, so earlier addresses stand in.
+    void find_addresses(std::uint32_t number)
+    {
+        lookup_limit_.expires_at(after(attempt_begun_, options_.timeout / 4));
+        lookup_limit_.async_wait([self = shared_from_this(), number](error_code ec) {
+            if (!ec && !self->target_.known->empty())
+                self->probe_known(number, {});
+        });
         resolve(world_, target_.at.host, std::to_string(target_.at.port),
-                [self = shared_from_this(),
-                 number](error_code ec, std::vector<asio::ip::tcp::endpoint> const& found) {
-                    if (!self->is_current(number))
-                        return;
-                    if (ec || found.empty())
-                        return self->fail(health::unreachable,
-                                          ec ? ec : error_code(asio::error::host_not_found));
-                    if (found.size() > 1)
-                        return self->probe_each(found);
-                    self->address_ = found.front();
-                    self->probe(number);
+                [self = shared_from_this(), number](error_code ec,
+                                                    check_target::endpoints const& found) {
+                    if (!ec)
+                        *self->target_.known = found;
+                    else if (ec != asio::error::host_not_found_try_again)
+                        self->target_.known->clear();
+                    self->probe_known(number, ec);
                 });
+    }
+
+    void probe_known(std::uint32_t number, error_code ec)
+    {
+        if (!is_current(number) || address_)
+            return;
+        lookup_limit_.cancel();
+        auto const& found = *target_.known;
+        if (found.empty())
+            return fail(health::unreachable, ec ? ec : error_code(asio::error::host_not_found));
+        if (found.size() > 1)
+            return probe_each(found);
+        address_ = found.front();
+        probe(number);
     }
 
     /// Continues this attempt and the later ones with one check for each address. The first that is
@@ -331,7 +356,7 @@ private:
     check_options options_;
     done done_;
     std::function<bool()> cancelled_;
-    any_world::timer limit_;
+    any_world::timer limit_, lookup_limit_;
     std::optional<asio::ip::tcp::endpoint> address_;
     std::shared_ptr<http_transport> stream_;
     std::optional<any_datagram_socket> socket_;
