@@ -180,3 +180,17 @@ TEST_CASE("work: an idle node that was cut off is not hung by new work", "[detec
     CHECK(hear(60, 1) == work_status::working);
     CHECK(hear(70, 1) == work_status::hung);
 }
+
+TEST_CASE("work: a burst of delayed heartbeats does not end a lag", "[detector][core]")
+{
+    work_monitor work;
+    auto const hear = [&](unsigned slot, std::chrono::milliseconds at) {
+        work.hear({.sequence = slot, .interval = 100ms, .progress = work_progress{slot, 1000}},
+                  time_point(at));
+        return work.status(0)->status;
+    };
+    hear(1, 100ms);
+    CHECK(hear(2, 200ms) == work_status::lagging);
+    CHECK(hear(3, 399ms) == work_status::lagging);
+    CHECK(hear(4, 400ms) == work_status::lagging);
+}

@@ -109,7 +109,11 @@ public:
                  .moved_in = h.sequence,
                  .last = {.node = h.node, .progress = p}};
         if (p.done > n.last.progress.done) {
-            auto const seconds = std::chrono::duration<double>(now - n.moved).count();
+            // Heartbeats that have waited arrive in a burst, so the sender's slots give the time.
+            auto const seconds = h.interval.count() > 0
+                                     ? std::chrono::duration<double>(h.interval).count() *
+                                           static_cast<double>(h.sequence - n.moved_in)
+                                     : std::chrono::duration<double>(now - n.moved).count();
             auto const rate = static_cast<double>(p.done - n.last.progress.done) / seconds;
             if (seconds > 0)
                 n.last.rate = n.last.rate == 0 ? rate : (3 * n.last.rate + rate) / 4;
