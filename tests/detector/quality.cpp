@@ -483,3 +483,17 @@ TEST_CASE("configure_chen: bounded delays without loss cause no mistakes", "[det
     CHECK(found.impossible.empty());
     CHECK(found.expected.mistake_duration.count() == 0);
 }
+
+TEST_CASE("replay_heartbeats: a peer that leaves, and one whose clock was set back",
+          "[detector][core]")
+{
+    std::vector<traced_heartbeat> trace{{{.boot = 9, .sequence = 0}, start},
+                                        {{.boot = 9, .sequence = 2, .leaving = true}, start + 1s},
+                                        {{.boot = 9, .sequence = 1}, start + 1s},
+                                        {{.boot = 9, .sequence = 3}, start + 60s}};
+    CHECK(replay_heartbeats<fixed_timeout>(trace, {2s}).mistakes == 0);
+    trace.resize(1);
+    trace.push_back({{.boot = 5, .sequence = 0}, start + 70s});
+    trace.push_back({{.boot = 5, .sequence = 1}, start + 75s});
+    CHECK(replay_heartbeats<fixed_timeout>(trace, {2s}).mistaken == 3s);
+}

@@ -16,6 +16,7 @@
 #include <chrono>
 #include <cmath>
 #include <cstdint>
+#include <iterator>
 #include <map>
 #include <optional>
 #include <span>
@@ -116,27 +117,38 @@ template <estimator Estimator>
 observed_quality replay_heartbeats(std::span<traced_heartbeat const> trace,
                                    typename Estimator::options_type const& options)
 {
-    struct peer {
-        boot_id boot;
-        quality_replay<Estimator> judged;
+    struct run {
+        std::optional<quality_replay<Estimator>> judged{};
+        std::optional<std::uint64_t> left_in{}; // the sequence number with which it last left
+        bool is_replaced = false;
     };
     observed_quality all;
-    std::map<node_id, peer> peers;
+    auto const finish = [&all](run& r) {
+        if (r.judged)
+            all += r.judged->quality();
+        r.judged.reset();
+    };
+    // A later boot has a smaller id if the node's clock was set back, so each new id counts.
+    std::map<node_id, std::map<boot_id, run>> peers;
     for (auto const& [said, at] : trace) {
-        auto found = peers.find(said.node);
-        if (found != peers.end() && said.boot > found->second.boot) {
-            all += found->second.judged.quality();
-            peers.erase(found);
-            found = peers.end();
+        auto& boots = peers[said.node];
+        auto const [found, is_new] = boots.try_emplace(said.boot);
+        if (is_new && found != boots.begin())
+            std::prev(found)->second.is_replaced = true;
+        auto& r = found->second;
+        if (r.is_replaced || said.sequence <= r.left_in)
+            continue;
+        if (!r.judged)
+            r.judged.emplace(options);
+        r.judged->handle_heartbeat({said.sequence, at, said.interval, true}, at);
+        if (said.leaving) { // The silence until it comes back is no mistake.
+            r.left_in = said.sequence;
+            finish(r);
         }
-        if (found == peers.end())
-            found =
-                peers.emplace(said.node, peer{said.boot, quality_replay<Estimator>(options)}).first;
-        if (said.boot == found->second.boot)
-            found->second.judged.handle_heartbeat({said.sequence, at, said.interval, true}, at);
     }
-    for (auto const& [node, p] : peers)
-        all += p.judged.quality();
+    for (auto& [node, boots] : peers)
+        for (auto& [boot, r] : boots)
+            finish(r);
     return all;
 }
 
