@@ -96,3 +96,13 @@ TEST_CASE("unavailability_posterior: covers about as often as it says, if the pl
     }
     CHECK(std::abs(covered / double(trials) - 0.8) < 0.06);
 }
+
+TEST_CASE("unavailability_posterior: the median after as many repairs as failures", "[availability]")
+{
+    assumption const before{two_state(mtbf(99h), mttr(1h)), 1};
+    for (int n = 0; n != 10; ++n) {
+        double const count = n;
+        unavailability_posterior const p({count, count, n * 99h, n * 1h}, before);
+        CHECK_THAT(p.quantile(0.5).value(), WithinRel(0.01, 1e-13));
+    }
+}

@@ -4,6 +4,7 @@
 #ifndef PERDURE_AVAILABILITY_OBSERVED_HPP
 #define PERDURE_AVAILABILITY_OBSERVED_HPP
 
+#include <perdure/availability/detail/beta.hpp>
 #include <perdure/availability/estimate.hpp>
 #include <perdure/availability/history.hpp>
 #include <perdure/availability/unavailability.hpp>
@@ -102,13 +103,13 @@ inline estimate<unavailability> estimate_unavailability(evidence const& h, ended
     if (sure.above() > 0 && repairs > 0 && failures + more > 0 && h.up.count() > 0) {
         double complement = 0;
         double const b =
-            boost::math::ibetac_inv(failures + more, repairs, sure.above(), &complement);
+            detail::beta_above(failures + more, repairs, sure.above(), &complement);
         result.upper = from_odds(odds * (b / complement));
     }
     if (sure.below() > 0 && failures > 0 && repairs + more > 0) {
         double complement = 0;
         double const b =
-            boost::math::ibeta_inv(failures, repairs + more, sure.below(), &complement);
+            detail::beta_below(failures, repairs + more, sure.below(), &complement);
         result.lower = from_odds(odds * (b / complement));
     }
     return result;

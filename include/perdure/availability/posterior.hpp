@@ -4,6 +4,7 @@
 #ifndef PERDURE_AVAILABILITY_POSTERIOR_HPP
 #define PERDURE_AVAILABILITY_POSTERIOR_HPP
 
+#include <perdure/availability/detail/beta.hpp>
 #include <perdure/availability/history.hpp>
 #include <perdure/availability/two_state.hpp>
 #include <perdure/availability/uncertain.hpp>
@@ -89,7 +90,7 @@ public:
     /// The probability below which it lies with probability p; p in [0, 1].
     [[nodiscard]] probability quantile(double p) const
     {
-        return probability(boost::math::ibeta_inv(a_, b_, p));
+        return probability(detail::beta_below(a_, b_, p));
     }
 
 private:
@@ -139,7 +140,7 @@ public:
     [[nodiscard]] unavailability quantile(double p) const
     {
         double complement = 0;
-        double const b = boost::math::ibeta_inv(failures_, repairs_, p, &complement);
+        double const b = detail::beta_below(failures_, repairs_, p, &complement);
         return complement > 0 ? from_odds(down_ / up_ * (b / complement)) : unavailability(1);
     }
 

@@ -4,6 +4,7 @@
 #ifndef PERDURE_AVAILABILITY_PROPORTION_HPP
 #define PERDURE_AVAILABILITY_PROPORTION_HPP
 
+#include <perdure/availability/detail/beta.hpp>
 #include <perdure/availability/estimate.hpp>
 #include <perdure/availability/unavailability.hpp>
 
@@ -63,11 +64,11 @@ estimate_probability(std::uint64_t faults, std::uint64_t trials, confidence sure
     case proportion_interval::clopper_pearson:
         if (below > 0 && faults > 0) {
             lower = faults == trials ? std::exp(std::log(below) / n)
-                                     : boost::math::ibeta_inv(k, n - k + 1, below);
+                                     : detail::beta_below(k, n - k + 1, below);
         }
         if (above > 0 && faults < trials) {
             upper = faults == 0 ? -std::expm1(std::log(above) / n)
-                                : boost::math::ibetac_inv(k + 1, n - k, above);
+                                : detail::beta_above(k + 1, n - k, above);
         }
         break;
     case proportion_interval::wilson: {
@@ -87,10 +88,10 @@ estimate_probability(std::uint64_t faults, std::uint64_t trials, confidence sure
     }
     case proportion_interval::jeffreys:
         if (below > 0 && faults > 0) {
-            lower = boost::math::ibeta_inv(k + 0.5, n - k + 0.5, below);
+            lower = detail::beta_below(k + 0.5, n - k + 0.5, below);
         }
         if (above > 0 && faults < trials) {
-            upper = boost::math::ibetac_inv(k + 0.5, n - k + 0.5, above);
+            upper = detail::beta_above(k + 0.5, n - k + 0.5, above);
         }
         break;
     }
