@@ -550,3 +550,16 @@ TEST_CASE("open_psa: a beta factor counts at any level", "[availability]")
         "<factor level='2'><float value='0.1'/></factor></define-CCF-group></opsa-mef>");
     CHECK_THAT(diagram(model.tree).evaluate().yes, WithinRel(1e-4, 1e-4));
 }
+
+TEST_CASE("open_psa: a second formula or expression is refused", "[availability]")
+{
+    CHECK(message(formula(a + b)).ends_with("'top': it has several formulas or expressions; it takes one"));
+    CHECK_THROWS_AS(value_of(number(".1") + number(".2")), std::invalid_argument);
+}
+
+TEST_CASE("open_psa: a periodic test with repair is continuous at a test", "[availability]")
+{
+    auto const test = "<periodic-test>" + number(".01") + number(".1") + number(".1") + number("0") +
+                      "<system-mission-time/></periodic-test>";
+    CHECK_THAT(value_of(test, 0.5), WithinRel(value_of(test, 0.4999999), 1e-5));
+}

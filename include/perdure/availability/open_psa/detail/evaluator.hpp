@@ -36,16 +36,18 @@ public:
     {
     }
 
-    /// The first element in `parent` that is neither a label nor attributes; null if there is none.
-    static pugi::xml_node content(pugi::xml_node parent)
+    /// The only element in `parent` that is neither a label nor attributes; null if there is none.
+    [[nodiscard]] pugi::xml_node content(pugi::xml_node parent) const
     {
+        pugi::xml_node found;
         for (auto const child : parent.children()) {
             std::string_view const tag = child.name();
             if (child.type() == pugi::node_element && tag != "label" && tag != "attributes") {
-                return child;
+                check(parent, !found, "it has several formulas or expressions; it takes one");
+                found = child;
             }
         }
-        return {};
+        return found;
     }
 
     /// The number of events a unit of time and repairs, where the expression tells them.

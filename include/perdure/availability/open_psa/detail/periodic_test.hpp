@@ -48,8 +48,9 @@ inline double periodic_test(double l, double m, double period, double first, dou
     // tests take no time.
     double const a = std::exp(-l * period);
     double const b = works(0, period);
-    double const tests = std::floor((t - first) / period);
     double const rest = std::fmod(t - first, period);
+    // The plain quotient may round up to a test that the exact remainder has not reached.
+    double const tests = std::round((t - first - rest) / period);
     double const fixed = 1 - a + b > 0 ? b / (1 - a + b) : 1;
     double w = fixed + (std::exp(-l * first) - fixed) * std::pow(a - b, tests);
     if (rest > 0) {

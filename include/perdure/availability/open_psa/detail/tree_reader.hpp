@@ -94,7 +94,7 @@ public:
                 }
                 continue;
             }
-            auto const formula = open_psa_evaluator::content(v.gate->element);
+            auto const formula = evaluator_.content(v.gate->element);
             if (!formula) {
                 document_.refuse(v.gate->element, "it has no formula");
             }
@@ -270,7 +270,7 @@ private:
         }
         if (wanted("house-event")) {
             if (auto const* d = document_.find(open_psa_kind::house_event, from, name)) {
-                auto const value = open_psa_evaluator::content(d->element);
+                auto const value = evaluator_.content(d->element);
                 if (value && std::string_view(value.name()) != "constant") {
                     document_.refuse(value, "a house event has a <constant>, or nothing: then it "
                                             "is false");
@@ -291,7 +291,7 @@ private:
             return place->second;
         }
         basic_event event{display_name(d), 0.0};
-        if (auto const e = open_psa_evaluator::content(d.element)) {
+        if (auto const e = evaluator_.content(d.element)) {
             double const p = evaluator_.value(e, d);
             if (!(p >= 0 && p <= 1)) {
                 document_.refuse(d.element, "its probability is " + std::to_string(p) +
@@ -348,7 +348,7 @@ private:
 
     cause_probabilities causes_of(open_psa_definition const& d, std::size_t n)
     {
-        auto const e = open_psa_evaluator::content(d.element.child("distribution"));
+        auto const e = evaluator_.content(d.element.child("distribution"));
         if (!e) {
             document_.refuse(d.element, "it has no <distribution>");
         }
@@ -365,7 +365,7 @@ private:
             } else if (model == "beta-factor") {
                 level = n;
             }
-            auto const content = open_psa_evaluator::content(factor);
+            auto const content = evaluator_.content(factor);
             if (level < (letters ? 2 : 1) || level > n || !content) {
                 document_.refuse(factor, "a factor of a level from " +
                                              std::string(letters ? "2" : "1") + " to " +
