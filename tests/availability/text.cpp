@@ -17,6 +17,7 @@ TEST_CASE("to_text: durations in the unit people use", "[availability]")
     CHECK(to_text(duration(days(5.15e10 * 365))) == "5.15e+10 years");
     CHECK(to_text(duration(0.25)) == "250 ms");
     CHECK(to_text(duration(2e-5)) == "20.0 us");
+    CHECK(to_text(duration(-5min)) == "-5.00 min");
     CHECK(to_text(duration{}) == "0 s");
     CHECK(to_text(duration(detail::infinity)) == "never ends");
     CHECK(to_text(duration(59.99)) == "1.00 min");

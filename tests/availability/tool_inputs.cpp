@@ -386,6 +386,8 @@ TEST_CASE("incidents: a status column says which rows are downtime", "[availabil
     };
     CHECK(november(log("Event", "Down", "Up")).down == 7min);
     CHECK(november(log("Event", "Down", "Paused")).down == 7min);
+    CHECK(november("start,minutes,event\n2026-11-03 14:05,240,Paused\n2026-11-30 23:55,,Down\n")
+              .down == 5min);
     CHECK(november(log("Zustand", "UP", "DOWN")).down == 90min);
     CHECK(november(log("status", "major_outage", "operational")).down == 7min);
     CHECK(november(log("Event", "Started", "Up")).down == 0min);

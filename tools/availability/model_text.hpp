@@ -202,7 +202,7 @@ private:
                 refuse("has seen no failure or no repair, so it needs an mtbf and mttr as a plan");
             }
             mtbf = *up / *failures;
-            mttr = *down / *repairs;
+            mttr = mttr.value_or(*down / *repairs);
         }
         if (!mtbf) {
             refuse("needs an mtbf, an unavailability, or data");

@@ -214,8 +214,9 @@ private:
             });
             bool const is_event = t.name == "event";
             bool const has_unwatched = is_event ? any_cell(c, says_unwatched) : has("paused");
+            bool const shows_down = has_up ? has_down : any_cell(c, says_down);
             bool const is_log = (has_up && (has_down || is_event)) ||
-                                (is_titled && has_down && has_unwatched) || has_only_flags(c);
+                                (is_titled && shows_down && has_unwatched) || has_only_flags(c);
             if (int const rank = (has_up ? 2 : 0) + (is_log ? 1 : 0); rank > best) {
                 best = rank;
                 status_ = c;

@@ -19,6 +19,9 @@ namespace perdure::availability {
 inline std::string to_text(duration t)
 {
     double const s = t.count();
+    if (s < 0) {
+        return '-' + to_text(-t);
+    }
     if (s == detail::infinity) {
         return "never ends";
     }
