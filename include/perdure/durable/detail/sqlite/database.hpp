@@ -201,7 +201,8 @@ public:
         query();
         if (int const met = thread_errors::first_local;
             primary(met) == SQLITE_CORRUPT ||
-            (primary(met) == SQLITE_IOERR && met != SQLITE_IOERR_NOMEM))
+            (primary(met) == SQLITE_IOERR && met != SQLITE_IOERR_NOMEM &&
+             met != SQLITE_IOERR_GETTEMPPATH))
             fail_locally(met);
     }
 
