@@ -4,6 +4,7 @@
 // Copies that have other commands at the same positions, or cannot read some of theirs.
 
 #include "standby/machines.hpp"
+#include <perdure/durable/detail/state_directory.hpp>
 
 #include <algorithm>
 #include <cstddef>
@@ -140,6 +141,12 @@ TEST_CASE("history: the manifest takes over the epochs of a released version", "
     REQUIRE(!ec);
     epochs.begin({7, 1, 5, 2});
     disk.put("state/epochs", standby_format::encode_file(epochs));
+    bool const was_interrupted = GENERATE(false, true);
+    if (was_interrupted) { // An opening has written the copy, but not its manifest.
+        simulation::disk_files files(disk);
+        perdure::detail::state_directory("state").copy_epochs(files, epochs, ec);
+        REQUIRE(!ec);
+    }
     for (int starts = 0; starts != 2; ++starts) {
         m.restart(1);
         CHECK(m.at(1)->copy->status().epoch == epochs.newest());

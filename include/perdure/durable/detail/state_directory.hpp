@@ -175,7 +175,10 @@ public:
     void copy_epochs(Files& files, epoch_history const& epochs, error_code& ec) const
     {
         ec = {};
-        if (!epochs.empty())
+        if (epochs.empty())
+            return;
+        adopt_released_epochs(files, ec);
+        if (!ec)
             write_small_file(files, root_, epochs_file::name, epochs_file::encode_copy(epochs), ec);
     }
 
@@ -371,6 +374,25 @@ private:
                          root_ + " has a state, but " + log() +
                              " has no log: mount it, or empty the state's directory to get a new "
                              "copy");
+    }
+
+    /// A file that is no copy overrules the manifest's epochs. They would count again as soon as a
+    /// copy replaces that file, so they must be corrected first.
+    template <class Files>
+    void adopt_released_epochs(Files& files, error_code& ec) const
+    {
+        auto const file = read(files, epochs_file::name, ec);
+        if (!file)
+            return;
+        error_code damaged;
+        epoch_history const released = standby_format::decode_file(*file, damaged);
+        if (damaged || epochs_file::is_copy(*file))
+            return;
+        auto const adopt = [&](manifest& m) {
+            if (!m.epochs.empty())
+                m.epochs = released;
+        };
+        update_manifest(files, adopt, ec);
     }
 
     /// Adds the entries and alternatives that only `more` has. Returns whether there were any.
