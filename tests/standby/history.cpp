@@ -11,6 +11,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 using namespace standby_machines;
@@ -140,11 +141,23 @@ TEST_CASE("history: the manifest takes over the epochs of a released version", "
     auto epochs = standby_format::decode_file(disk.contents("state/epochs"), ec);
     REQUIRE(!ec);
     epochs.begin({7, 1, 5, 2});
+    // A released version reads only the file, which must count wherever the process is killed.
+    perdure::detail::state_directory const in("state");
+    auto storing = disk;
+    simulation::disk_files killed(storing, [&](std::string_view) {
+        auto left = storing;
+        simulation::disk_files files(left);
+        error_code ignored;
+        auto const released = standby_format::decode_file(left.contents("state/epochs"), ignored);
+        CHECK((in.read_epochs(files, ignored) == released));
+    });
+    in.store_epochs(killed, epochs, ec);
+    REQUIRE(!ec);
     disk.put("state/epochs", standby_format::encode_file(epochs));
     bool const was_interrupted = GENERATE(false, true);
     if (was_interrupted) { // An opening has written the copy, but not its manifest.
         simulation::disk_files files(disk);
-        perdure::detail::state_directory("state").copy_epochs(files, epochs, ec);
+        in.copy_epochs(files, epochs, ec);
         REQUIRE(!ec);
     }
     for (int starts = 0; starts != 2; ++starts) {

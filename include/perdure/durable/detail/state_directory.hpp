@@ -170,7 +170,7 @@ public:
         return own;
     }
 
-    /// Call it before the manifest gets these epochs, so that their copy is never older.
+    /// The file must have these epochs before the manifest gets them, so that it is never older.
     template <class Files>
     void copy_epochs(Files& files, epoch_history const& epochs, error_code& ec) const
     {
@@ -182,14 +182,17 @@ public:
             write_small_file(files, root_, epochs_file::name, epochs_file::encode_copy(epochs), ec);
     }
 
-    /// No record may be on its way to the log, because history_witness changes the manifest too.
+    /// The file overrules the manifest until both agree. So after a crash, released versions read
+    /// the same epochs as this one.
     template <class Files>
     void store_epochs(Files& files, epoch_history const& epochs, error_code& ec) const
     {
-        copy_epochs(files, epochs, ec);
+        epochs_file::write_epochs(files, root_, epochs, ec);
         if (!ec)
             update_manifest(
                 files, [&](manifest& m) { m.epochs = epochs; }, ec);
+        if (!ec)
+            copy_epochs(files, epochs, ec);
     }
 
     /// Adds the alternatives of another copy's commands that the manifest lacks, because the log
