@@ -138,6 +138,7 @@ public:
     }
 
     /// Calls `change(manifest&)` and saves the result. A missing or damaged file stays as it is.
+    /// Call it in a job of the log's World, because history_witness changes the manifest there.
     template <class Files, class Change>
     void update_manifest(Files& files, Change const& change, error_code& ec) const
     {
