@@ -3,6 +3,7 @@
 
 #include "support/catch.hpp"
 #include "support/hex.hpp"
+#include <perdure/durable/detail/epochs_file.hpp>
 #include <perdure/standby/copy_count.hpp>
 #include <perdure/standby/epochs.hpp>
 
@@ -128,7 +129,7 @@ TEST_CASE("epochs: two copies agree on what they share, however often primaries 
     CHECK(parted > 1000);
 }
 
-TEST_CASE("epochs: the bytes of the file, version 1.0", "[standby][core][format]")
+TEST_CASE("epochs: the bytes of the file, versions 1.0 and 1.1", "[standby][core][format]")
 {
     auto const h = of({{1, 1, 2, 1}, {7, 2, 1, 258}});
     auto const file = standby_format::encode_file(h);
@@ -136,6 +137,11 @@ TEST_CASE("epochs: the bytes of the file, version 1.0", "[standby][core][format]
           "5045524445504f0a01000000020000000100000000000000010000000200000001000000000000000700"
           "0000000000000200000001000000020100000000000065dadde2");
     error_code ec;
+    auto const copy = perdure::detail::epochs_file::encode_copy(h);
+    CHECK(hex(copy) ==
+          "5045524445504f0a010001000200000001000000000000000100000002000000010000000000000007"
+          "0000000000000002000000010000000201000000000000cc6c30e8");
+    CHECK(standby_format::decode_file(copy, ec) == h);
     CHECK(standby_format::decode_file(file, ec) == h);
     CHECK(!ec);
     for (std::size_t n = 0; n != file.size(); ++n) {
