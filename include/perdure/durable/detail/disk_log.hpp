@@ -19,6 +19,7 @@
 #include <perdure/durable/report.hpp>
 #include <perdure/error.hpp>
 #include <perdure/wal/detail/earlier_damage.hpp>
+#include <perdure/wal/detail/log_view.hpp>
 #include <perdure/wal/position.hpp>
 #include <perdure/wal/recovery_report.hpp>
 #include <perdure/world/detail/run_on.hpp>
@@ -89,6 +90,12 @@ public:
     durable_log& records() noexcept { return *records_; }
     /// Null if they lie in a log of the program's own.
     basic_wal<any_world>* wal() noexcept { return records_ ? records_->wal() : nullptr; }
+    /// Its file jobs take turns with the witness's, so they may change the manifest.
+    any_world const& world_of_wal()
+    {
+        log_view<any_world> const view{*log_access::engine(*wal())};
+        return view.world();
+    }
     disk_log<any_world>* disk() noexcept override { return this; }
     wal_format::log_id id() const override { return records_->id(); }
     wal_counters counters() const override { return records_->counters(); }

@@ -18,7 +18,6 @@
 #include <perdure/standby/detail/snapshot_sender.hpp>
 #include <perdure/standby/detail/standby_disk.hpp>
 #include <perdure/wal/answer_repair.hpp>
-#include <perdure/wal/detail/log_view.hpp>
 #include <perdure/wal/log_follower.hpp>
 #include <perdure/world/detail/run_on.hpp>
 #include <perdure/world/detail/runner.hpp>
@@ -146,12 +145,6 @@ private:
     bool has_lease() const { return options_.lease.epoch() == 0 || options_.lease.held(); }
     /// Null once the state has released its log.
     basic_wal<World>* wal() const { return log_ ? log_->wal() : nullptr; }
-    /// For changes of the manifest. The jobs of the primary's own World may run on another thread.
-    any_world const& world_of_log() const
-    {
-        log_view<any_world> const view{*log_access::engine(*wal())};
-        return view.world();
-    }
 
     /// A handler that passes its results to `f`, and then runs a step.
     template <class F>
@@ -208,7 +201,7 @@ private:
         primary_epoch const epoch{options_.lease.epoch(), options_.self,
                                   state_->manifest().history.back().life()};
         auto const next = facts.last + 1;
-        world_of_log().file_job(
+        log_->world_of_wal().file_job(
             [in = state_directory(state_->directory()), epoch, opened = log->opened_at(),
              next](any_files& files, error_code& failed) {
                 // A promoted standby has changed the file since its state read it.
@@ -296,7 +289,7 @@ private:
         bool const allowed = core_.allows_tombstones();
         if (std::exchange(noted_tombstones_, allowed) == allowed || !wal() || !wal()->is_open())
             return;
-        world_of_log().file_job(
+        log_->world_of_wal().file_job(
             [in = state_directory(state_->directory()), allowed](any_files& files, error_code& ec) {
                 standby_disk::note_tombstones(files, in, allowed, ec);
             },
