@@ -29,8 +29,10 @@ public:
 
     void add(perdure::backup_status const& s)
     {
+#if PERDURE_SEARCH_AFTER_0_4
         if (s.last != 0)
             ranges_[s.first] = s;
+#endif
     }
     /// The records up to `at` were committed by this time, as their sender saw it.
     void add_time(std::uint64_t unix_ms, perdure::position at) { times_[unix_ms] = at; }
@@ -46,6 +48,7 @@ public:
                perdure::backup_options const& options, perdure::restore_point to,
                random_stream& random, open_function const& open) const
     {
+#if PERDURE_SEARCH_AFTER_0_4
         if (ranges_.empty())
             return;
         auto const promise =
@@ -90,6 +93,7 @@ public:
             files.emplace(path, scratch.contents(path));
         check_length(done.records.last, open(files).history.size());
         reached("promised restores");
+#endif
     }
 
 private:

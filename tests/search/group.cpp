@@ -512,7 +512,11 @@ private:
         auto const lost = std::make_shared<perdure::memory_objects>(*stored_);
         lost->locked = false;
         stored_ = std::make_shared<perdure::memory_objects>(*lost);
+#if PERDURE_SEARCH_AFTER_0_4
         ++backup_options_.history;
+#else
+        stored_ = std::make_shared<perdure::memory_objects>();
+#endif
         promises_ = {};
         for (auto* const m : all) {
             wipe(*m);
@@ -824,7 +828,7 @@ private:
             workload_.execute_small({faulty.host, ledger_of(faulty)}, random_, [](error_code) {});
             read_on(faulty);
         });
-#if __has_include(<perdure/durable/health.hpp>)
+#if PERDURE_SEARCH_AFTER_0_4
         for (auto const* const m : group())
             if (!poll([&] { return !m->is_open || has_true_problems(*m, faulty); }, 3s))
                 fail("a list of problems is not true to the facts; on ", m->host.name, statuses());
@@ -866,7 +870,7 @@ private:
         }
         return lowest;
     }
-#if __has_include(<perdure/durable/health.hpp>)
+#if PERDURE_SEARCH_AFTER_0_4
     /// The faulty member names its fault. The others name a silent member, and blame nobody else.
     bool has_true_problems(member const& m, member const& faulty) const
     {
