@@ -54,6 +54,7 @@ def prometheus(members: list[int]) -> Iterator[None]:
         "global": {"scrape_interval": "2s", "evaluation_interval": "1s"}, "rule_files": [str(EXAMPLE / "alerts.yaml")],
         "scrape_configs": [{"job_name": "orders", "static_configs": targets}]}))
     with subprocess.Popen(["prometheus", "--config.file=prometheus.yaml", "--log.level=error",
+                           "--storage.tsdb.path=metrics",  # Debian's default is the directory of the system's own Prometheus.
                            f"--web.listen-address={HOST}:{PROMETHEUS_PORT}"]) as server:
         try:
             yield
