@@ -22,9 +22,11 @@ from xml.etree import ElementTree
 root = pathlib.Path(__file__).resolve().parents[1]
 doxygen = root / "build/doxygen"
 source = root / "build/site-source"
-languages = {".cpp": "cpp", ".hpp": "cpp", ".py": "python", ".sh": "bash", ".json": "json", ".yaml": "yaml", ".java": "java"}
+languages = {".cpp": "cpp", ".hpp": "cpp", ".py": "python", ".sh": "bash", ".json": "json", ".yaml": "yaml", ".java": "java", ".proto": "proto"}
 # The search shows the manual's chapters before these pages.
 secondary_pages = ("docs/formats/", "docs/protocols/", "docs/glossary.md", "CHANGELOG.md", "benchmarks/", "tests/")
+# The reference must show the functions of base classes, even of private ones.
+inherited_functions = {"basic_replicated": "async_execute", "basic_hash_ring": "node_for", "basic_transactional": "change", "byte_writer": "u32"}
 ranked_lower = "---\nsearch: {boost: 0.3}\n---\n"
 
 
@@ -51,7 +53,7 @@ def declared(node: ElementTree.Element, name: str, address: str) -> Name:
 def public_names() -> Iterator[Name]:
     for entry in ElementTree.parse(doxygen / "xml/index.xml").getroot():
         kind, page, scope = entry.get("kind"), entry.get("refid"), entry.findtext("name", "")
-        if kind not in ("class", "struct", "concept", "namespace") or not scope.startswith("perdure") or "<" in scope:
+        if kind not in ("class", "struct", "concept", "namespace") or not scope.startswith("perdure") or re.search("<|unspecified", scope):
             continue
         compound = ElementTree.parse(doxygen / f"xml/{page}.xml").getroot()[0]
         if kind == "namespace":
@@ -80,15 +82,24 @@ def short_includes() -> dict[str, str]:
     return short | {"perdure/replicated/group/replicated.hpp": "perdure/replicated.hpp"}
 
 
+def without_private_names(page: str) -> str:
+    """Shows a private name in italics and with hyphens, as the C++ standard shows its exposition-only names."""
+    def shown(name: re.Match[str]) -> str:
+        return name[0] if name[0].startswith(("<", "boost::")) else f"<i>{name[1].replace('_', '-')}</i>"
+
+    return re.sub(r"<title>.*</title>|<[^>]*>|\b(?:\w+::)*(?:detail|unspecified)::(\w+)", shown, page)
+
+
 def copy_reference(short: dict[str, str]) -> None:
     """Doxygen tells readers to include the file that declares a class, even if a shorter path forwards to it, or it is private."""
     def public(include: re.Match[str]) -> str:
         return include[1] + re.sub(r"^(perdure/\w+)/.*detail/.*", r"\1.hpp", short.get(include[2], include[2]))
 
     shutil.copytree(doxygen / "html", source / "api")
-    for kind in "class", "struct", "concept":
-        for page in (source / "api").glob(f"{kind}*.html"):
-            page.write_text(re.sub(r"(<code>#include &lt;<a [^>]*>)([^<]+)", public, page.read_text()))
+    for page in (source / "api").glob("*.html"):
+        if not page.stem.endswith("_source"):
+            text = re.sub(r"(<code>#include &lt;<a [^>]*>)([^<]+)", public, page.read_text())
+            page.write_text(without_private_names(text) if re.search("(detail|unspecified)::", text) else text)
 
 
 def page_of_all_names(headers: dict[str, dict[str, Name]], short: dict[str, str]) -> str:
@@ -163,6 +174,9 @@ def main() -> int:
     site = Site(headers)
     for path in [root / "README.md", root / "docs/site/manual.css", *sorted(root.glob("docs/**/*.md"))]:
         site.add(path.relative_to(root).as_posix())
+    for owner, function in inherited_functions.items():
+        if not any(function in names[owner].members for names in headers.values() if owner in names):
+            site.errors.append(f"the reference of {owner} lacks {function}; see docs/site/comments.sed")
     for error in site.errors:
         print(error, file=sys.stderr)
     return 1 if site.errors else 0

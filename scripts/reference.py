@@ -69,6 +69,8 @@ def names():
     classes = {c.findtext("compoundname") for c in compounds if c.get("kind") in ("class", "struct")}
     for compound in compounds:
         kind, scope = compound.get("kind"), compound.findtext("compoundname")
+        if scope.startswith("perdure::unspecified"):  # See docs/site/comments.sed.
+            continue
         if kind in ("class", "struct", "union", "concept"):
             file, line = place(compound)
             if compound.get("prot") == "public" and is_public(file) and scope.startswith("perdure") and "detail" not in scope:
@@ -89,6 +91,8 @@ def names():
             file, line = place(member)
             name = member.findtext("name")
             if file == "include/perdure/fwd.hpp":  # Aliases: the template that each names has the comment.
+                continue
+            if "unspecified::" in member.findtext("definition", ""):
                 continue
             if not is_public(file) or not name or name.startswith(("operator", "~", "@")) or name in obvious:
                 continue

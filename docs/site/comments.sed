@@ -1,5 +1,13 @@
 # Doxygen reads the headers through this filter.
 
+# These private base classes have public functions, such as node_for. Doxygen lists those only if the class is outside `detail`.
+/^template <[^>]*>$/N
+s/public detail::(lookup|host_list|byte_writer_base|state_in_transactions|system_socket)</public unspecified::\1</g
+/\nclass (lookup|host_list|byte_writer_base|state_in_transactions|system_socket) .*\{$/,/^\};/{
+    s/^template/} namespace unspecified { &/
+    s/^\};/& } namespace detail {/
+}
+
 # In the headers, a paragraph's text begins on the line of its title. Doxygen would take the whole line for the title.
 s/@par (Complexity|Errors) ([^ ])/@par \1  \2/
 s/(@par [^ ]+( [^ ]+){0,4})  +/\1 \\ilinebr /
