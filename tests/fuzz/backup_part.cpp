@@ -3,9 +3,10 @@
 
 // A part of a backup, whose checksum is made right: whatever the bytes, they are refused, or are records that can be merged and read again.
 //
-// Input: a part or a manifest, without its checksum.
+// Input: a part, a manifest or the catalogue of an object store, without its checksum.
 
 #include "fuzz/fuzz.hpp"
+#include <perdure/snapshot/object_catalogue.hpp>
 #include <perdure/standby/detail/backup_manifest.hpp>
 #include <perdure/standby/detail/backup_part.hpp>
 
@@ -46,6 +47,9 @@ extern "C" int LLVMFuzzerTestOneInput(std::uint8_t const* data, std::size_t size
         auto const again = detail::backup_manifest::decode(m.encode(), ec);
         fuzz::require(!ec && again.facts == m.facts, "a manifest can be stored again");
     }
+    if (auto const c = decode_object_catalogue(part, ec); !ec)
+        fuzz::require(decode_object_catalogue(encode_object_catalogue(c), ec) == c && !ec,
+                      "a catalogue can be stored again");
     auto const once = records_of(part, ec);
     backup_format::is_undated(part, once.last);
     if (ec) {

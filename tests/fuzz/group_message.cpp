@@ -132,6 +132,8 @@ extern "C" int LLVMFuzzerTestOneInput(std::uint8_t const* data, std::size_t size
         break;
     case 7:
         check(in, or_error(group::decode_change), without_kind);
+        check(in, or_error(group::decode_results),
+              [](auto const& d) { return perdure::detail::encode_fields(d); });
         break;
     case 8:
         check(in, or_error([](auto b) { return perdure::detail::decode_command_forms(b); }),
@@ -166,6 +168,8 @@ extern "C" int LLVMFuzzerTestOneInput(std::uint8_t const* data, std::size_t size
         break;
     case 15:
         check(in, or_error(admin::decode_answer), without_admin_kind);
+        check(in, or_error(admin::decode_backup_list),
+              [](admin::backup_list const& l) { return admin::encode(l); });
         break;
     }
     return 0;

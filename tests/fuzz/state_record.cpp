@@ -1,17 +1,66 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-// The record of a state's command, and a directory's manifest: any bytes are refused, or can be
-// stored again.
+// The record of a state's command, and the small files of its directory: any bytes are refused, or
+// can be stored again.
 //
-// Input: a record, or a manifest without its checksum.
+// Input: a record, the file `wal-lock`, or the file `manifest` or `epochs` without its checksum.
 
 #include "fuzz/fuzz.hpp"
+#include <perdure/durable/detail/epochs.hpp>
 #include <perdure/durable/detail/manifest.hpp>
 #include <perdure/durable/record.hpp>
+#include <perdure/wal/detail/log_lock.hpp>
 
 #include <algorithm>
+#include <string>
 #include <vector>
+
+namespace {
+
+/// A disk with only a lock file.
+struct one_file {
+    std::vector<std::byte> content;
+
+    struct file {
+        std::span<std::byte> content;
+        bool is_open() const { return true; }
+        void lock(perdure::error_code&) {}
+        void sync(perdure::sync_mode, perdure::error_code&) {}
+        std::size_t read_at(std::size_t at, std::span<std::byte> to, perdure::error_code&)
+        {
+            std::ranges::copy(content.subspan(at, to.size()), to.begin());
+            return to.size();
+        }
+        void write_at(std::size_t at, std::span<std::byte const> from, perdure::error_code&)
+        {
+            std::ranges::copy(from, content.subspan(at, from.size()).begin());
+        }
+    };
+    file open(std::string const&, perdure::open_mode, perdure::error_code&) { return {content}; }
+};
+
+void check_lock_file(std::span<std::byte const> in)
+{
+    constexpr std::size_t file_bytes = 1024, entry_bytes = 64, checked = entry_bytes - 4;
+    one_file disk{{in.begin(), in.end()}};
+    disk.content.resize(file_bytes);
+    for (auto rest = std::span(disk.content); !rest.empty(); rest = rest.subspan(entry_bytes))
+        perdure::store_little(&rest[checked], perdure::crc32c(rest.first(checked)));
+
+    perdure::detail::log_lock<one_file> lock;
+    perdure::error_code ec;
+    lock.take(disk, "log", ec);
+    auto notes = lock.read(ec);
+    auto const owner = lock.owner();
+    lock.write(notes, ec);
+    lock.write_owner(owner, notes.end, ec);
+    if (notes.second_token == 0) // No writer stores this entry without a token.
+        notes.uses_second = false;
+    fuzz::require(lock.read(ec) == notes && lock.owner() == owner, "a lock can be stored again");
+}
+
+} // namespace
 
 extern "C" int LLVMFuzzerTestOneInput(std::uint8_t const* data, std::size_t size)
 {
@@ -32,5 +81,12 @@ extern "C" int LLVMFuzzerTestOneInput(std::uint8_t const* data, std::size_t size
     if (auto const m = manifest_format::decode(file, ec); !ec)
         fuzz::require(manifest_format::decode(manifest_format::encode(m), ec) == m && !ec,
                       "a manifest can be stored again");
+
+    namespace epochs = perdure::standby_format;
+    if (auto const h = epochs::decode_file(file, ec); !ec)
+        fuzz::require(epochs::decode_file(epochs::encode_file(h), ec) == h && !ec,
+                      "epochs can be stored again");
+    if (fuzz::text(data, size).starts_with("PERDLCK"))
+        check_lock_file(in);
     return 0;
 }

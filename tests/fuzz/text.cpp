@@ -7,6 +7,7 @@
 
 #include "../../tools/availability/incidents.hpp"
 #include "../../tools/availability/input_text.hpp"
+#include "../../tools/availability/model_text.hpp"
 #include "fuzz/fuzz.hpp"
 #include <perdure/availability/evidence_text.hpp>
 #include <perdure/detector/heartbeat_trace.hpp>
@@ -89,6 +90,8 @@ extern "C" int LLVMFuzzerTestOneInput(std::uint8_t const* data, std::size_t size
         check_credentials(text);
     else if (data[0] == 'h')
         check_http_field(text);
+    else if (data[0] == 'm')
+        accepts([&] { tool::read_model(text); });
     else if (data[0] == 'i')
         accepts([&] { tool::read_incidents(tool::decode(text).text); });
     return 0;
