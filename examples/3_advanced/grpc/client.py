@@ -1,7 +1,7 @@
 # Copyright (c) 2026 The perdure authors
 # SPDX-License-Identifier: BSL-1.0
 """client.py SERVER PERDURE_CTL: starts three members, and writes from eight threads. Meanwhile it kills the leader, and shuts the next
-one down. Then it takes a backup, deletes all directories, and restores the group.
+one down. Then it makes a wrong delivery, deletes the members' directories, and restores the group to the second before that.
 
 Exits with 1 unless every member has counted each acknowledged delivery exactly once.
 """
@@ -69,8 +69,8 @@ def check(receipts: list[int]) -> None:
 
 
 def main(server: str, ctl: str, directory: str) -> None:
-    def start(member: int) -> subprocess.Popen[bytes]:
-        return subprocess.Popen([server, str(member)], cwd=directory)
+    def start(member: int, history: int = 1) -> subprocess.Popen[bytes]:
+        return subprocess.Popen([server, str(member), str(history)], cwd=directory)
 
     processes = {member: start(member) for member in MEMBERS}
     receipts: list[int] = []
@@ -95,13 +95,16 @@ def main(server: str, ctl: str, directory: str) -> None:
             writer.result()
         check(receipts)
 
-        subprocess.run([ctl, "--at", "127.0.0.1:26401", "backup", "monday"], cwd=directory, check=True)
-        for member, process in processes.items():
-            process.kill()
-            process.wait()
+        moment = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(time.time() + 2))
+        time.sleep(3)
+        call("Deliver", Delivery(id="mistake", items=ITEMS), Receipt)
+        leader = call("FindLeader", Nothing(), Member).id
+        for member in sorted(MEMBERS, key=lambda m: m != leader):  # The leader completes the backup when it stops.
+            processes[member].terminate()
+            processes[member].wait(PATIENCE)
             shutil.rmtree(f"{directory}/stock-{member}")
-        subprocess.run([ctl, "restore", "monday", "stock-1"], cwd=directory, check=True)
-        processes = {member: start(member) for member in MEMBERS}
+        subprocess.run([ctl, "restore", "backup", "stock-1", "--time", moment], cwd=directory, check=True)
+        processes = {member: start(member, history=2) for member in MEMBERS}
         check(receipts)
     finally:
         stop.set()

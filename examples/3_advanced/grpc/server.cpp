@@ -4,23 +4,33 @@
 /* One of three members of a gRPC service. gRPC's own threads call the replicated state, and its
  * requests are the commands. run.sh starts the members and client.py.
  *
- *   grpc_server ID    serves on port 26410 + ID of 127.0.0.1, until SIGTERM or SIGINT
+ *   grpc_server ID [HISTORY]
+ *
+ * It serves on port 26410 + ID of 127.0.0.1, until SIGTERM or SIGINT. HISTORY is that of the
+ * backup: 1 by default, and one more after each restore.
  */
 
 #include <perdure/replicated.hpp>
+#include <perdure/snapshot/directory_backend.hpp>
 #include <perdure/snapshot/protobuf.hpp>
+#include <perdure/standby/backup.hpp>
 #include <perdure/world/loop_thread.hpp>
+#include <perdure/world/posix_files.hpp>
 
 #include <boost/asio/post.hpp>
 #include <boost/asio/use_future.hpp>
 
+#include <charconv>
+#include <chrono>
 #include <csignal>
+#include <cstdint>
 #include <exception>
 #include <grpcpp/grpcpp.h>
 #include <iostream>
 #include <stdexcept>
 #include <stock.grpc.pb.h>
 #include <string>
+#include <string_view>
 
 using boost::asio::use_future;
 
@@ -88,9 +98,19 @@ private:
     shared_shelves& state_;
 };
 
-void serve(shared_shelves& state, std::string const& address, sigset_t const& stop_signals)
+/// If all members stop, no later leader sends the last commands. On a follower, it ends at once.
+void finish_backup(shared_shelves& state, perdure::backup& copy)
+{
+    auto const applied = [&state] { return state.status().applied; };
+    auto const last = boost::asio::post(state.get_executor(), use_future(applied)).get();
+    copy.async_reach(last, use_future).wait_for(std::chrono::seconds(10));
+}
+
+void serve(shared_shelves& state, perdure::backup& copy, std::string const& address,
+           sigset_t const& stop_signals)
 {
     state.async_open(use_future).get();
+    copy.async_open(use_future).get();
     service calls(state);
     grpc::ServerBuilder builder;
     builder.AddListeningPort(address, grpc::InsecureServerCredentials()).RegisterService(&calls);
@@ -100,14 +120,24 @@ void serve(shared_shelves& state, std::string const& address, sigset_t const& st
     int received = 0;
     sigwait(&stop_signals, &received);
     server->Shutdown(); // It waits for the running calls, which still need the state.
+    finish_backup(state, copy);
     state.async_close(use_future).get();
+}
+
+/// 0 unless the text is a number.
+std::uint32_t number(std::string_view text)
+{
+    std::uint32_t n = 0;
+    auto const* const end = text.data() + text.size();
+    return std::from_chars(text.data(), end, n).ptr == end ? n : 0;
 }
 
 int main(int argc, char** argv)
 {
-    std::string const id = argc == 2 ? argv[1] : "";
-    if (id != "1" && id != "2" && id != "3") {
-        std::cerr << "usage: grpc_server ID, where ID is 1, 2 or 3\n";
+    std::string const id = argc == 2 || argc == 3 ? argv[1] : "";
+    auto const history = number(argc == 3 ? argv[2] : "1");
+    if ((id != "1" && id != "2" && id != "3") || history == 0) {
+        std::cerr << "usage: grpc_server ID [HISTORY]; ID is 1, 2 or 3, and HISTORY at least 1\n";
         return 2;
     }
     sigset_t stop_signals; // Blocked before any thread starts, so that only sigwait gets them.
@@ -116,21 +146,28 @@ int main(int argc, char** argv)
     sigaddset(&stop_signals, SIGINT);
     pthread_sigmask(SIG_BLOCK, &stop_signals, nullptr);
 
+    //[ member
     perdure::loop_thread loop;
     shared_shelves state(
         loop.get_executor(),
         {.directory = "stock-" + id,
-         .self = static_cast<perdure::member_id>(std::stoi(id)),
+         .self = number(id),
          .members = {{1, "127.0.0.1:26401"}, {2, "127.0.0.1:26402"}, {3, "127.0.0.1:26403"}},
          .remote_admin = true, // For perdure-ctl. On other addresses than these, also use TLS.
          .remote_backup = true});
+    // All members must reach the same storage. On three machines, use S3.
+    auto const storage = [] {
+        return perdure::directory_backend(perdure::posix_files<>(), "backup");
+    };
+    perdure::backup copy(loop.get_executor(), state, storage, {.history = history});
+    //]
     int status = 0;
     try {
-        serve(state, "127.0.0.1:2641" + id, stop_signals);
+        serve(state, copy, "127.0.0.1:2641" + id, stop_signals);
     } catch (std::exception const& e) {
         std::cerr << "member " << id << ": " << e.what() << '\n';
         status = 1;
     }
-    loop.join(); // Now this thread may destroy the state.
+    loop.join(); // Now this thread may destroy the state and its backup.
     return status;
 }
