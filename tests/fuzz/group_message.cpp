@@ -69,8 +69,8 @@ extern "C" int LLVMFuzzerTestOneInput(std::uint8_t const* data, std::size_t size
     if (size == 0)
         return 0;
     auto const in = fuzz::bytes(data + 1, size - 1);
-    auto const without_kind = [](auto const& value) {
-        auto all = group::encode(value);
+    auto const without_kind = [](auto const&... values) {
+        auto all = group::encode(values...);
         all.erase(all.begin());
         return all;
     };
@@ -133,7 +133,7 @@ extern "C" int LLVMFuzzerTestOneInput(std::uint8_t const* data, std::size_t size
     case 7:
         check(in, or_error(group::decode_change), without_kind);
         check(in, or_error(group::decode_results),
-              [](auto const& d) { return perdure::detail::encode_fields(d); });
+              [&](auto const& d) { return without_kind(group::kind::results, d); });
         break;
     case 8:
         check(in, or_error([](auto b) { return perdure::detail::decode_command_forms(b); }),
