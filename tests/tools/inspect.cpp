@@ -5,6 +5,7 @@
 // prints, how it ends, and what it leaves alone: check PATH-OF-PERDURE-INSPECT
 
 #include "checking.hpp"
+#include <perdure/durable/detail/state_directory.hpp>
 #include <perdure/replicated/replicated.hpp>
 #include <perdure/standby/detail/standby_disk.hpp>
 #include <perdure/wal/detail/log_lock.hpp>
@@ -51,6 +52,9 @@ void look()
     check(r.says("record 400"), "tail follows", r);
     check(contents(root / "clean") == before, "looking changes nothing", r);
 
+    if (fs::exists("/dev/full"))
+        for (std::string const command : {"dump clean", "verify clean", "tail clean --follow"})
+            expect(command + " >/dev/full", 3);
     expect("verify nowhere", 3);
     expect("dump", 64);
     r = expect("dump clean --mode sideways", 64);
@@ -319,6 +323,24 @@ void states()
           "the manifest alone lets no command change a second directory", {});
 }
 
+/// A cut before the snapshot would be undone, and one after it would leave a gap.
+void cut_of_state()
+{
+    make_state("uncut", 40);
+    for (std::string const copy : {"with_manifest", "without_manifest"}) {
+        auto const before = contents(root / "uncut");
+        for (std::string const rest : {" --position 2", " --position 2 --apply",
+                                       " --position 35 --apply", "/log --position 35 --apply"}) {
+            auto const r = expect("cut uncut" + rest, 64);
+            check(r.says("restore uncut OUT --position") && contents(root / "uncut") == before,
+                  "a cut of a state only names the way out", r);
+        }
+        auto const r = expect("restore uncut " + copy + " --position 2", 0);
+        check(value_in(copy) == 2, "a restore takes the state back", r);
+        fs::remove(root / "uncut/manifest");
+    }
+}
+
 /// Marks numbers. Saved in slices, while commands go on.
 struct marks {
     static constexpr bool replay_is_idempotent = true;
@@ -522,6 +544,9 @@ void damaged()
     auto r = expect("verify bad --json", 2);
     check(r.says("wal-00000000000000000001.seg"), "the damaged file is named", r);
     expect("dump bad", 2);
+    for (std::string const command : {"tail bad --follow", "tail bad --follow --seconds 0"})
+        check(expect(command, 2).says("wal-00000000000000000001.seg"),
+              command + " names the damaged file", {});
     expect("backup bad bad-backup", 2);
     r = expect("repair bad", 2);
     check(r.says("would_be") && r.says("opened with losses"), "repair says what it would do", r);
@@ -650,6 +675,17 @@ void leave_shared_log()
     fs::rename(root / "own", root / "member1");
 }
 
+/// Makes a manifest name a segment that its log lacks.
+void note_later_end(std::string const& name)
+{
+    perdure::posix_files<> files;
+    perdure::error_code ec;
+    perdure::detail::state_directory const directory((root / name).string());
+    auto const change = [](perdure::detail::manifest& m) { m.end = {99, 9999}; };
+    directory.update_manifest(files, change, ec);
+    failures += ec.failed();
+}
+
 /// No command may hide from member 1 that it has lost its last records.
 void damaged_tail()
 {
@@ -691,6 +727,14 @@ void damaged_tail()
     fs::copy(root / "hurt", root / "hurt_cut", fs::copy_options::recursive);
     r = expect("cut hurt_cut --position 9999 --apply", 0);
     check(contents(root / "hurt_cut")["damaged-tail"] == note, "a cut notes a damaged tail", r);
+
+    expect("backup member1 lost_end", 0);
+    note_later_end("lost_end");
+    auto const advice = expect("verify lost_end", 2).text;
+    std::smatch option;
+    std::regex_search(advice, option, std::regex("--position [0-9]+"));
+    r = expect("cut lost_end --apply " + option.str(), 0);
+    check(contents(root / "lost_end")["damaged-tail"] == note, "a cut notes lost segments", r);
 
     r = expect("repair hurt --apply", 0);
     check(contents(root / "hurt")["damaged-tail"] == note, "a repair leaves the note", r);
@@ -839,8 +883,12 @@ void group(bool has_snapshot, bool shares_log = false)
         r = expect("alone bare --apply", 3);
         check(r.says("no snapshot") && contents(root / "bare") == bare,
               "without its snapshot it cannot go on", r);
+        note_later_end("member1");
+        r = expect("alone member1", 2);
+        check(r.says("lost its end"), "it reports lost segments", r);
     }
     r = expect("alone member1 --apply", 0);
+    check(!inspect("verify member1").says("was durable"), "a lost end is given up", r);
     auto const one = begin(1);
     check(add(*one, 5) == 25, "the member that is left goes on", r);
     auto const two = begin(2);
@@ -875,6 +923,7 @@ int main(int argc, char** argv)
     times();
     copies();
     states();
+    cut_of_state();
     mistake_in_snapshot();
     backups_in_s3();
     stores();

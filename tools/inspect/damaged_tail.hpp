@@ -50,7 +50,8 @@ inline std::optional<std::vector<std::byte>> lost_tail(places const& at,
         });
     if (log.error || (!at.identity && (foreign || entries.disk() == 0)))
         return std::nullopt;
-    if (drops_records || perdure::detail::examine_tail(log.report) != perdure::tail_damage::none)
+    if (drops_records || at.lacks_end(log) ||
+        perdure::detail::examine_tail(log.report) != perdure::tail_damage::none)
         return note;
     return std::nullopt;
 }

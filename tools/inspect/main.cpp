@@ -10,6 +10,7 @@
 #include "output.hpp"
 #include "shared_log.hpp"
 #include <perdure/durable/detail/durable_types.hpp>
+#include <perdure/durable/record.hpp>
 #include <perdure/repair/repair.hpp>
 #include <perdure/replicated/lone_member.hpp>
 #include <perdure/wal/basic_wal.hpp>
@@ -446,7 +447,7 @@ private:
             std::chrono::steady_clock::now() +
             std::chrono::seconds(std::min(args_.number("--seconds", longest), longest));
         position next = 0;
-        for (;;) {
+        for (int failures = 0;;) {
             std::deque<std::tuple<position, std::string, std::uint64_t>> kept;
             auto source = at_.open_log();
             auto const log = read_log(
@@ -459,16 +460,23 @@ private:
                         kept.pop_front();
                 },
                 [](position_range) {});
-            for (auto const& [p, text, ms] : kept)
+            for (auto const& [p, text, ms] : kept) {
                 print_record(p, text, ms);
-            out_.flush();
+                next = p + 1;
+            }
+            output::flush();
             if (check_end(log) != clean)
                 return corruption;
             // The moving end of a log in use may look torn, and a file may be trimmed meanwhile.
-            if (!args_.follow && log.error)
+            bool const is_over = !args_.follow || std::chrono::steady_clock::now() > end;
+            bool const is_trimmed = is_gone(log.error) && std::filesystem::exists(*at_.log);
+            failures = log.error && (is_over || !is_trimmed) ? failures + 1 : 0;
+            if (failures == (args_.follow ? attempts_max : 1)) {
                 print("log", log);
-            if (!args_.follow || std::chrono::steady_clock::now() > end)
-                return args_.follow ? clean : code_of(log);
+                return code_of(log);
+            }
+            if (is_over && !log.error)
+                return args_.follow && code_of(log) == torn_tail ? int{clean} : code_of(log);
             if (!log.error)
                 next = std::max(next, log.last + 1);
             std::this_thread::sleep_for(std::chrono::milliseconds(200));
@@ -909,6 +917,36 @@ private:
         return result;
     }
 
+    // Accepts a log that ends at `last`. Even its new segment may have a lower number than the note.
+    void give_up_end(perdure::wal_format::log_id const& log, position last, error_code& ec)
+    {
+        if (files fs; at_.identity && at_.identity->log == log && last < at_.identity->end.durable)
+            at_.state->update_manifest(
+                fs, [](manifest& m) { m.end = {}; }, ec);
+    }
+
+    // A cut leaves a gap, which a durable state refuses, and snapshots, which undo the cut.
+    // A member skips gaps, and its snapshots have only commands that its group has chosen.
+    bool needs_restore(perdure::recovered_log const& log, position last, bool has_only_commands)
+    {
+        if (!at_.state)
+            return false;
+        auto const store = at_.state->snapshots();
+        bool const has_store = std::filesystem::is_directory(store);
+        auto source = at_.open_log();
+        bool const is_durable_state = // Older versions wrote no manifest.
+            at_.identity && at_.identity->log == log.log
+                ? at_.identity->of == manifest::kind::alone
+                : has_store && has_only_commands && !entries_of(at_, log.log, source, mode());
+        if (!is_durable_state)
+            return false;
+        error_code no_store;
+        return last < log.last ||
+               std::ranges::any_of(check_snapshots(store, no_store), [&](found_snapshot const& s) {
+                   return !s.error && s.info.position > last + 1;
+               });
+    }
+
     int cut()
     {
         if (!args_.numbers.contains("--position"))
@@ -916,9 +954,14 @@ private:
         auto const last = last_wanted();
         auto source = at_.open_log();
         std::uint64_t dropped = 0;
+        bool has_only_commands = true;
         auto const before = read_log(
             source, mode(),
-            [&](position p, std::span<std::byte const>, std::uint64_t) { dropped += p > last; },
+            [&](position p, std::span<std::byte const> record, std::uint64_t) {
+                dropped += p > last;
+                has_only_commands =
+                    has_only_commands && perdure::decode_durable_record(record).has_value();
+            },
             [](position_range) {});
         if (before.error) {
             print("log", before);
@@ -929,6 +972,9 @@ private:
         if (last + 1 < before.front)
             throw bad_usage{*at_.log + " begins at record " + std::to_string(before.front) +
                             ", so nothing would be left up to " + std::to_string(last)};
+        if (needs_restore(before, last, has_only_commands))
+            throw bad_usage{"a cut cannot take a durable state back; use 'restore " +
+                            at_.state->root() + " OUT --position " + std::to_string(last) + "'"};
         if (!args_.apply) {
             out_.item("cut", {{"done", "nothing: --apply does it, and copies the log first"},
                               {"would_drop", dropped}});
@@ -942,11 +988,8 @@ private:
             log.async_truncate(last, [&](error_code e) { ec = e; });
             io.restart();
             io.run();
-            // After a loss, even the new segment may have a lower number than the note.
-            if (files fs; !ec && at_.identity && at_.identity->log == before.log &&
-                          last < at_.identity->end.durable)
-                at_.state->update_manifest(
-                    fs, [](manifest& m) { m.end = {}; }, ec);
+            if (!ec)
+                give_up_end(before.log, last, ec);
             if (ec)
                 return failed(*at_.log, ec);
             out_.item("cut", {{"dropped", dropped}, {"copy", copy}});
@@ -1014,6 +1057,12 @@ private:
                              {"lost_here", member.log().length() - member.kept()}});
         out_.item("missing", {{"what", "commands behind entry " + std::to_string(member.kept()) +
                                            " that other members acknowledged"}});
+        auto const before = salvaged();
+        bool const lacks_end = at_.lacks_end(before);
+        if (lacks_end)
+            out_.item("manifest", {{"state", "the log has lost its end, which --apply gives up"},
+                                   {"durable", at_.identity->end.durable},
+                                   {"last", before.last}});
         if (!args_.apply) {
             out_.item(
                 "alone",
@@ -1021,7 +1070,7 @@ private:
                   "nothing: --apply does it, and copies the log first. Of several members that "
                   "are left, take the one with the highest accepted_in, and then the one that has "
                   "most"}});
-            return clean;
+            return lacks_end ? corruption : clean;
         }
         std::string copy;
         if (!is_free() || !copy_aside(copy))
@@ -1032,6 +1081,8 @@ private:
             std::vector<std::span<std::byte const>> const group(records.begin(), records.end());
             error_code failure;
             log.append_group(std::span(group), perdure::durability::disk, failure);
+            if (!failure)
+                give_up_end(before.log, before.last, failure);
             if (failure)
                 return failed(*at_.log, failure);
             out_.item("alone", {{"done", "it goes on alone. Start it, empty the directories of "
@@ -1056,7 +1107,9 @@ int main(int argc, char** argv)
         return words.empty() ? int{wrong_usage} : 0;
     }
     try {
-        return inspector(parse(words)).run();
+        int const result = inspector(parse(words)).run();
+        output::flush();
+        return result;
     } catch (bad_usage const& e) {
         std::cerr << "perdure-inspect: " << e.what << "; --help tells more\n";
         return wrong_usage;

@@ -9,6 +9,7 @@
 #include <iomanip>
 #include <iostream>
 #include <sstream>
+#include <stdexcept>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -92,7 +93,12 @@ public:
             columns([](field const& f) { return f.name; });
         columns([](field const& f) { return f.text; });
     }
-    void flush() { std::cout << std::flush; }
+    /// Throws if any output so far was lost.
+    static void flush()
+    {
+        if (!std::cout.flush())
+            throw std::runtime_error("cannot write to the standard output");
+    }
 
 private:
     static void line(std::string const& kind, std::vector<field> const& fields)
