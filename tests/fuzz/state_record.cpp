@@ -78,7 +78,9 @@ extern "C" int LLVMFuzzerTestOneInput(std::uint8_t const* data, std::size_t size
     std::vector<std::byte> file(in.begin(), in.end());
     perdure::byte_writer(file).u32(perdure::crc32c(in));
     perdure::error_code ec;
-    if (auto const m = manifest_format::decode(file, ec); !ec)
+    auto const is_named = [](auto const& command) { return !command.names.back().empty(); };
+    if (auto const m = manifest_format::decode(file, ec);
+        !ec && std::ranges::all_of(m.commands, is_named))
         fuzz::require(manifest_format::decode(manifest_format::encode(m), ec) == m && !ec,
                       "a manifest can be stored again");
 

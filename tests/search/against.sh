@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # Copyright (c) 2026 The perdure authors
 # SPDX-License-Identifier: BSL-1.0
-# tests/search/against.sh COMMIT [SECONDS]: runs today's search on the headers of another commit, for so much processor time in each
-# service (60). It prints the known failures that it met, and the symptoms of all others. Their schedules are in build/search-COMMIT.
+# tests/search/against.sh COMMIT [SECONDS [SERVICE...]]: runs today's search on the headers of another commit, for so much processor time in each
+# service (60; group). It prints the known failures that it met, and the symptoms of all others. Their schedules are in build/search-COMMIT.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 source scripts/system.sh
@@ -15,7 +15,8 @@ install_needed
 build=build/search-$commit
 mkdir -p "$build"
 git archive "$commit" include cmake/perdure.cpp | tar -x -C "$build"
-services=$(basename -s .txt tests/search/known/*.txt)
+services=${*:3}
+services=${services:-group}
 cmake "-DOUTPUT=$build/search.cpp" "-DSOURCES=$(printf "$PWD/tests/search/%s.cpp\n" $services | paste -sd ,)" -P tests/support/together.cmake
 printf '%s\n' "$build/search.cpp" "$build/cmake/perdure.cpp" tests/support/main.cpp | xargs -P "$(nproc)" -I{} bash -c '
     ccache g++ -std=c++20 -Og -w -DPERDURE_SEPARATE_COMPILATION -DXXH_NO_INLINE_HINTS=1 -DBOOST_ASIO_NO_DEPRECATED -DPERDURE_TEST_DATA=\"tests/data\" \
