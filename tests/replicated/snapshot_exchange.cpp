@@ -322,7 +322,7 @@ TEST_CASE("snapshot exchange: a part that is damaged, or of another file, is not
             {},
             detail::snapshot_layout::of_member()},
         std::make_shared<detail::snapshot_trials>(trial_options()), 10s,
-        exchange::calls{note, [](auto const&) { FAIL("the fetch has ended"); }, {}});
+        exchange::calls{note, [](auto const&) { FAIL("the fetch has ended"); }, {}, {}});
     auto const bytes = as_bytes("abc");
     auto const give = [&](std::uint64_t digest, std::uint32_t checksum, std::uint64_t offset) {
         fetcher->on_part(2, group::checked_part{digest, checksum, {7, 12, offset, bytes}});
