@@ -93,7 +93,7 @@ OWN = [
     Bug("half-ill-service", "breaker", "The circuit breaker cuts off a service that still answers half of its requests.",
         [("&& !still_answers", "&& (BUG || !still_answers)")]),
     Bug("check-second-address", "checks", "A health check asks only the first address of a name.",
-        [("if (found.size() > 1) return self->probe_each(found);", "if (!BUG) SAME")]),
+        [("if (found.size() > 1) return probe_each(found);", "if (!BUG) SAME")]),
     Bug("slow-name-delays-others", "names", "All host names are looked up on one thread.",
         [("l.thread = threads_.make_lane({});",
           "l.thread = BUG ? (only_ ? only_ : only_ = threads_.make_lane({})) : threads_.make_lane({});"),
