@@ -455,8 +455,7 @@ workflow<int> unshaken(steps& run)
 TEST_CASE("workflow: a step is tried again though its error is too large", "[workflow][sim]")
 {
     shop s([](sim_workflows& f) { f.add("unshaken", 1, unshaken); }, false);
-    s.now()->async_start("1", unshaken)(ignore);
-    s.machines.run_for(1ms);
+    s.now()->async_start("1", unshaken)(ignore); // The result waits for this start.
     CHECK(s.result("1").get<int>() == 1);
 }
 

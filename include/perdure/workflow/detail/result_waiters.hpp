@@ -13,6 +13,7 @@
 #include <cstddef>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 
@@ -40,15 +41,25 @@ public:
                 at->second.outcome = end->second;
     }
 
-    /// The workflow may have ended.
-    void check(workflow_journals const& journals, std::string const& id)
+    /// Until end_start(), callers wait for this id although the journals do not know it.
+    void begin_start(std::string const& id) { starting_.insert(id); }
+    /// Call check() afterwards.
+    void end_start(std::string const& id) { starting_.extract(id); }
+
+    /// The workflow may have ended, or its start may have failed with `start_error`.
+    void check(workflow_journals const& journals, std::string const& id,
+               error_code const& start_error = {})
     {
         if (!waiters_.contains(id) || journals.living().contains(id))
             return;
         auto const end = journals.ended().find(id);
+        if (end == journals.ended().end() && starting_.contains(id))
+            return;
         while (auto const node = waiters_.extract(id))
             if (auto& w = node.mapped(); w.outcome)
                 w.who->complete_all({}, workflow_result(std::move(*w.outcome)));
+            else if (end == journals.ended().end() && start_error)
+                w.who->complete_all(start_error, {});
             else if (end == journals.ended().end())
                 w.who->complete_all(
                     explained(
@@ -85,6 +96,7 @@ private:
     };
 
     std::multimap<std::string, waiter> waiters_;
+    std::multiset<std::string> starting_;
     std::size_t sweep_at_ = 0; ///< It doubles, so that sweeps cost constant time for each wait.
 };
 

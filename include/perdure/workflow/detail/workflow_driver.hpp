@@ -183,10 +183,14 @@ public:
         if (!refusal() &&
             journals_->state().needs_unique_round()) // It leaves room for 2^30 rounds.
             journal->round = static_cast<std::uint32_t>(world_.entropy() >> 33) + (1U << 30);
-        request({.what = kind::begin, .id = std::move(id), .journal = std::move(*journal)},
-                [this, who](error_code ec, workflow_applied const& a) {
+        results_.begin_start(id);
+        request({.what = kind::begin, .id = id, .journal = std::move(*journal)},
+                [this, id, who](error_code ec, workflow_applied const& a) {
                     if (a.taken != 0)
                         observer_.count_start();
+                    results_.end_start(id);
+                    if (journals_ && !life_.is(phase::closed))
+                        results_.check(state(), id, ec);
                     who->complete_all(ec, a.taken != 0);
                 });
     }
