@@ -770,6 +770,7 @@ private:
     }
 
     /// Closes a connection, schedules the next attempt, and notifies the listener.
+    // NOLINTNEXTLINE(performance-unnecessary-value-param): it resets the pointers that callers pass.
     void drop(connection_ptr c, error_code cause, std::string detail = {})
     {
         if (c->stage == stage::closed)
