@@ -7,11 +7,11 @@ source scripts/system.sh
 
 usage() {
     cat <<'USAGE'
-benchmarks/run.sh: builds and runs the benchmarks and writes their tables to benchmarks/RESULTS.md.
+benchmarks/run.sh: builds and runs the benchmarks, and saves their tables in build/benchmarks/results.
 
   benchmarks/run.sh            all of them; installs the peers (RocksDB, LevelDB, dqlite, Redis, libmemcached) where Debian has them
   benchmarks/run.sh ring wal   only these; the others keep their tables
-  benchmarks/run.sh --print    to the screen, without changing RESULTS.md
+  benchmarks/run.sh --print    only to the screen
 
 Each program measures ours, the peers and the floors in turns in one run. On a shared machine believe the ratios.
 USAGE
@@ -55,11 +55,8 @@ done
 say "building ${names[*]}"
 cmake --build "$build" --target "${targets[@]}"
 
-# The page's sections, a file each, so that those that are not measured now stay as they are.
-sections=$(mktemp -d)
-trap 'rm -rf "$sections"' EXIT
-awk -v to="$sections/" 'BEGIN { file = to ".introduction" } /^Not measured yet/ { exit } /^## / { file = to $2 } { print >file }' \
-    benchmarks/RESULTS.md
+results=$build/results
+mkdir -p "$results"
 for name in "${names[@]}"; do
     say "$name"
     out=$(mktemp)
@@ -96,20 +93,8 @@ for name in "${names[@]}"; do
             # Markdown shows a table only between blank lines.
             awk '{ is_row = /^\|/ } NR > 1 && is_row != was_row { print "" } { print; was_row = is_row }' "$out" | cat -s
             echo
-        } >"$sections/$name"
+        } >"$results/$name.md"
+        say "saved as $results/$name.md"
     fi
     rm -f "$out"
 done
-
-if [[ -z $print ]]; then
-    {
-        cat "$sections/.introduction" "$sections"/*
-        missing=()
-        for fragment in benchmarks/*.cmake; do
-            name=$(basename "$fragment" .cmake)
-            [[ -e $sections/$name ]] || missing+=("$name")
-        done
-        if (( ${#missing[@]} )); then printf 'Not measured yet: %s.\n' "${missing[*]}"; fi
-    } >benchmarks/RESULTS.md
-    say "benchmarks/RESULTS.md is written"
-fi

@@ -25,7 +25,7 @@ full | README's commands on bare Debian 12 and 13 | tests/bare.sh
 full | processes that are killed, frozen and restarted lose nothing acknowledged | examples/run.sh --failover
 full | a durable state loses and doubles nothing at 5 000 seeds | env PERDURE_SEEDS=5000 tests/run.sh search/durable
 full | the tables of benchmarks/RESULTS.md | examples/tools/choosing_avoidance.sh
-full | the figures of benchmarks/RESULTS.md | benchmarks/run.sh
+full | new figures for benchmarks/RESULTS.md | benchmarks/run.sh
 full | the pictures of how soon each detector model notices a crash | build/benchmarks/benchmarks/benchmark_detector_quality --svg docs
 CLAIMS
 }
