@@ -13,7 +13,7 @@
  */
 
 #include "databases/dqlite_client.hpp"
-#include "databases/floor_log.hpp"
+#include "databases/floor_replication.hpp"
 #include "replicated/member.hpp"
 #include <perdure/durable/sqlite.hpp>
 #include <perdure/replicated/replicated.hpp>
@@ -195,7 +195,7 @@ void serve_dqlite(process const& p)
 }
 
 /// SQLite with the same settings, and without perdure. Its commits do not sync.
-/// @param is_replicated  each batch first goes through a floor_log
+/// @param is_replicated  each batch first goes through a floor_replication
 void serve_bare(process const& p, bool is_replicated)
 {
     namespace sqlite = perdure::detail::sqlite;
@@ -212,7 +212,7 @@ void serve_bare(process const& p, bool is_replicated)
         require(sqlite3_step(s.get()) == SQLITE_DONE, "a statement");
         sqlite3_reset(s.get());
     };
-    std::optional<benchmark::floor_log> log;
+    std::optional<benchmark::floor_replication> log;
     if (is_replicated)
         log.emplace(p.directory, p.ports.at(p.self - 1));
     auto const transact = [&](auto const& batch) {

@@ -6,7 +6,7 @@
 A small transaction updates one of 10 000 rows. dqlite has one writer at a time, so it gets one connection to its leader with a prepared
 statement. It is also measured with 64 updates merged into one statement, which then succeed or fail together.
 
-Bare SQLite has the same batches and settings, but syncs no commit. The floor adds the least that any replication needs: see floor_log.hpp.
+Bare SQLite has the same batches and settings, but syncs no commit. The floor adds the least that any replication needs: see floor_replication.hpp.
 """
 
 import argparse

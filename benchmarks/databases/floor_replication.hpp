@@ -1,8 +1,8 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-#ifndef PERDURE_BENCHMARKS_DATABASES_FLOOR_LOG_HPP
-#define PERDURE_BENCHMARKS_DATABASES_FLOOR_LOG_HPP
+#ifndef PERDURE_BENCHMARKS_DATABASES_FLOOR_REPLICATION_HPP
+#define PERDURE_BENCHMARKS_DATABASES_FLOOR_REPLICATION_HPP
 
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/ip/tcp.hpp>
@@ -22,18 +22,18 @@ namespace benchmark {
 
 /// The least work that makes a batch durable on three processes: one message, one synced write and
 /// one answer. It has one blocking thread, and no consensus, checksum or encoding.
-class floor_log {
+class floor_replication {
 public:
     using batch = std::vector<std::uint64_t>;
 
-    floor_log(std::string const& directory, std::string const& port)
+    floor_replication(std::string const& directory, std::string const& port)
         : file_(::open((directory + "/log").c_str(), O_CREAT | O_WRONLY, 0600)),
           acceptor_(io_, endpoint(port))
     {
     }
-    floor_log(floor_log const&) = delete;
-    floor_log& operator=(floor_log const&) = delete;
-    ~floor_log() { ::close(file_); }
+    floor_replication(floor_replication const&) = delete;
+    floor_replication& operator=(floor_replication const&) = delete;
+    ~floor_replication() { ::close(file_); }
 
     void lead(std::vector<std::string> const& ports)
     {
