@@ -13,7 +13,7 @@ perdure_messages(grpc_messages stock GRPC ${PERDURE_GRPC_PLUGIN})
 target_link_libraries(grpc_messages PUBLIC PkgConfig::PERDURE_GRPC)
 perdure_program(grpc_server SOURCES server.cpp PARTS replicated snapshot_protobuf standby LINK grpc_messages)
 # Debian's own Python has Debian's modules.
-add_test(NAME example/3_advanced/grpc COMMAND /usr/bin/python3 ${CMAKE_CURRENT_SOURCE_DIR}/client.py $<TARGET_FILE:grpc_server>
+add_test(NAME example/3_advanced/grpc COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/client.py $<TARGET_FILE:grpc_server>
   $<TARGET_FILE:perdure-ctl>)
 set_tests_properties(example/3_advanced/grpc PROPERTIES LABELS "example;services" TIMEOUT 300
   ENVIRONMENT PYTHONPATH=${CMAKE_CURRENT_BINARY_DIR})

@@ -6,7 +6,6 @@ one down. Then it makes a wrong delivery, deletes the members' directories, and 
 Exits with 1 unless every member has counted each acknowledged delivery exactly once.
 """
 
-import itertools
 import os
 import shutil
 import subprocess
@@ -16,30 +15,11 @@ import threading
 import time
 import uuid
 from concurrent.futures import ThreadPoolExecutor
-from typing import Any
 
-import grpc
+from stock import MEMBERS, PATIENCE, call, channels
 from stock_pb2 import Delivery, Member, Nothing, Receipt, Stock
 
-MEMBERS = (1, 2, 3)
 ITEMS = {"lamp": 1, "desk": 2, "chair": 3}
-PATIENCE = 60  # seconds
-REPEATED = (grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.DEADLINE_EXCEEDED, grpc.StatusCode.CANCELLED)
-OPTIONS = [("grpc.enable_http_proxy", 0), ("grpc.max_reconnect_backoff_ms", 200)]
-channels = {member: grpc.insecure_channel(f"127.0.0.1:{26410 + member}", OPTIONS) for member in MEMBERS}
-
-
-def call(method: str, request: Any, reply: Any, members: tuple[int, ...] = MEMBERS) -> Any:
-    """Tries these members in turn. The id of a delivery makes it safe to repeat."""
-    deadline = time.monotonic() + PATIENCE
-    for member in itertools.cycle(members):
-        stub = channels[member].unary_unary(f"/warehouse.Warehouse/{method}")
-        try:
-            return reply.FromString(stub(request.SerializeToString(), timeout=5))
-        except grpc.RpcError as error:
-            if error.code() not in REPEATED or time.monotonic() > deadline:
-                raise
-            time.sleep(0.02)
 
 
 def write(first: int, receipts: list[int], stop: threading.Event) -> None:
@@ -97,7 +77,7 @@ def main(server: str, ctl: str, directory: str) -> None:
 
         moment = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(time.time() + 2))
         time.sleep(3)
-        call("Deliver", Delivery(id="mistake", items=ITEMS), Receipt)
+        subprocess.run([sys.executable, os.path.join(os.path.dirname(__file__), "stock.py"), "mistake", "lamp", "1000"], check=True)
         leader = call("FindLeader", Nothing(), Member).id
         for member in sorted(MEMBERS, key=lambda m: m != leader):  # The leader completes the backup when it stops.
             processes[member].terminate()

@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: BSL-1.0
 
 /* One of three members of a gRPC service. gRPC's own threads call the replicated state, and its
- * requests are the commands. run.sh starts the members and client.py.
+ * requests are the commands. stock.py is a client, and run.sh tests both.
  *
  *   grpc_server ID [HISTORY]
  *
@@ -11,11 +11,10 @@
  */
 
 #include <perdure/replicated.hpp>
-#include <perdure/snapshot/directory_backend.hpp>
+#include <perdure/snapshot.hpp>
 #include <perdure/snapshot/protobuf.hpp>
-#include <perdure/standby/backup.hpp>
-#include <perdure/world/loop_thread.hpp>
-#include <perdure/world/posix_files.hpp>
+#include <perdure/standby.hpp>
+#include <perdure/world.hpp>
 
 #include <boost/asio/post.hpp>
 #include <boost/asio/use_future.hpp>
