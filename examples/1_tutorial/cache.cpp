@@ -153,7 +153,8 @@ struct server {
     //[ watch
     asio::awaitable<void> watch_peers()
     {
-        for (peers.open();;) {
+        peers.open();
+        while (true) {
             auto const event = co_await peers.async_wait_event();
             perdure::follow_event(all_up, event.node - 1, event);
             perdure::follow_event(ring, event);

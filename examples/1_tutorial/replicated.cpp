@@ -27,10 +27,10 @@ boost::asio::awaitable<void> count(boost::asio::io_context& io, perdure::member_
              .self = self,
              .members = {{1, "127.0.0.1:7001"}, {2, "127.0.0.1:7002"}, {3, "127.0.0.1:7003"}}});
     co_await total.async_open(); // needs this member's own disk only
-    for (boost::asio::steady_timer pause(io);;) {
-        // On two disks before its result is here. Without a second member, or the first time without all three, it waits 10 s and then throws.
+    while (true) {
+        // The command is on two disks when this returns. Without a majority, it throws after 10 s.
         std::cout << "count " << co_await total.async_execute(1) << std::endl;
-        pause.expires_after(std::chrono::milliseconds(200));
+        boost::asio::steady_timer pause(io, std::chrono::milliseconds(200));
         co_await pause.async_wait(boost::asio::deferred);
     }
 }
