@@ -156,6 +156,50 @@ TEST_CASE("SQLite: SQL that could split a group is refused by name, even if appl
                Contains("use FTS5"));
 }
 
+TEST_CASE("SQLite: a row that is not inserted cannot use up AUTOINCREMENT")
+{
+    tables s;
+    s.create_and_begin();
+    auto const* const create = "CREATE TABLE c (id INTEGER PRIMARY KEY AUTOINCREMENT, v UNIQUE);"
+                               "INSERT INTO c (v) VALUES (1);";
+    CHECK(s.raw_command(std::string(create) + "SELECT random()") != "ok");
+    CHECK(s.raw_command("SELECT 1") == "ok");
+    CHECK(s.raw_command(create) == "ok");
+    for (int const id : {2, 3}) {
+        for (auto const* sql :
+             {"INSERT OR IGNORE INTO c VALUES (9223372036854775807, 1)",
+              "INSERT INTO c VALUES (9223372036854775807, 1) ON CONFLICT DO UPDATE SET v = 1"})
+            CHECK_THAT(s.raw_command(sql), Contains("2^63 - 1 in c is refused"));
+        CHECK(s.command([&] { s.execute("INSERT INTO c (v) VALUES (?)", id); }) == "ok");
+        CHECK(s.value<int>("SELECT max(id) FROM c") == id);
+        s.base.commit();
+        s.base.close();
+        s.open(false);
+        s.base.begin();
+    }
+}
+
+TEST_CASE("SQLite: an existing database must have rowids left")
+{
+    tables s;
+    auto const old = perdure::detail::sqlite::open_connection(
+        s / "state.sqlite", SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE);
+    auto const change = [&](char const* sql) {
+        REQUIRE(sqlite3_exec(old.get(), sql, nullptr, nullptr, nullptr) == SQLITE_OK);
+    };
+    change("CREATE TABLE [a b] (id INTEGER PRIMARY KEY AUTOINCREMENT);"
+           "CREATE TABLE keyed (id PRIMARY KEY) WITHOUT ROWID; CREATE VIEW v AS SELECT 1;"
+           "INSERT INTO [a b] VALUES (9223372036854775807); DELETE FROM sqlite_sequence");
+    for (auto const* next :
+         {"DELETE FROM [a b]; INSERT INTO sqlite_sequence VALUES ('a b', 9223372036854775807)",
+          "DELETE FROM sqlite_sequence"}) {
+        CHECK(thrown([&] { s.open(false); }) % "2^63 - 1 in a b is refused");
+        s.base.close();
+        change(next);
+    }
+    s.open(false);
+}
+
 TEST_CASE("SQLite: settings that would split or stop a group are refused")
 {
     std::string pragma;

@@ -96,8 +96,11 @@ public:
             return create_schema();
         guard_.may_have_virtual_tables =
             !own<int>("SELECT 1 FROM sqlite_schema WHERE type = 'table' AND rootpage = 0").empty();
+        guard_.may_have_sequences = has_sequences();
         if (has_notes())
             return refuse_other_settings();
+        refuse_largest_rowids();
+        refuse_used_up_sequences();
         refuse_orphans();
         refuse_external_fts4();
     }
@@ -151,6 +154,7 @@ public:
             fail(SQLITE_ABORT_ROLLBACK, "the command has met OR ROLLBACK or RAISE(ROLLBACK)");
         if (guard_.creates_virtual_table)
             refuse_external_fts4();
+        refuse_used_up_sequences();
         int violations = 0, most = 0;
         sqlite3_db_status(db_.get(), SQLITE_DBSTATUS_DEFERRED_FKS, &violations, &most, 0);
         if (violations != 0)
@@ -329,6 +333,37 @@ private:
             fail(SQLITE_AUTH, "the FTS4 table " + std::get<0>(tables.front()) +
                                   " with content= is refused, because a stale index looks like "
                                   "damage, and would stop all members; use FTS5");
+    }
+
+    /// The guard sees only the rows that commands write.
+    void refuse_largest_rowids()
+    {
+        for (auto const& [name, quoted] : own<std::string, std::string>(
+                 R"(SELECT name, printf('"%w"', name) FROM pragma_table_list
+                    WHERE schema = 'main' AND type IN ('table', 'shadow') AND NOT wr)"))
+            if (!own<int>("SELECT 1 FROM " + quoted + " WHERE _rowid_ = 9223372036854775807")
+                     .empty())
+                fail(SQLITE_AUTH,
+                     "the rowid 2^63 - 1 in " + name +
+                         " is refused, because SQLite would choose later ones at random");
+    }
+
+    bool has_sequences() const noexcept
+    {
+        return sqlite3_table_column_metadata(db_.get(), "main", "sqlite_sequence", nullptr, nullptr,
+                                             nullptr, nullptr, nullptr, nullptr) != SQLITE_ERROR;
+    }
+
+    /// AUTOINCREMENT also counts the id of a row that OR IGNORE or an upsert does not insert.
+    void refuse_used_up_sequences()
+    {
+        if (!guard_.may_have_sequences || !has_sequences())
+            return;
+        auto const tables =
+            own<std::string>("SELECT name FROM sqlite_sequence WHERE seq = 9223372036854775807");
+        if (!tables.empty())
+            fail(SQLITE_AUTH, "the AUTOINCREMENT id 2^63 - 1 in " + std::get<0>(tables.front()) +
+                                  " is refused, because the next one would look like a full disk");
     }
 
     /// Repairing an orphan can make SQLite's count of deferred violations negative. That would hide

@@ -29,6 +29,7 @@ public:
     author running = author::query;
     bool creates_virtual_table = false; ///< Since forget().
     bool may_have_virtual_tables = false;
+    bool may_have_sequences = false; ///< A table may use AUTOINCREMENT.
 
     /// The guard must outlive the connection.
     void watch(sqlite3* db)
@@ -98,6 +99,8 @@ private:
             return SQLITE_OK;
         if (action == SQLITE_CREATE_VTABLE)
             g.creates_virtual_table = g.may_have_virtual_tables = true;
+        if (action == SQLITE_CREATE_TABLE && is_among(first, {"sqlite_sequence"}))
+            g.may_have_sequences = true;
         if (is_among(first, {"sqlite_sequence"}) &&
             (action == SQLITE_INSERT || (action == SQLITE_UPDATE && is_among(second, {"seq"}))))
             return g.refuse("a value in ", first,
