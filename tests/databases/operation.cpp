@@ -164,6 +164,15 @@ TEST_CASE("An existing database becomes a durable state, and then a group that g
     first.async_add_member(2, second.address(), perdure::member_role::voter, use_future).get();
     CHECK(append(second, "c") == "abc");
     CHECK((second.async_query(&text::read, use_future).get() == "abcd" + large));
+    if (text::is_in_sqlite) { // The main file changes again once the offer has ended.
+        auto const size = [&] { return fs::file_size(s.work / "1/database/state.sqlite"); };
+        auto const frozen = size();
+        first.async_execute(large, use_future).get();
+        CHECK(soon([&] {
+            test::thrown const ignored([&] { first.async_snapshot(use_future).get(); });
+            return size() > frozen;
+        }));
+    }
     second.async_close(use_future).get();
     for (auto const& file : fs::directory_iterator(s.work / "2/snapshots"))
         CHECK(file.file_size() < 10'000);

@@ -256,6 +256,43 @@ TEST_CASE("database: a member that fails to open leaves its database in place")
     f.run_until([&] { return fs::exists(f.directory / "a/database/aside/rows"); });
 }
 
+TEST_CASE("database: files that were put aside stay until a copy has replaced them")
+{
+    temporary_directory const work;
+    perdure::detail::database_files disk(perdure::any_files(perdure::posix_files<>()), work / "a",
+                                         5);
+    auto const has = [&](char const* name) { return fs::exists(work / "a/database/" + name); };
+    auto const add = [&](char const* name) { std::ofstream(work / "a/database/" + name) << 1; };
+    auto const put_aside = [&](char const* name) {
+        add(name);
+        disk.begin_replacing({}, true);
+        disk.end_replacing({});
+        CHECK(!has(name));
+    };
+
+    // An error interrupts the move, and the next opening takes the database for missing.
+    fs::create_directories(work / "a/database/aside/first");
+    add("first");
+    CHECK_THROWS(disk.begin_replacing({}, true));
+    fs::remove(work / "a/database/aside/first");
+    disk.begin_replacing({}, disk.exists());
+    disk.end_replacing({});
+    CHECK(has("aside/first"));
+
+    put_aside("second");
+    put_aside("third");
+    CHECK((has("aside/first") && !has("aside/later/second") && has("aside/later/third")));
+
+    auto copy = disk.begin_unpacking();
+    disk.add_file(copy, "fetched");
+    disk.begin_replacing(copy, false);
+    disk.end_replacing(copy);
+    CHECK(has("aside/first"));
+    put_aside("fetched");
+    put_aside("fourth");
+    CHECK((!has("aside/first") && has("aside/fetched") && has("aside/later/fourth")));
+}
+
 TEST_CASE("database: a group begins with an existing one, and a stuck member limits its backlog")
 {
     database_fixture f;
@@ -380,12 +417,14 @@ TEST_CASE("database: an offer arrives in any parts, and an opening finishes its 
     REQUIRE(!receive(bytes.size()));
     CHECK(checkpoint == "0708");
     CHECK(!restart().find_received({1, 3}));
+    database_files::unpacked copy;
     for (int interruptions = 0; interruptions != 3; ++interruptions) {
         auto& disk = restart();
-        disk.begin_replacing(disk.find_received({1, 2}).value(), false);
+        copy = disk.find_received({1, 2}).value();
+        disk.begin_replacing(copy, false);
         CHECK(!disk.exists());
     }
-    loading->files->end_replacing();
+    loading->files->end_replacing(copy);
     CHECK(f.files().at(f.directory / "a/database/f") == "ab");
     CHECK(!fs::exists(f.directory / "a/database/rows"));
     CHECK(!restart().find_received({1, 2}));

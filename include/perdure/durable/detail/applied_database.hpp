@@ -126,7 +126,7 @@ public:
         }
         header_.log = log;
         store_header();
-        disk.end_replacing();
+        disk.end_replacing(copy);
     }
 
     /// The next record is the first after these commands.
@@ -198,6 +198,9 @@ public:
 
     void commit()
     {
+        // An offer usually ends on the loop, which must not wait while the database deletes files.
+        if (frozen_.use_count() == 1)
+            release_copy();
         if (commands_ == 0)
             return;
         if (!command_.results().empty()) {

@@ -34,13 +34,17 @@ inline void throw_if(error_code const& ec, std::string const& path)
  *
  *     database/             the database's own files
  *     database/incoming/    unpacked copies, as ID-NAME. One that no snapshot contains has a receipt
- *     database/aside/       the last database that an opening could not use
- *     database/.unfinished  the files are being replaced, so the database counts as missing.
- *                           It has the copy's id once the old files are gone
+ *     database/aside/       a database that an opening could not use. It gets the file .replaced
+ *                           when a copy is installed
+ *     database/aside/later/ the last such database that came before .replaced
+ *     database/.unfinished  the files are being replaced, so the database counts as missing. It names
+ *                           the place for old files that must stay, and later has the copy's id
  *
  * The directory may be a mount point. The mark is inside it, so it cannot condemn another disk.
  *
- * Invariant: files are replaced only if an opening can finish that, or do it again.
+ * Invariants:
+ *   1. files are replaced only if an opening can finish that, or do it again;
+ *   2. the files in aside/ stay until a copy has replaced them, because no member may have a better one.
  */
 class database_files {
 public:
@@ -134,11 +138,13 @@ public:
     {
         create(directory());
         if (!copy.is_moving) {
-            write_mark({});
-            sync_directory(directory());
             sync_directory(root_);
             if (keeps_old)
-                put_aside();
+                begin_putting_aside();
+            if (auto const place = read_mark(); place == aside || place == aside_later)
+                put_aside(path_of(directory(), place));
+            write_mark({});
+            sync_directory(directory());
             empty(directory());
         }
         if (!copy.receipt.empty()) {
@@ -153,8 +159,11 @@ public:
         }
     }
     /// Call it when the new database is synced.
-    void end_replacing()
+    void end_replacing(unpacked const& copy)
     {
+        if (auto const old = path_of(directory(), aside);
+            !copy.id.empty() && !names_in(old).empty())
+            open(path_of(old, replaced), open_mode::create);
         sync_directory(directory());
         remove(mark_path());
         sync_directory(directory());
@@ -186,6 +195,9 @@ public:
 
 private:
     static constexpr char const* mark = ".unfinished";
+    static constexpr char const* replaced = ".replaced";
+    static constexpr char const* aside = "aside";
+    static constexpr char const* aside_later = "aside/later";
 
     static std::string path_of(std::string const& in, std::string const& name)
     {
@@ -249,14 +261,28 @@ private:
             throw_if(ec, in);
         return names;
     }
-    void put_aside()
+    /// The mark names the place from its first moment, because an empty one lets the files be deleted.
+    void begin_putting_aside()
     {
-        auto const aside = directory() + "/aside";
-        create(aside);
-        empty(aside);
+        auto const earlier = names_in(path_of(directory(), aside));
+        bool const is_free = earlier.empty() || std::ranges::count(earlier, replaced) != 0;
+        std::string_view const place = is_free ? aside : aside_later;
+        auto const path = path_of(directory(), std::string(place));
+        create(path);
+        empty(path);
+        sync_directory(path);
+        sync_directory(path_of(directory(), aside));
+        error_code ec;
+        write_small_file(files_, directory(), mark, as_bytes(place), ec);
+        throw_if(ec, mark_path());
+    }
+    void put_aside(std::string const& to)
+    {
+        create(to);
         for (auto const& name : names_in(directory()))
-            move(path_of(directory(), name), path_of(aside, name));
-        sync_directory(aside);
+            move(path_of(directory(), name), path_of(to, name));
+        sync_directory(to);
+        sync_directory(directory());
     }
     void empty(std::string const& in)
     {

@@ -95,9 +95,6 @@ public:
         ends_.push_back(ends_.back() + checkpoint_.size());
         disk_bytes_max_ = loading_->files->size() + (std::max)(size(), growth_min);
     }
-    database_offer(database_offer const&) = delete;
-    database_offer& operator=(database_offer const&) = delete;
-    ~database_offer() { frozen_->release(); }
 
     std::uint64_t size() const noexcept { return ends_.back(); }
 
