@@ -99,6 +99,10 @@ TEST_CASE("state directory: a switch to a copy leaves the old state or the new o
     };
     // The process is killed before each operation, and the power may fail during the next start.
     simulation::disk_files const killed(s.disk, [&](std::string_view) {
+        simulation::disk copied; // It lacks the empty directories.
+        for (auto const& path : s.disk.paths())
+            copied.put(path, s.disk.contents(path));
+        CHECK(check(copied).empty());
         auto left = s.disk;
         simulation::crash_search search(left, check, {.tries_per_cut = 8, .drawn_per_cut = 2});
         search.cut();

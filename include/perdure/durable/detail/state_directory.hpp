@@ -485,7 +485,11 @@ private:
         files.create_directories(to, ec);
         if (ec)
             return;
-        for (auto const& e : files.list(from, ec))
+        // An earlier attempt may have emptied `from`, and some copying tools omit empty directories.
+        auto const entries = files.list(from, ec);
+        if (is_missing(ec))
+            return;
+        for (auto const& e : entries)
             if (!ec && !e.is_directory && e.name != "LOCK" && e.name != wal_format::lock_name &&
                 e.name != "moving")
                 move_file(files, from, to, e, ec);
