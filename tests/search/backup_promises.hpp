@@ -44,9 +44,11 @@ public:
     using open_function = std::function<books(file_set const&)>;
 
     /// Restores to a promised position or time, while the cluster and its backup continue.
+    /// @param sent_ms  when clients first sent their commands
     void check(cluster& c, std::shared_ptr<perdure::memory_objects> const& objects,
                perdure::backup_options const& options, perdure::restore_point to,
-               random_stream& random, open_function const& open) const
+               random_stream& random, open_function const& open,
+               std::map<command_id, std::uint64_t> const& sent_ms = {}) const
     {
 #if PERDURE_SEARCH_AFTER_0_4
         if (ranges_.empty())
@@ -91,7 +93,11 @@ public:
         file_set files;
         for (auto const& path : scratch.paths())
             files.emplace(path, scratch.contents(path));
-        check_length(done.records.last, open(files).history.size());
+        auto const state = open(files);
+        check_length(done.records.last, state.history.size());
+        for (auto const id : state.history)
+            require(!sent_ms.contains(id) || sent_ms.at(id) <= to.unix_ms,
+                    "a restore has a command that was sent after its time; command ", id);
         reached("promised restores");
 #endif
     }

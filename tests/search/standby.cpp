@@ -69,6 +69,7 @@ private:
         if (!n.lead() && !n.copy())
             return done(errc::closed);
         auto const id = id_of(c);
+        sent_ms_.try_emplace(id, settings_.backup.unix_time_ms());
         if (with_key)
             unanswered_.emplace(id, c);
         auto handler = n.host.handler<std::uint64_t>(

@@ -15,6 +15,7 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -247,6 +248,7 @@ protected:
     restore_machine spare_;
     std::vector<machine*> hosts_;
     node* primary_ = nullptr;
+    std::map<command_id, std::uint64_t> sent_ms_; ///< When a client first sent each command.
     /// A promotion has failed. It may have deposed the primary, so it must be repeated.
     bool promotion_is_open_ = false;
 
@@ -433,7 +435,7 @@ private:
                 return state;
             };
             store->promises.check(cluster_, store->objects, settings_.backup,
-                                  {.packing = storage().log.packing}, random, open);
+                                  {.packing = storage().log.packing}, random, open, sent_ms_);
         });
         cluster_.fault("restore_primary", 1, [this](random_stream& random) {
             auto const state =
