@@ -986,6 +986,44 @@ TEST_CASE("backup: a lost object is listed as a loss, even before a snapshot", "
     CHECK(losses_in(s.stored) == std::vector{false, true});
 }
 
+TEST_CASE("backup: damage to the oldest snapshot is listed as a loss", "[standby][sim]")
+{
+    stepped s;
+    s.how.keep_for = 5s;
+    REQUIRE_FALSE(s.open());
+    REQUIRE_FALSE(s.back_up());
+    s.work_with_snapshots(5);
+    auto const all = names(s.stored, ".snap");
+    REQUIRE(all.size() > 2);
+    REQUIRE(s.copy->status().first > 1);
+    CHECK(losses_in(s.stored) == std::vector{false});
+    s.stored->objects.at(all.front()).bytes->at(30) ^= std::byte{1};
+    CHECK(restore(s.stored).report.damaged.empty()); // It reads only the newest two.
+    CHECK(losses_in(s.stored) == std::vector{true});
+}
+
+TEST_CASE("backup: the age grows while the records lack their snapshot", "[standby][sim]")
+{
+    struct without_snapshots : memory_backend {
+        upload create(std::string const& name, error_code& ec)
+        {
+            if (!name.ends_with(".snap"))
+                return memory_backend::create(name, ec);
+            ec = errc::unavailable;
+            return {};
+        }
+    };
+    stepped s;
+    for (int i = 0; i != 3; ++i) { // Each opening begins a segment, which a trim can take.
+        REQUIRE_FALSE(s.open());
+        s.work_with_snapshots(1);
+    }
+    CHECK(s.back_up_to(without_snapshots{memory_backend(s.stored)}) == errc::timed_out);
+    CHECK_FALSE(names(s.stored, "log-").empty());
+    CHECK(restore(s.stored).error == errc::no_snapshot);
+    CHECK(s.copy->status().age >= 5s);
+}
+
 TEST_CASE("backup: a restore carries the epochs, and does without a damaged manifest",
           "[standby][sim]")
 {
@@ -1521,6 +1559,30 @@ TEST_CASE("backup: a clock that is ahead expires no history, even across restart
     CHECK(s.from_bucket({.unix_ms = time}) == 0);
 }
 
+TEST_CASE("backup: a sender whose clock was behind expires no history early", "[standby][sim]")
+{
+    constexpr std::uint64_t jump = 1'000'000'000;
+    stepped s;
+    s.clock_ms += jump;
+    s.how.every = 500ms;
+    s.how.keep_for = 100s;
+    REQUIRE_FALSE(s.open());
+    REQUIRE_FALSE(s.back_up_to_bucket());
+    s.work_with_snapshots(1);
+    s.work(40);
+    auto const promised = s.state->applied() - 1;
+    for (bool const is_behind : {true, false}) {
+        s.copy.reset();
+        s.clock_ms = is_behind ? s.clock_ms - jump : s.clock_ms + jump;
+        REQUIRE_FALSE(s.back_up_to_bucket());
+        s.work_with_snapshots(1);
+    }
+    s.run_for(90s);
+    CHECK(s.from_bucket({.last = promised}) == promised);
+    s.run_for(20s);
+    CHECK(s.from_bucket({.last = promised}) == 0);
+}
+
 TEST_CASE("backup: a snapshot that cannot be read stops no opening, and expires", "[standby][sim]")
 {
     stepped s;
@@ -1540,8 +1602,9 @@ TEST_CASE("backup: a snapshot that cannot be read stops no opening, and expires"
     CHECK(restore(s.stored).values == s.state->state().values);
 }
 
-TEST_CASE("backup: new snapshots stop sharing a stored pack that has rotted", "[standby][sim]")
+TEST_CASE("backup: a new snapshot replaces those whose stored pack is spoilt", "[standby][sim]")
 {
+    bool const is_lost = GENERATE(false, true);
     stepped s;
     s.options.snapshots.incremental = {.enabled = true, .chunk_size = 4096};
     s.how.keep_for = 0s;
@@ -1551,9 +1614,17 @@ TEST_CASE("backup: new snapshots stop sharing a stored pack that has rotted", "[
     s.work(1);
     REQUIRE_FALSE(s.back_up());
     s.work_with_snapshots(2);
-    s.stored->objects = with_damage(s.stored, {names(s.stored, ".pack").at(0)})->objects;
-    REQUIRE(restore(s.stored).report.damaged.size() == 2);
-    s.work_with_snapshots(3);
+    auto const pack = names(s.stored, ".pack").at(0);
+    s.stored->objects = with_damage(s.stored, {pack})->objects;
+    if (is_lost)
+        s.stored->objects.erase(pack);
+    REQUIRE(restore(s.stored).error);
+    s.work_with_snapshots(1);
+    REQUIRE_FALSE(s.reach());
+    CHECK(s.copy->status().cause);
+    CHECK(restore(s.stored).values.size() == s.state->applied());
+    s.work_with_snapshots(2);
+    CHECK_FALSE(s.copy->status().cause);
     auto const r = restore(s.stored);
     CHECK(r.report.damaged.empty());
     CHECK(r.values.size() == s.state->applied());

@@ -61,7 +61,8 @@ struct restorable_range {
     std::uint64_t first_unix_ms = 0; ///< The lowest restore_point::unix_ms. 0: it has no times.
     std::uint64_t last_unix_ms = 0;  ///< When `last` was committed.
     /// The storage has lost records between the history's previous range and this one. False if the
-    /// backup never had them, because the state's log was trimmed or damaged.
+    /// backup never had them, because the state's log was trimmed or damaged. For a history's first
+    /// range, it means that an older snapshot is damaged.
     bool follows_loss = false;
 };
 

@@ -115,11 +115,7 @@ public:
         }
         auto end = read_end(state.log, ours == 0 || ours != theirs, ec);
         seen_at_ = now.steady;
-        seen_ms_ = last == 0 && manifest_.began_ms == 0
-                       ? now.unix_ms
-                       : (std::max)(end.unix_ms, manifest_.began_ms);
-        for (auto const& [name, facts] : manifest_.facts)
-            seen_ms_ = (std::max)(seen_ms_, facts.unix_ms);
+        seen_ms_ = time_of_end(end, now.unix_ms);
         return end;
     }
 
@@ -317,6 +313,17 @@ private:
             backup_format::read(part.bytes, each, ec);
         }
         return end;
+    }
+
+    /// The last sender's clock. Older objects may have later times, if that clock was behind.
+    std::uint64_t time_of_end(backup_end const& end, std::uint64_t now_ms) const
+    {
+        if (contents_.last() == 0)
+            return manifest_.began_ms == 0 ? now_ms : manifest_.began_ms;
+        auto const& all = contents_.snapshots();
+        bool const ends_with_snapshot = !all.empty() && all.back().at > contents_.last() &&
+                                        manifest_.facts.contains(all.back().name);
+        return ends_with_snapshot ? all.back().unix_ms : end.unix_ms;
     }
 
     // -- the manifest
@@ -539,6 +546,8 @@ private:
                 bytes_ += upload_->send(*storage_, contents_, part_bytes_, ec);
         }
         if (lacks_records || upload_->is_unreadable()) {
+            if (proves_damage(ec))
+                contents_.pack_damaged(upload_->failed_pack(), ec);
             contents_.give_up(upload_->current());
             refuse(ec);
             upload_.reset();
@@ -546,6 +555,16 @@ private:
             upload_.reset();
         }
         return true;
+    }
+
+    /// A directory that is not mounted lacks all objects, so a missing one proves nothing alone.
+    bool proves_damage(error_code const& ec)
+    {
+        if (ec != boost::system::errc::no_such_file_or_directory)
+            return ec == condition::corruption;
+        error_code away;
+        storage_->find(manifests_.back(), away);
+        return !away;
     }
 
     bool has_log_keys() const
@@ -569,7 +588,7 @@ private:
     backup_contents contents_;
     std::uint64_t salt_ = 0, bytes_ = 0;
     time_point seen_at_{};      ///< Of the last job.
-    std::uint64_t seen_ms_ = 0; ///< Its wall clock. At first, the newest time in the storage.
+    std::uint64_t seen_ms_ = 0; ///< Its wall clock. At first, that of the storage's end.
 
     backup_manifest manifest_;              ///< As the storage should have it.
     std::optional<backup_manifest> stored_; ///< As the storage has it, if that is known.

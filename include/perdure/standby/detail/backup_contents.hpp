@@ -53,7 +53,7 @@ public:
         std::set<std::string> packs{};
         /// Its chunks in packs: the pack, the offset and the checksum. Only the newest keeps them.
         std::set<std::array<std::uint64_t, 3>> chunks{};
-        /// Why the storage could not read it. It stays for its time, but no state relies on it.
+        /// Why it or a pack could not be read. It stays for its time, but no state relies on it.
         error_code unread{};
     };
 
@@ -288,6 +288,13 @@ public:
         is_merged_ = false;
     }
     void pack_stored(std::string const& name, std::uint64_t size) { packs_[name] = size; }
+    /// No state relies on the snapshots that need this pack any more.
+    void pack_damaged(std::string const& name, error_code const& why)
+    {
+        for (auto& s : snapshots_)
+            if (s.packs.contains(name))
+                s.unread = why;
+    }
     /// The next snapshot verifies all chunks that it shares with stored ones.
     void distrust_packs()
     {

@@ -221,6 +221,19 @@ inline backup_contents read_contents(backup_storage& from, std::uint32_t history
     return contents;
 }
 
+/// Whether the storage has a snapshot of one of these positions that is damaged, or lacks a pack.
+inline bool has_unusable_snapshot(std::vector<stored_object> const& objects,
+                                  backup_manifest const& manifest, backup_contents const& contents,
+                                  position_range within)
+{
+    return std::ranges::any_of(objects, [&](stored_object const& o) {
+        auto const listed = manifest.snapshots.find(o.name);
+        return listed != manifest.snapshots.end() && within.contains(listed->second) &&
+               std::ranges::count(contents.snapshots(), o.name, &backup_contents::snapshot::name) ==
+                   0;
+    });
+}
+
 /// See list_backup().
 inline std::vector<restorable_range> read_ranges(backup_storage& from,
                                                  std::vector<stored_object> const& listed,
@@ -245,10 +258,12 @@ inline std::vector<restorable_range> read_ranges(backup_storage& from,
                     r.last_unix_ms = unread ? first_time(from, part) : ms;
                 }
             r.last_unix_ms = (std::max)(r.last_unix_ms, r.first_unix_ms);
-            r.follows_loss = !all.empty() && all.back().history == r.history &&
-                             std::ranges::none_of(manifest.facts, [&](auto const& f) {
-                                 return f.second.closes_gap && f.second.complete == r.first + 1;
-                             });
+            if (all.empty() || all.back().history != r.history)
+                r.follows_loss = has_unusable_snapshot(objects, manifest, contents, {1, r.first});
+            else
+                r.follows_loss = std::ranges::none_of(manifest.facts, [&](auto const& f) {
+                    return f.second.closes_gap && f.second.complete == r.first + 1;
+                });
             all.push_back(r);
         }
     }

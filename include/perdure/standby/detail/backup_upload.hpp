@@ -67,6 +67,8 @@ public:
 
     /// Whether the last error of send() lies in the snapshot's own files or in its stored packs.
     bool is_unreadable() const noexcept { return is_unreadable_; }
+    /// The stored pack in which that error lies. Empty if it lies in none.
+    std::string const& failed_pack() const noexcept { return failed_pack_; }
     bool is_done() const noexcept { return files_.empty(); }
     /// The file that is being sent. The storage may have it although its upload has failed.
     std::string const& current() const { return files_.rbegin()->second.object.name; }
@@ -131,11 +133,17 @@ private:
             bytes += shared_[next].stored_size;
         }
         backup_object pack;
+        std::string name;
         auto const stored = [&](snapshot_chunk const& c) {
-            pack = storage.find(backup_reading::pack_of(snapshot.name, c.pack), ec);
+            name = backup_reading::pack_of(snapshot.name, c.pack);
+            pack = storage.find(name, ec);
             return &pack;
         };
-        snapshot_files::verify_chunks(some, stored, ec);
+        auto const verify = [&] {
+            snapshot_files::verify_chunks(some, stored, ec);
+            return ec ? name : std::string();
+        };
+        failed_pack_ = backup_reading::confirming_damage(verify, ec);
         failures_ = ec ? failures_ + 1 : 0;
         is_unreadable_ = ec == condition::corruption || failures_ == 3;
         if (!ec)
@@ -158,6 +166,7 @@ private:
         shared_;               ///< In stored packs. They are read before anything is sent.
     std::size_t verified_ = 0; ///< So many of them.
     int failures_ = 0;         ///< To read the next ones.
+    std::string failed_pack_;
     bool is_unreadable_ = false;
 };
 
