@@ -312,7 +312,7 @@ public:
     struct cut_result {
         position_range
             kept{};          ///< The records that were put aside. A snapshot there has the others.
-        bool is_cut = false; ///< Otherwise no snapshot is old enough, and the state is unchanged.
+        bool is_cut = false; ///< Otherwise the state is unchanged, and a copy must replace it.
     };
 
     /** Copies the end of the state's history to the directory `aside`, and then cuts it off.
@@ -328,6 +328,11 @@ public:
         options = log_options(std::move(options));
         cut_result out;
         out.kept = copy_log_end(files, options, end.first, aside.log(), salt, ec);
+        // Damaged records count as trimmed, as far as the newest snapshot has their effects.
+        bool const is_damaged = ec == errc::acknowledged_data_lost;
+        if (auto const covered = is_damaged ? last_in_snapshots(files, ec) : 0; is_damaged && !ec)
+            out.kept = copy_log_end(files, options, (std::max)(end.first, covered + 1), aside.log(),
+                                    salt + 20, ec);
         if (ec)
             return out;
         log_files<Files> locked({log(), second_}, options.packing);
@@ -342,8 +347,8 @@ public:
         if (!ec)
             copy_manifest(files, aside, ec);
         // A database cannot take commands back.
-        bool const can_cut =
-            !ec && own.empty() && remove_snapshots_after(files, end.first, front, is_fuzzy, ec);
+        bool const can_cut = !ec && !is_damaged && own.empty() &&
+                             remove_snapshots_after(files, end.first, front, is_fuzzy, ec);
         locked.close_all();
         if (can_cut && !ec)
             cut_log(files, options, end.first - 1, "", salt + 10, ec);
