@@ -129,6 +129,21 @@ void save_element(portable_oarchive& ar, Element const& e)
         ar << e;
 }
 
+/// Follows slices_restart. The container has `earlier` elements from other generators, which stay.
+template <class Container>
+void forget_slices(Container& elements, std::size_t earlier)
+{
+    if (earlier == 0) {
+        elements.clear();
+    } else if constexpr (requires { elements.size(), elements.pop_back(); }) {
+        while (static_cast<std::size_t>(elements.size()) != earlier)
+            elements.pop_back();
+    } else if constexpr (!unique_keys<Container>) {
+        throw_archive_error(errc::malformed, "a generator began again, and its elements are mixed "
+                                             "with others; load it into its own container");
+    } // With unique keys, later slices replace the elements, or the replay removes them.
+}
+
 /// Recognises a deque's first element. Its address alone does not, because a queue reuses its memory.
 struct front_mark {
     void const* address = nullptr;
@@ -200,7 +215,8 @@ public:
             at_ = 0;
         }
         found_.clear();
-        for (auto const first = at_; at_ != buckets_ && found_.size() < step && (at_ - first) / 16 < step; ++at_)
+        for (auto const first = at_;
+             at_ != buckets_ && found_.size() < step && (at_ - first) / 16 < step; ++at_)
             for (auto e = table_->begin(at_); e != table_->end(at_); ++e)
                 found_.push_back(std::addressof(*e));
         if (found_.empty() && at_ != buckets_)
@@ -252,8 +268,8 @@ private:
     bool front_has_moved()
     {
         if constexpr (detail::plain_sequence<Sequence>) {
-            auto const front =
-                sequence_->empty() ? detail::front_mark() : detail::mark_of_front(sequence_->front());
+            auto const front = sequence_->empty() ? detail::front_mark()
+                                                  : detail::mark_of_front(sequence_->front());
             return std::exchange(front_, front) != front && at_ != 0;
         } else {
             return false;
@@ -262,7 +278,8 @@ private:
 
     bool save_some(portable_oarchive& ar)
     {
-        std::size_t const n = (std::min)(step_, sequence_->size() - (std::min)(at_, sequence_->size()));
+        std::size_t const n =
+            (std::min)(step_, sequence_->size() - (std::min)(at_, sequence_->size()));
         ar << static_cast<std::uint64_t>(n);
         if (n == 0)
             return false;
@@ -277,9 +294,9 @@ private:
         return true;
     }
 
-    static constexpr std::size_t per_call =
-        std::max<std::size_t>(16, 65536 / sizeof(typename Sequence::value_type) /
-                                      (std::is_arithmetic_v<typename Sequence::value_type> ? 1 : 16));
+    static constexpr std::size_t per_call = std::max<std::size_t>(
+        16, 65536 / sizeof(typename Sequence::value_type) /
+                (std::is_arithmetic_v<typename Sequence::value_type> ? 1 : 16));
 
     Sequence const* sequence_;
     std::size_t step_;
@@ -387,13 +404,17 @@ private:
 };
 
 /// Replaces a container's elements with those that one of the generators above wrote. Further
-/// calls with the same archive and container add to it.
+/// calls with the same archive and container add to it. Avoid that for a multimap or multiset: it
+/// fails with errc::malformed if the later generator began again.
 template <class Container>
 void load_slices_of(portable_iarchive& ar, Container& elements)
 {
     if constexpr (requires { elements.clear(); })
         if (begins_container(ar, std::addressof(elements)))
             elements.clear(); // The state's constructor may have filled it.
+    [[maybe_unused]] std::size_t earlier = 0;
+    if constexpr (requires { elements.size(); })
+        earlier = static_cast<std::size_t>(elements.size());
     // Raw pointers that are read later may name the elements, so the archive must know their final places.
     [[maybe_unused]] auto const first_part = count_parts(ar);
     while (true) {
@@ -403,7 +424,7 @@ void load_slices_of(portable_iarchive& ar, Container& elements)
             return;
         if constexpr (requires { elements.clear(); })
             if (n == detail::slices_restart) {
-                elements.clear();
+                detail::forget_slices(elements, earlier);
                 continue;
             }
         // An element takes a byte at least, so a count above what remains is a lie.
@@ -423,7 +444,8 @@ void load_slices_of(portable_iarchive& ar, Container& elements)
                 typename Container::key_type e{};
                 ar >> e;
                 auto const* const key = std::addressof(e);
-                ar.reset_object_address(std::addressof(*elements.insert(elements.end(), std::move(e))), key);
+                ar.reset_object_address(
+                    std::addressof(*elements.insert(elements.end(), std::move(e))), key);
             }
         } else {
             using value_type = typename Container::value_type;
@@ -443,12 +465,16 @@ void load_slices_of(portable_iarchive& ar, Container& elements)
                 auto array = boost::serialization::make_array(elements.data() + before,
                                                               static_cast<std::size_t>(n));
                 ar >> array;
-            } else if constexpr (detail::may_be_named<value_type> && requires { elements.back(); }) {
+            } else if constexpr (detail::may_be_named<value_type> &&
+                                 requires { elements.back(); }) {
                 for (; n != 0; --n) {
-                    void const* const before = elements.empty() ? nullptr : std::addressof(elements.front());
+                    void const* const before =
+                        elements.empty() ? nullptr : std::addressof(elements.front());
                     elements.push_back(value_type{});
-                    if (void const* const now = std::addressof(elements.front()); before != nullptr && now != before)
-                        relocate_parts(ar, before, now, (elements.size() - 1) * sizeof(value_type), first_part);
+                    if (void const* const now = std::addressof(elements.front());
+                        before != nullptr && now != before)
+                        relocate_parts(ar, before, now, (elements.size() - 1) * sizeof(value_type),
+                                       first_part);
                     ar >> elements.back();
                 }
             } else {
