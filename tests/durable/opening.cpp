@@ -694,3 +694,13 @@ TEST_CASE("durable: the log replaces a snapshot that the disk cannot read", "[du
     }
     CHECK(paths_with(d, ".corrupt").size() == (loses_both ? 0U : 1U));
 }
+
+TEST_CASE("durable: a whole log replaces the only snapshot if the disk cannot read it", "[durable]")
+{
+    disk d;
+    fill(d);
+    d.spoil(paths_with(d, ".snap").at(0), 0);
+    process p(d);
+    CHECK(!p.open());
+    CHECK(p.entries() == 30);
+}

@@ -130,7 +130,8 @@ private:
         }
         if (!confirm_damage(ec))
             return {};
-        if (read_error_) // The whole disk may be failing for a while.
+        // The whole disk may be failing for a while. But a log from position 1 needs no snapshot.
+        if (read_error_ && log_start_.value_or(0) != 1)
             ec = read_error_;
         else
             ec = all_.aside != 0 || !verdicts_.empty() ? errc::no_good_snapshot : errc::no_snapshot;
