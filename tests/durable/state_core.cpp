@@ -123,10 +123,12 @@ TEST_CASE("state core: a pause keeps all inputs in order, and they drain a batch
     c.on_barrier();
     CHECK(c.commit(2).empty());
     CHECK(!c.may_save());
+    CHECK(c.backlog() == 3 * (1 + perdure::detail::memory_per_entry));
     c.resume();
     CHECK(c.effects() == "apply yield changed");
     c.on_turn();
     CHECK(c.effects() == "barrier apply apply changed may_save");
+    CHECK(c.backlog() == 0);
 }
 
 TEST_CASE("state core: nothing is applied or saved after a failure", "[durable]")

@@ -2,12 +2,17 @@
 // SPDX-License-Identifier: BSL-1.0
 
 #include "support/catch.hpp"
+#include "support/temporary_directory.hpp"
 #include <perdure/replicated/client.hpp>
 #include <perdure/replicated/group/detail/snapshot_turns.hpp>
 #include <perdure/replicated/replicated.hpp>
 #include <perdure/simulation/cluster.hpp>
 
+#include <boost/asio/io_context.hpp>
+#include <boost/asio/ip/tcp.hpp>
+
 #include <algorithm>
+#include <atomic>
 #include <chrono>
 #include <cstddef>
 #include <functional>
@@ -16,6 +21,7 @@
 #include <optional>
 #include <stdexcept>
 #include <string>
+#include <thread>
 #include <vector>
 
 namespace {
@@ -82,6 +88,21 @@ struct three_members {
     std::vector<perdure::member_address> listed;
     std::map<member_id, member*> members;
     perdure::simulation::cluster machines{1};
+};
+
+/// The first snapshot hangs while it is encoded.
+struct hanging_tally {
+    static inline std::atomic<bool> has_begun = false, may_end = false;
+    int count = 0;
+    void apply(std::string const&) { ++count; }
+    template <class Archive>
+    void serialize(Archive& archive, unsigned)
+    {
+        if (Archive::is_saving::value && !has_begun.exchange(true))
+            while (!may_end)
+                std::this_thread::sleep_for(10ms);
+        archive& count;
+    }
 };
 
 } // namespace
@@ -172,4 +193,62 @@ TEST_CASE("snapshot turns: an idle member repeats a failed snapshot", "[replicat
     CHECK(attempts == 2);
     g.machines.run_for(60s);
     CHECK(attempts == 3);
+}
+
+TEST_CASE("snapshot turns: a member whose encoding hangs holds a limited backlog", "[replicated]")
+{
+    namespace ip = boost::asio::ip;
+    temporary_directory directory;
+    boost::asio::io_context io;
+    std::vector<perdure::member_address> listed;
+    {
+        std::vector<ip::tcp::acceptor> taken;
+        for (member_id id = 1; id <= 3; ++id) {
+            taken.emplace_back(io, ip::tcp::endpoint(ip::address_v4::loopback(), 0));
+            listed.push_back(
+                {id, "127.0.0.1:" + std::to_string(taken.back().local_endpoint().port())});
+        }
+    }
+    std::optional<perdure::replicated<hanging_tally, std::string>> members[3];
+    struct ends_hanging {
+        ~ends_hanging() { hanging_tally::may_end = true; }
+    } const guard;
+    hanging_tally::has_begun = hanging_tally::may_end = false;
+    auto const run_until = [&](auto const& is_done) {
+        for (auto const end = std::chrono::steady_clock::now() + 3min; !is_done();
+             io.run_one_for(10ms))
+            if (std::chrono::steady_clock::now() > end)
+                FAIL("it takes too long");
+    };
+    int answers = 0;
+    auto const answered = [&](error_code, auto const&...) { ++answers; };
+    for (member_id id = 1; id <= 3; ++id) {
+        perdure::replicated_options o{
+            .directory = directory / std::to_string(id), .self = id, .members = listed};
+        o.storage.snapshot_every_bytes = 0;
+        members[id - 1].emplace(io, o).async_open(answered);
+    }
+    run_until([&] { return answers == 3 && members[0]->status().leader != 0; });
+    auto const leader = static_cast<std::size_t>(members[0]->status().leader);
+    auto &writer = *members[leader - 1], &paused = *members[leader % 3];
+    auto const write_until = [&](int mebibytes) {
+        for (int sent = answers; writer.state().count < 2 * mebibytes;) {
+            writer.async_execute(std::string(1 << 19, 'x'), answered);
+            run_until([&, wanted = ++sent] { return answers == wanted; });
+        }
+    };
+    write_until(5);
+    run_until([&] { return paused.state().count == writer.state().count; });
+    paused.async_snapshot([](error_code, auto const&) {});
+    run_until([] { return hanging_tally::has_begun.load(); });
+    write_until(90);
+    auto const own = paused.status().members.at(leader % 3);
+    REQUIRE(own.id == paused.status().self);
+    CHECK(own.length + 20 < writer.status().chosen); // It stops at 64 of 85 MiB.
+    hanging_tally::may_end = true;
+    run_until([&] { return paused.state().count >= 180; });
+    answers = 0;
+    for (auto& m : members)
+        m->async_close(answered);
+    run_until([&] { return answers == 3; });
 }

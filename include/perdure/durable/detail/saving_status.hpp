@@ -14,7 +14,7 @@ struct saving_status {
     bool is_saving = false;
     bool is_paused = false;
     bool lags = false; ///< The state has not applied all commands that the log has given it.
-    bool is_overloaded = false; ///< See database_driver::is_overloaded.
+    bool is_overloaded = false; ///< So many commands wait that the log must take no more.
 };
 
 } // namespace perdure::detail

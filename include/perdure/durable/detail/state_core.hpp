@@ -4,6 +4,7 @@
 #ifndef PERDURE_DURABLE_DETAIL_STATE_CORE_HPP
 #define PERDURE_DURABLE_DETAIL_STATE_CORE_HPP
 
+#include <perdure/detail/entry_memory.hpp>
 #include <perdure/detail/fifo.hpp>
 #include <perdure/detail/invariant.hpp>
 #include <perdure/detail/life_cycle.hpp>
@@ -187,10 +188,12 @@ public:
     /// Copies the borrowed batches that step() has not finished.
     void keep_inbox()
     {
-        for (auto i = inbox_.end(); i != inbox_.begin(); i->keep())
+        for (auto i = inbox_.end(); i != inbox_.begin(); backlog_ += i->keep())
             if (--i; i->kept)
                 return;
     }
+    /// The memory of these copies.
+    std::uint64_t backlog() const noexcept { return backlog_; }
 
     // -- the state
 
@@ -316,15 +319,18 @@ private:
         enum class kind : std::uint8_t { batch, install, barrier, read_index, hold };
         explicit input(kind k) noexcept : what(k) {}
 
-        void keep()
+        /// Returns the memory of the copy.
+        std::uint64_t keep()
         {
             kept = true;
             records.reserve(batch.size());
             for (auto c : batch.subspan(std::exchange(next, 0))) {
                 c.record = records.emplace_back(c.record.begin(), c.record.end());
                 copy.push_back(c);
+                memory += c.record.size() + memory_per_entry;
             }
             batch = copy;
+            return memory;
         }
 
         kind what;
@@ -332,6 +338,7 @@ private:
         std::span<decided_command const> batch;
         std::size_t next = 0;
         std::uint64_t index = 0;
+        std::uint64_t memory = 0;
         std::vector<decided_command> copy;
         std::vector<std::vector<std::byte>> records;
     };
@@ -393,6 +400,7 @@ private:
             read_index_ = (std::max)(read_index_, in.index);
             break;
         }
+        backlog_ -= in.memory;
         inbox_.pop_front();
         return e;
     }
@@ -454,6 +462,7 @@ private:
     error_code read_failure_;
 
     fifo<input> inbox_;
+    std::uint64_t backlog_ = 0;
     state_request request_;
     decided_command const* decision_ = nullptr;
     unsigned pauses_ = 0;

@@ -97,7 +97,11 @@ public:
     saving_status status() const
     {
         auto const retry = schedule_.retry_at();
-        bool const is_overloaded = parts_.database && parts_.database->is_overloaded();
+        // Commands arrive more slowly than a state is encoded, unless the encoding hangs.
+        auto const backlog_max =
+            (std::max)(snapshot_schedule::default_bytes, schedule_.next_bytes());
+        bool const is_overloaded =
+            parts_.database ? parts_.database->is_overloaded() : core_.backlog() > backlog_max;
         return {.is_due = (awaits_turn_ || (retry && world_.now() >= *retry)) && core_.may_save(),
                 .will_pause = !parts_.codec.types.new_slices && !parts_.database,
                 .will_retry = retry.has_value(),
