@@ -135,7 +135,8 @@ void forget_slices(Container& elements, std::size_t earlier)
 {
     if (earlier == 0) {
         elements.clear();
-    } else if constexpr (requires { elements.size(), elements.pop_back(); }) {
+    } else if constexpr (
+        requires { elements.size(); } && requires { elements.pop_back(); }) {
         while (static_cast<std::size_t>(elements.size()) != earlier)
             elements.pop_back();
     } else if constexpr (!unique_keys<Container>) {
