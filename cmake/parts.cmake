@@ -75,7 +75,7 @@ perdure_part(snapshot_lz4 OPTIONAL PARTS snapshot EXTERNAL perdure::lz4_library
 perdure_part(snapshot_zstd OPTIONAL PARTS snapshot EXTERNAL perdure::zstd_library
   HEADERS snapshot/zstd.hpp)
 perdure_part(snapshot_protobuf OPTIONAL PARTS snapshot EXTERNAL perdure::protobuf_library
-  HEADERS snapshot/protobuf.hpp snapshot/detail/protobuf_fields.hpp)
+  HEADERS snapshot/protobuf.hpp snapshot/detail/protobuf_fields.hpp snapshot/detail/protobuf_pieces.hpp)
 perdure_part(snapshot_s3 OPTIONAL PARTS snapshot EXTERNAL OpenSSL::SSL OpenSSL::Crypto
   HEADERS snapshot/s3.hpp snapshot/detail/s3_protocol.hpp snapshot/detail/tls_connection.hpp)
 perdure_part(durable PARTS wal snapshot availability)

@@ -10,6 +10,8 @@
 #include <perdure/workflow/detail/applied_own_state.hpp>
 #include <perdure/workflow/workflows.hpp>
 
+#include <algorithm>
+#include <cstddef>
 #include <cstdint>
 #include <nlohmann/json.hpp>
 #include <optional>
@@ -246,5 +248,43 @@ TEST_CASE("protobuf: a message that could not be loaded is not saved", "[types]"
         last = last->mutable_next();
     CHECK_NOTHROW(bytes::load(bytes::save(deep), read));
     last->mutable_next();
+    CHECK_THROWS(bytes::save(deep));
+}
+
+TEST_CASE("protobuf: a large message is checked in small pieces", "[types]")
+{
+    using bytes = own_bytes<shop::Order>;
+    shop::Order large, merged;
+    auto& inner = *large.mutable_next()->mutable_next();
+    for (int i = 0; i != 20'000; ++i) {
+        (*inner.mutable_gifts())["gift " + std::to_string(i)].set_count(i);
+        large.add_lines()->set_count(i);
+    }
+    inner.set_photo(std::string(200'000, '\xff'));
+    inner.set_note("last");
+    std::size_t largest = 0;
+    CHECK(detail::all_protobuf_pieces<shop::Order>(bytes::save(large), [&](std::string_view piece) {
+        largest = (std::max)(largest, piece.size());
+        return merged.MergeFromString(std::string(piece));
+    }));
+    CHECK(largest < 70'000);
+    merged.mutable_next()->mutable_next()->set_photo(inner.photo());
+    CHECK((bytes::save(merged) == bytes::save(large)));
+
+    for (auto const* const key : {"a\xff", "gift 5\xff", "z\xff"}) {
+        (*inner.mutable_gifts())[key].set_count(1);
+        CHECK_THROWS(bytes::save(large));
+        inner.mutable_gifts()->erase(key);
+    }
+    inner.set_note(std::string(200'000, 'n') + '\xff');
+    CHECK_THROWS(bytes::save(large));
+
+    shop::Order deep;
+    auto* last = &deep;
+    for (int i = 0; i != 100; ++i)
+        last = last->mutable_next();
+    last->set_photo(inner.photo());
+    CHECK_NOTHROW(bytes::load(bytes::save(deep), merged));
+    last->mutable_next()->set_photo(inner.photo());
     CHECK_THROWS(bytes::save(deep));
 }

@@ -10,6 +10,7 @@
 #include <perdure/snapshot/detail/archive_types.hpp>
 #include <perdure/snapshot/detail/has_serialize.hpp>
 #include <perdure/snapshot/detail/protobuf_fields.hpp>
+#include <perdure/snapshot/detail/protobuf_pieces.hpp>
 #include <perdure/snapshot/own_bytes.hpp>
 #include <perdure/snapshot/portable_oarchive.hpp>
 
@@ -43,8 +44,8 @@ concept protobuf_message = std::derived_from<T, google::protobuf::MessageLite> &
  *                 unknown fields. perdure cannot check the contents of an `Any`, or messages of the
  *                 lite runtime.
  *  @par Limits    protobuf's own: a message has less than 2 GiB, and is nested at most 100 deep. A
- *                 proto3 `string` is valid UTF-8. Saving parses the bytes once to check this, which
- *                 takes the time and memory of a second message.
+ *                 proto3 `string` is valid UTF-8. Saving holds the whole wire format in memory,
+ *                 and parses it once to check this, about 64 KiB at a time.
  *  @par Thread safety  Distinct messages: safe. One message: safe for `save`.
  */
 template <detail::protobuf_message Message>
@@ -66,7 +67,10 @@ struct own_bytes<Message> : detail::protobuf_fields::schema_of<Message> {
         }
         // protobuf enforces these limits only when it parses, which is too late for a snapshot.
         std::unique_ptr<google::protobuf::MessageLite> const copy(message.New());
-        if (!copy->ParsePartialFromString(bytes))
+        auto const parses = [&copy](std::string_view piece) {
+            return copy->ParsePartialFromArray(piece.data(), static_cast<int>(piece.size()));
+        };
+        if (!detail::all_protobuf_pieces<Message>(bytes, parses))
             detail::throw_archive_error(errc::malformed,
                                         "a protobuf message must have valid UTF-8 in its strings, "
                                         "and be nested at most 100 deep");
