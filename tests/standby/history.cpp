@@ -232,6 +232,36 @@ TEST_CASE("history: a damaged record of the primary stops no standby", "[standby
     CHECK(m.failed_reads == (is_needed ? 1 : 0));
 }
 
+TEST_CASE("history: a damaged copy replaces nothing, and the standby gets another",
+          "[standby][sim]")
+{
+    two_copies m;
+    m.cluster.run_for(1s);
+    m.cluster.isolate("b");
+    m.cluster.run_for(30s);
+    m.at(0)->lead->wait_for(standbys::none);
+    REQUIRE(!m.execute(0, 0x4847464544434241));
+    // The primary cannot read this record, so it sends a copy.
+    auto const segment = "state/log/" + wal_format::segment_name(1);
+    m.cluster.disk("a").flip(segment,
+                             as_text(m.cluster.disk("a").contents(segment)).find("ABCDEFGH"));
+    m.cluster.heal();
+
+    auto& disk = m.cluster.disk("b");
+    std::string snapshot;
+    REQUIRE(m.wait(
+        [&] {
+            error_code ec;
+            for (auto const& e : simulation::disk_files(disk).list("state/copy/snapshots", ec))
+                if (e.size != 0)
+                    snapshot = "state/copy/snapshots/" + e.name;
+            return !snapshot.empty();
+        },
+        60s));
+    disk.flip(snapshot, disk.contents(snapshot).size() / 2);
+    CHECK(m.wait([&] { return m.values(1) == m.values(0); }, 60s));
+}
+
 TEST_CASE("history: a standby that has lost its newest files waits for its primary",
           "[standby][sim]")
 {

@@ -75,6 +75,44 @@ void verify_chunks(snapshot_frame const& frame, FileOf file_of, error_code& ec)
     }
 }
 
+template <class Files>
+struct open_file {
+    snapshot_file of;
+    typename Files::file file;
+};
+
+/// Opens the newest snapshot of a directory, and all packs, because it may need any of them.
+template <class Files>
+std::vector<open_file<Files>> open_newest(Files& files, std::string const& directory,
+                                          error_code& ec)
+{
+    std::vector<open_file<Files>> all;
+    for (auto const& f : snapshots_in(files, directory)) {
+        if (!f.pack)
+            std::erase_if(all, [](auto const& o) { return !o.of.pack; });
+        all.push_back({f, files.open(directory + '/' + name_of(f), open_mode::read, ec)});
+        if (ec)
+            break;
+    }
+    return all;
+}
+
+/// Verifies the snapshot among the files of open_newest(), with its chunks in packs.
+template <class Files>
+void verify(std::vector<open_file<Files>>& all, error_code& ec)
+{
+    auto const file_of = [&](snapshot_chunk const& c) -> typename Files::file* {
+        for (auto& f : all)
+            if (c.pack == (f.of.pack ? f.of.id : 0))
+                return &f.file;
+        ec = errc::truncated;
+        return nullptr;
+    };
+    for (auto& f : all)
+        if (!ec && !f.of.pack)
+            verify_chunks(read_frame(f.file, f.of.size, ec), file_of, ec);
+}
+
 /// @param source  of `size` bytes: a file, or an object of a backup
 template <class Files, class Source>
 void copy_file(Files& files, Source& source, std::uint64_t size, std::string const& to,

@@ -29,7 +29,7 @@ namespace perdure::detail {
 
 /* Reads the newest snapshot of a durable state for a standby, and keeps the log from there as long as it lives.
  *
- * It verifies the files first, because the standby replaces its own state with them. If they are damaged, it takes a new snapshot.
+ * It verifies the files first. If they are damaged, it takes a new snapshot.
  * The files stay open, so that newer snapshots do not disturb it.
  *
  * Invariants:
@@ -90,25 +90,9 @@ public:
     bool is_preparing() const noexcept { return on_part_ != nullptr; }
 
 private:
-    struct open_file {
-        snapshot_files::snapshot_file of;
-        any_files::file file;
-    };
-    using open_files = std::vector<open_file>;
+    using open_files = std::vector<snapshot_files::open_file<any_files>>;
 
     static constexpr std::size_t part_bytes = 1 << 20;
-
-    static void verify(open_file& snapshot, open_files& all, error_code& ec)
-    {
-        auto const file_of = [&](snapshot_chunk const& c) -> any_files::file* {
-            for (auto& f : all)
-                if (c.pack == (f.of.pack ? f.of.id : 0))
-                    return &f.file;
-            ec = errc::truncated;
-            return nullptr;
-        };
-        snapshot_files::verify_chunks(read_frame(snapshot.file, snapshot.of.size, ec), file_of, ec);
-    }
 
     void prepare(bool may_take, bool is_new = false)
     {
@@ -121,25 +105,16 @@ private:
         file_job(
             [found, is_new, directory = state_directory(state_->directory()).snapshots()](
                 any_files& files, error_code& ec) {
-                for (auto const& f : snapshot_files::snapshots_in(files, directory)) {
-                    // The newest snapshot may need any pack.
-                    if (!f.pack)
-                        std::erase_if(found->files, [](auto const& o) { return !o.of.pack; });
-                    found->files.push_back(
-                        {f, files.open(directory + '/' + snapshot_files::name_of(f),
-                                       open_mode::read, ec)});
-                    if (ec)
-                        return;
-                }
+                found->files = snapshot_files::open_newest(files, directory, ec);
                 for (auto& f : found->files) {
-                    if (f.of.pack)
+                    if (ec || f.of.pack)
                         continue;
                     auto const header = snapshot_files::header_of(f.file, ec);
                     found->from = header.codec_version == checkpoint_version ? 0 : header.position;
-                    // One that was just taken has had no time to rot, but its packs may be old.
-                    if (!ec && (!is_new || found->files.size() != 1))
-                        verify(f, found->files, ec);
                 }
+                // One that was just taken has had no time to rot, but its packs may be old.
+                if (!is_new || found->files.size() != 1)
+                    snapshot_files::verify(found->files, ec);
             },
             [this, found, may_take](error_code ec) {
                 auto* const log = state_->disk() ? state_->disk()->wal() : nullptr;

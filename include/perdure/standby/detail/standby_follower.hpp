@@ -216,8 +216,13 @@ public:
 
     void on_switched(error_code ec)
     {
-        if (!end_job(ec, directory_ + "/copy"))
+        bool const is_damaged = ec == condition::corruption;
+        if (!end_job(is_damaged ? error_code() : ec, directory_ + "/copy"))
             return;
+        if (is_damaged) {
+            must_recover_ = true;
+            return note(ec, directory_ + "/copy is damaged, so the standby asks for another copy");
+        }
         epochs_ = welcome_.epochs;
         is_new_copy_ = true;
         start_job(standby_effect::open_state{});

@@ -392,7 +392,14 @@ private:
     void perform(standby_effect::switch_to_copy)
     {
         change_files(
-            [in = directory_](any_files& files, error_code& ec) { in.switch_to_copy(files, ec); },
+            [in = directory_](any_files& files, error_code& ec) {
+                // The snapshot may have rotted after the primary's check, and the switch deletes ours.
+                auto snapshot = snapshot_files::open_newest(files, in.copy().snapshots(), ec);
+                snapshot_files::verify(snapshot, ec);
+                snapshot.clear();
+                if (!ec)
+                    in.switch_to_copy(files, ec);
+            },
             [this](error_code ec) { follower().on_switched(ec); });
     }
 
