@@ -455,6 +455,30 @@ TEST_CASE("disk: a file that is written again and again without a sync takes bou
     CHECK(all.contains("f=" + std::string(1, '"' + 9999 % 90)));
 }
 
+TEST_CASE("disk: files that are created and removed again and again without a sync are forgotten",
+          "[simulation][core]")
+{
+    bench b;
+    b.d.close(b.file("old", "o"));
+    b.remove("old");
+    b.d.close(b.open("renamed"));
+    b.rename("renamed", "kept");
+    bool const reuses_name = GENERATE(true, false);
+    for (int i = 0; i != 100; ++i) {
+        auto const name = "next" + std::to_string(reuses_name ? 0 : i);
+        auto const id = b.open(name);
+        b.write(id, 0, "n");
+        b.d.close(id);
+        b.remove(name);
+    }
+    CHECK(b.d.used() < 12);
+    auto lost = b.d;
+    lost.crash(b.now, [](crash_question, std::size_t) { return std::size_t(0); });
+    CHECK(bench::describe(lost) == "old=o");
+    b.sync_directory();
+    CHECK(b.after_crash() == states{"kept="});
+}
+
 TEST_CASE("disk: drawn crashes are among the enumerated ones and reach all of them",
           "[simulation][core]")
 {

@@ -54,7 +54,8 @@ namespace perdure::simulation {
  *  possible way.
  *
  *  @par Memory  what a reader sees, and up to 16 images of a page that is written again and again
- *        without a sync.
+ *        without a sync. A power cut can bring back about the last 8 files that were created and
+ *        removed without a sync of their directory.
  *
  *  @par Thread safety  Distinct objects: safe. Shared objects: unsafe.
  */

@@ -50,6 +50,8 @@ public:
             put(seen_, name, number);
         }
         changes_.push_back(std::move(c));
+        if (names.back().second == 0)
+            thin(s.settled);
     }
 
     /// A sync of `directory` that began at `t` has succeeded.
@@ -161,6 +163,29 @@ private:
     {
         for (auto const& b : c.bindings)
             put(t, b.name, b.after);
+    }
+
+    // Bounds memory without syncs, where a program keeps creating and removing files. The oldest
+    // such file is forgotten, as if a crash had lost both changes.
+    void thin(duration settled)
+    {
+        constexpr std::size_t most = 8;
+        using place = std::vector<change>::iterator;
+        std::map<std::uint64_t, place> creations; // Of files that were not renamed since.
+        std::vector<std::pair<place, place>> lives;
+        for (auto c = changes_.begin(); c != changes_.end(); ++c)
+            for (auto const& b : c->bindings) {
+                bool const is_rename = c->bindings.size() != 1;
+                auto const creation = creations.extract(b.before);
+                if (!is_rename && b.before == 0)
+                    creations[b.after] = c;
+                else if (!is_rename && creation && c->when.end <= settled)
+                    lives.emplace_back(creation.mapped(), c);
+            }
+        if (lives.size() <= most)
+            return;
+        changes_.erase(lives.front().second);
+        changes_.erase(lives.front().first);
     }
 
     table seen_;
