@@ -138,7 +138,11 @@ TEST_CASE("snapshot exchange: who asks gets one snapshot, whatever is taken mean
     two_machines m;
     m.machines.run_for(3s);
     m.fill(1, 8);
-    auto const image = m.fetch(false, [&] { m.fill(11, 18); });
+    auto const pause = GENERATE(0s, 10s); // Of the receiver's disk.
+    auto const image = m.fetch(false, [&] {
+        m.fill(11, 18);
+        m.machines.run_for(pause);
+    });
     CHECK(image.sliced);
     CHECK(two_machines::count(image) >= 4);
     CHECK(two_machines::count(image) <= 8);
@@ -311,8 +315,11 @@ TEST_CASE("snapshot exchange: a part that is damaged, or of another file, is not
     machines.run_for(1ms);
     auto const w = detail::erase(machines.world_of("a"));
     std::vector<std::uint64_t> asked;
+    log_index reaching = 0;
     auto const note = [&](member_id, std::vector<std::byte> const& message) {
-        asked.push_back(group::decode_ask(std::span(message).subspan(1)).value().offset);
+        auto const ask = group::decode_ask(std::span(message).subspan(1)).value();
+        asked.push_back(ask.offset);
+        reaching = ask.reaching;
     };
     using exchange = detail::snapshot_exchange<any_world>;
     auto const fetcher = std::make_shared<exchange>(
@@ -334,6 +341,7 @@ TEST_CASE("snapshot exchange: a part that is damaged, or of another file, is not
     give(1, crc32c(bytes), 3);
     give(2, crc32c(bytes), 6);
     CHECK(asked == std::vector<std::uint64_t>{0, 3, 3, 6, 0});
+    CHECK(reaching == 7); // The sender need not keep its log for the first snapshot.
     fetcher->stop_fetching();
     machines.run_for(100ms);
 }

@@ -20,6 +20,7 @@
 #include <perdure/time.hpp>
 #include <perdure/world/detail/driver.hpp>
 
+#include <algorithm>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -116,8 +117,11 @@ public:
     {
         if (from_ == 0 || from != from_)
             return;
-        if (has_parts() && (p.index != index_ || p.size != size_ || digest != digest_))
-            discard_parts(); // The sender has a newer one by now.
+        if (has_parts() && (p.index != index_ || p.size != size_ || digest != digest_)) {
+            // The sender has a newer one by now, and need only keep its log after that.
+            reaching_ = (std::max)(reaching_, p.index);
+            discard_parts();
+        }
         if (p.offset != received_)
             return received_ == 0 ? request_part() : void(); // Otherwise it is a duplicate.
         if (!has_parts())
@@ -163,9 +167,8 @@ private:
         if (!can_serve(a))
             return open(to, a, may_wait);
         auto const offset = a.offset < served_->info.raw_size ? a.offset : 0;
-        // A pause of the receiver's disk must not cost it all parts of an offer.
-        bool const lasts =
-            served_->is_offer && offset + snapshot_part_bytes < served_->info.raw_size;
+        // A pause of the receiver's disk must not cost it all parts.
+        bool const lasts = offset + snapshot_part_bytes < served_->info.raw_size;
         release_at_ = after(world_.now_with_suspend(), (lasts ? 10 : 1) * timeout_);
         auto const bytes = new_shared<std::vector<std::byte>>(snapshot_part_bytes);
         world_.file_job(
