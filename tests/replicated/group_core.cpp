@@ -1208,6 +1208,20 @@ TEST_CASE("group core: steps without news do not wake an idle group", "[replicat
         CHECK(caller.core.step(g.now, false).consensus.data() == nullptr);
 }
 
+TEST_CASE("group core: an idle member stays awake while its write hangs", "[replicated][core]")
+{
+    group g(true);
+    auto& hanging = GENERATE(false, true) ? g.leader() : g.follower();
+    hanging.disk_stalls = true;
+    REQUIRE(!g.propose(g.leader()));
+    g.run(3 * election_timeout);
+    CHECK(!hanging.core.consensus().is_stalled());
+    CHECK(!hanging.core.is_quiescent()); // Only a later step can notice the stall.
+    hanging.disk_stalls = false;
+    g.run(2s);
+    CHECK(hanging.core.is_quiescent());
+}
+
 TEST_CASE("group core: overload does not slow the heartbeats that a released member expects",
           "[replicated][core]")
 {

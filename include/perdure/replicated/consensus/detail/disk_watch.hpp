@@ -29,6 +29,8 @@ public:
     bool is_stalled() const { return is_stalled_; }
     /// The time that the last timed write took, or that the present one has taken if that is more.
     std::chrono::nanoseconds delay() const { return delay_; }
+    /// Whether a write is in flight. Only further steps can notice that it hangs.
+    bool is_timing() const { return timed_ != 0; }
 
     /// A state that takes no entries, such as a database that hangs, counts as a write in flight.
     void set_blocked(bool yes) { is_blocked_ = yes; }

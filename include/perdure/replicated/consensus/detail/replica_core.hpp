@@ -287,10 +287,10 @@ public:
         if (role_.leading())
             election_.seen(role_.attempt(), me().last_quorum_contact(now));
     }
-    /// Whether the member has work in flight that it repeats or gives up as time passes.
+    /// Whether the member has work in flight that it times, repeats or gives up as time passes.
     bool needs_ticks() const
     {
-        return !commands_.empty() || !reads_.empty() || role_.heir() != 0 || outbox_.silent() ||
+        return !commands_.empty() || !reads_.empty() || role_.heir() != 0 || disk_.is_timing() ||
                retention_.waits_for_member() || retention_.is_unfinished() || !streams_.empty();
     }
 
