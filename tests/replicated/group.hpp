@@ -351,6 +351,8 @@ public:
 
     /// A message on its way; a test may change it, or drop it by returning false.
     std::function<bool(member_id to, message&)> on_message;
+    /// A snapshot is requested from that member; returning false makes the fetch fail.
+    std::function<bool(member_id from)> on_fetch;
 
     // -- clients
 
@@ -862,6 +864,8 @@ private:
             auto& done = at(id);
             if (done.life != life)
                 return;
+            if (on_fetch && !on_fetch(from))
+                return done.core->fetch_failed();
             auto const& source = at(from);
             if (!source.core || !source.saved || cuts_.contains({from, id}) || random_.chance(0.1))
                 return done.core->fetch_failed();

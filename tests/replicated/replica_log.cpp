@@ -556,6 +556,77 @@ TEST_CASE("replica: commands of a member whose disk is an older copy of itself c
     }
 }
 
+TEST_CASE("replica: a leader whose disk is an older copy of itself does not reuse its ballot",
+          "[replicated][core]")
+{
+    running g(3);
+    for (member_id id = 1; id <= 3; ++id)
+        g.crash(id);
+    auto const copy = g.at(1).records;
+    // Only member 1 gets responses, so no other one campaigns.
+    g.on_message = [](member_id to, message const& m) {
+        return to == 1 || m.kind != message_kind::answer;
+    };
+    auto const ballot_with = [&](member_id other) {
+        g.at(1).records = copy;
+        g.start(1);
+        g.start(other);
+        REQUIRE(g.wait_for_leader() == 1);
+        auto const used = g.core(1).lead().attempt();
+        g.crash(1);
+        g.crash(other);
+        return used;
+    };
+    auto const forgotten = ballot_with(2);
+    CHECK(ballot_with(3) != forgotten);
+}
+
+TEST_CASE("replica: rounds that a candidate skips do not count as failed elections",
+          "[replicated][core]")
+{
+    running g(3);
+    for (member_id id = 1; id <= 3; ++id)
+        g.crash(id);
+    g.on_message = [](member_id, message const& m) { return m.kind != message_kind::promise; };
+    g.start(1);
+    g.start(2);
+    REQUIRE(g.run(1s, [&g] { return g.kept(1).promised() > g.kept(1).accepted(); }));
+    g.run_for(timeout / 2);
+    g.on_message = nullptr;
+    g.crash(1);
+    g.crash(2);
+    g.start(1);
+    g.start(2);
+    CHECK(g.wait_for_leader(8 * timeout) != 0);
+}
+
+TEST_CASE("replica: after a fetch has failed, the next one goes to another member",
+          "[replicated][core]")
+{
+    for (std::uint64_t seed = 1; seed <= 10; ++seed) {
+        INFO("seed " << seed);
+        auto o = of(3, seed);
+        o.snapshot_every = 5;
+        o.core.bytes_kept = 0;
+        running g(o);
+        auto const leader = g.leader(), lagging = g.follower();
+        g.crash(lagging);
+        g.run_for(3 * timeout);
+        for (int i = 0; i != 30; ++i)
+            REQUIRE(g.works(leader));
+        g.run_for(3 * timeout);
+        std::vector<member_id> sources;
+        g.on_fetch = [&](member_id from) {
+            sources.push_back(from);
+            return from != leader && sources.size() > 4;
+        };
+        g.start(lagging);
+        CHECK(g.works(lagging));
+        CHECK(sources.size() > 4);
+        CHECK(std::ranges::adjacent_find(sources) == sources.end());
+    }
+}
+
 TEST_CASE("replica: the public class gives out encoded records and decoded entries, without delay",
           "[replicated][core]")
 {

@@ -17,8 +17,8 @@
 #include <cstddef>
 #include <cstdint>
 
-// When a member may campaign, or promise to a candidate. Only read leases depend on these times for
-// their safety.
+// When a member may campaign and with which ballot, and when it may promise to a candidate. Only
+// read leases depend on these times for their safety.
 
 namespace perdure::detail {
 
@@ -39,11 +39,32 @@ inline time_point lease_expiry(member_view const& me, member_id candidate, ballo
     return (std::max)(expiry, me.started_at + lease_with_drift(me.options));
 }
 
+/// A candidate skips only multiples of this, so the remainder of a round still counts elections.
+inline constexpr std::uint64_t skipped_rounds_unit = 1000;
+
+/// A ballot above all that this member knows. Its disk may be an older copy of itself, which has
+/// forgotten some of its ballots. A member that has not responded since the start may have entries
+/// of those, so the candidate then skips a random number of rounds. Two histories with one ballot
+/// would look equal.
+inline ballot unused_ballot(member_view const& me, std::uint64_t random)
+{
+    auto highest = (std::max)(me.log.promised(), me.election_timer.leader());
+    bool knows_all = true;
+    for (auto const& r : me.heartbeats.reports()) {
+        highest = (std::max)(highest, r.promised);
+        knows_all = knows_all && r.round != 0;
+    }
+    auto next = highest.next(me.options.self);
+    if (!knows_all)
+        next.round += (1 + random % 1'000'000) * skipped_rounds_unit;
+    return next;
+}
+
 /// The extra wait while elections keep failing. Disks that are slower than the
 /// timeout would otherwise never finish one, because the next campaign always came first.
 inline std::chrono::nanoseconds election_backoff(member_view const& me)
 {
-    auto const failed = me.log.promised().round - me.log.accepted().round;
+    auto const failed = (me.log.promised().round - me.log.accepted().round) % skipped_rounds_unit;
     auto const doubled = (1 << (std::clamp<std::uint64_t>(failed, 1, 16) - 1)) - 1;
     return me.options.election_timeout * (std::min)(doubled, election_backoff_max);
 }

@@ -14,6 +14,7 @@
 #include <perdure/time.hpp>
 
 #include <algorithm>
+#include <cstddef>
 #include <cstdint>
 #include <deque>
 #include <utility>
@@ -49,6 +50,22 @@ public:
             source_ = out.next().fetch_from;
     }
     void on_installed() { source_ticks_ = source_patience; }
+    /// The other members that are ahead take turns as the source. Otherwise the first offer would
+    /// win again, and a leader that cannot read its snapshot makes one at each tick.
+    void on_fetch_failed(member_view const& me, time_point now)
+    {
+        auto const* const failed = me.heartbeats.find(source_);
+        auto const& reports = me.heartbeats.reports();
+        for (std::size_t i = 0; failed && i != reports.size(); ++i) {
+            auto const& r = reports[++next_source_ % reports.size()];
+            if (&r != failed && r.group == failed->group && r.chosen > me.applied.index &&
+                r.diverged == 0 && me.is_active(r, now)) {
+                source_ = r.id;
+                source_ticks_ = source_patience;
+                return;
+            }
+        }
+    }
 
     void tick(member_view const& me, std::uint64_t group, following& follower, outbox& out,
               time_point now)
@@ -69,8 +86,9 @@ public:
 private:
     static constexpr unsigned source_patience = 4 * ticks_per_election_timeout;
 
-    member_id source_ = 0;      // of the last snapshot
-    unsigned source_ticks_ = 0; // for so long it is preferred
+    member_id source_ = 0;        // of the last snapshot, or of the next if that has failed
+    unsigned source_ticks_ = 0;   // for so long it is preferred
+    std::size_t next_source_ = 0; // selects it after a failure
     log_index applied_at_tick_ = 0;
     member_id unknown_peer_ = 0; // sends heartbeats and is ahead, but is not in the configuration
 };

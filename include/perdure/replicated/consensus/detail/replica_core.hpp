@@ -246,7 +246,11 @@ public:
         return true;
     }
     void rewrite_log() { log_.rewrite(); }
-    void fetch_failed() { follower_.fetched(); }
+    void fetch_failed()
+    {
+        catch_up_.on_fetch_failed(me(), last_heartbeat_);
+        follower_.fetched();
+    }
     /// The configuration::settings that a group gets if this member bootstraps it.
     void bootstrap_with(std::vector<std::byte> settings) { first_settings_ = std::move(settings); }
     /// The member closes, so there may be no later step for delayed messages.
@@ -697,14 +701,11 @@ private:
             campaign(now, by);
     }
 
-    // Begins Paxos phase 1 with a ballot above all that this member knows.
+    // Begins Paxos phase 1.
     void campaign(time_point now, ballot transferred_by)
     {
         BOOST_ASSERT(!outbox_.silent() && me().may_campaign());
-        auto highest = (std::max)(log_.promised(), election_.leader());
-        for (auto const& r : heartbeats_.reports())
-            highest = (std::max)(highest, r.promised);
-        promise(highest.next(options_.self), now);
+        promise(unused_ballot(me(), random_), now);
         role_.prepare(log_, applied_.members, options_.self, transferred_by);
         role_.queue().set_limits(options_);
         holes_.on_campaign(me());
