@@ -844,6 +844,9 @@ private:
         auto const dials =
             !faulty.is_open || fault_ == lasting_fault::cut_off || !neighbours_.empty();
         std::size_t allowed = dials ? 128'000 : 10'000;
+        // A snapshot that is due by time begins without a command, and holds a chunk until it ends.
+        if (fault_ == lasting_fault::stalled && options_.storage.mean_time_between_failures > 0s)
+            allowed += std::size_t{1} << 20;
         for (int rises = 0; heap_bytes() != 0; allowed *= 2) {
             // A vector that has grown since the fault began doubles within this time.
             auto const end = now() + (now() - fault_began_);
