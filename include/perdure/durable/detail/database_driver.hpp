@@ -32,7 +32,6 @@ struct served_snapshot {
     snapshot_info info{};
     /// Blocks. It reads fewer bytes only at the end.
     shared_function<std::size_t(std::uint64_t offset, std::span<std::byte>, error_code&)> read{};
-    bool is_offer = false; ///< Then it cannot be opened a second time.
 };
 
 /* The part of the state engine that only a database_state has, so that other programs do not compile

@@ -457,7 +457,6 @@ private:
                                               position at)
     {
         auto served = std::make_shared<served_snapshot>();
-        served->is_offer = true;
         served->info.position = at;
         served->info.raw_size = offer->size();
         served->info.digest.low = world_.entropy(); // The same commands may be in other bytes.
