@@ -188,8 +188,7 @@ void check_fuzzy(Apply apply)
             execute();
         load_all(save_slices(Slices<Container>(state, seed % 4),
                              [&](perdure::portable_oarchive&) {
-                                 for (auto n = seed % 5 * seed / 8; n != 0 && log.size() < 2000;
-                                      --n)
+                                 for (auto n = seed % 5 * seed / 8; n != 0 && log.size() < 2000; --n)
                                      execute();
                              }),
                  loaded);
@@ -304,11 +303,9 @@ TEST_CASE("snapshot slices: raw pointers name the loaded elements, or are refuse
     CHECK(stable[1].before == &stable[0]);
 }
 
-TEST_CASE("snapshot slices: what the generators write is read back, of any size",
-          "[snapshot][asio]")
+TEST_CASE("snapshot slices: what the generators write is read back, of any size", "[snapshot][asio]")
 {
-    for (std::size_t const n :
-         {std::size_t{0}, std::size_t{1}, std::size_t{1000}, std::size_t{30'000}}) {
+    for (std::size_t const n : {std::size_t{0}, std::size_t{1}, std::size_t{1000}, std::size_t{30'000}}) {
         CAPTURE(n);
         fixture f;
         auto const state = example(n);
@@ -473,8 +470,8 @@ TEST_CASE("snapshot slices: lack of memory for the parts puts nothing aside", "[
     REQUIRE(!f.ec);
     for (int i = 0; i != 3; ++i) { // More than load_attempts.
         f.ec = {};
-        f.store.async_load_partitions<too_large_for_memory>(f.io.get_executor(),
-                                                            [&](error_code e, auto) { f.ec = e; });
+        f.store.async_load_partitions<too_large_for_memory>(
+            f.io.get_executor(), [&](error_code e, auto) { f.ec = e; });
         CHECK_NOTHROW(f.run());
         CHECK(f.ec == boost::system::errc::not_enough_memory);
     }
@@ -556,8 +553,7 @@ TEST_CASE("snapshot slices: a generator that throws, and a cancelled save, leave
     CHECK(test::names_in(f.directory / "s") == std::vector<std::string>{"LOCK"});
 }
 
-TEST_CASE("snapshot slices: store and loop may be destroyed while a slice is due",
-          "[snapshot][asio]")
+TEST_CASE("snapshot slices: store and loop may be destroyed while a slice is due", "[snapshot][asio]")
 {
     temporary_directory const directory;
     for (int turns = 0; turns != 12; ++turns) {
@@ -569,8 +565,7 @@ TEST_CASE("snapshot slices: store and loop may be destroyed while a slice is due
                 ar << std::string(200'000, 'x');
                 return true;
             },
-            1, {},
-            [&](error_code ec, snapshot_info) { called = ec == asio::error::operation_aborted; });
+            1, {}, [&](error_code ec, snapshot_info) { called = ec == asio::error::operation_aborted; });
         for (int i = 0; i != turns; ++i)
             io->run_one();
         if (turns % 2 == 0) {
@@ -585,8 +580,7 @@ TEST_CASE("snapshot slices: store and loop may be destroyed while a slice is due
     }
 }
 
-TEST_CASE("snapshot slices: options with which nothing could be saved are named",
-          "[snapshot][asio]")
+TEST_CASE("snapshot slices: options with which nothing could be saved are named", "[snapshot][asio]")
 {
     fixture f;
     numbers const state{{1, 2, 3}};
@@ -627,10 +621,10 @@ TEST_CASE("snapshot slices: a load replaces the elements that a constructor made
     using perdure::ordered_slices, perdure::slices_in_turn;
     std::vector<int> const stock{7, 8};
     std::set<int> const first{1}, second{2};
-    auto const bytes = save_slices(
-        slices_in_turn(ordered_slices(first),
-                       slices_in_turn(perdure::sequence_slices(stock), ordered_slices(second))),
-        [](perdure::portable_oarchive&) {});
+    auto const bytes =
+        save_slices(slices_in_turn(ordered_slices(first),
+                                   slices_in_turn(perdure::sequence_slices(stock), ordered_slices(second))),
+                    [](perdure::portable_oarchive&) {});
     std::vector<int> loaded_stock(2);
     std::set<int> joined{0};
     load_all(bytes, joined, loaded_stock, joined);
@@ -673,4 +667,32 @@ TEST_CASE("snapshot slices: a generator that begins again keeps the elements of 
     CHECK(unique == std::set{1, 2, 3, 4, 5, 6});
     std::multiset<int> several;
     CHECK_THROWS_AS(load_all(bytes, several, several), boost::system::system_error);
+}
+
+namespace {
+
+/// Its `load` adds to the value that it finds.
+struct adding_value {
+    int sum = 0;
+    template <class Archive>
+    void serialize(Archive& archive, unsigned)
+    {
+        int part = sum;
+        archive& part;
+        if constexpr (Archive::is_loading::value)
+            sum += part;
+    }
+};
+
+} // namespace
+
+TEST_CASE("snapshot slices: a key that comes again gets a fresh value", "[snapshot][core]")
+{
+    std::map<int, adding_value> const first{{1, {5}}}, second{{1, {7}}};
+    auto const bytes = save_slices(
+        perdure::slices_in_turn(perdure::ordered_slices(first), perdure::ordered_slices(second)),
+        [](perdure::portable_oarchive&) {});
+    std::map<int, adding_value> joined;
+    load_all(bytes, joined, joined);
+    CHECK(joined.at(1).sum == 7);
 }

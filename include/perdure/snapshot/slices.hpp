@@ -216,8 +216,7 @@ public:
             at_ = 0;
         }
         found_.clear();
-        for (auto const first = at_;
-             at_ != buckets_ && found_.size() < step && (at_ - first) / 16 < step; ++at_)
+        for (auto const first = at_; at_ != buckets_ && found_.size() < step && (at_ - first) / 16 < step; ++at_)
             for (auto e = table_->begin(at_); e != table_->end(at_); ++e)
                 found_.push_back(std::addressof(*e));
         if (found_.empty() && at_ != buckets_)
@@ -269,8 +268,8 @@ private:
     bool front_has_moved()
     {
         if constexpr (detail::plain_sequence<Sequence>) {
-            auto const front = sequence_->empty() ? detail::front_mark()
-                                                  : detail::mark_of_front(sequence_->front());
+            auto const front =
+                sequence_->empty() ? detail::front_mark() : detail::mark_of_front(sequence_->front());
             return std::exchange(front_, front) != front && at_ != 0;
         } else {
             return false;
@@ -279,8 +278,7 @@ private:
 
     bool save_some(portable_oarchive& ar)
     {
-        std::size_t const n =
-            (std::min)(step_, sequence_->size() - (std::min)(at_, sequence_->size()));
+        std::size_t const n = (std::min)(step_, sequence_->size() - (std::min)(at_, sequence_->size()));
         ar << static_cast<std::uint64_t>(n);
         if (n == 0)
             return false;
@@ -295,9 +293,9 @@ private:
         return true;
     }
 
-    static constexpr std::size_t per_call = std::max<std::size_t>(
-        16, 65536 / sizeof(typename Sequence::value_type) /
-                (std::is_arithmetic_v<typename Sequence::value_type> ? 1 : 16));
+    static constexpr std::size_t per_call =
+        std::max<std::size_t>(16, 65536 / sizeof(typename Sequence::value_type) /
+                                      (std::is_arithmetic_v<typename Sequence::value_type> ? 1 : 16));
 
     Sequence const* sequence_;
     std::size_t step_;
@@ -435,6 +433,9 @@ void load_slices_of(portable_iarchive& ar, Container& elements)
             for (; n != 0; --n) {
                 std::pair<typename Container::key_type, typename Container::mapped_type> e{};
                 ar >> e.first;
+                if constexpr (detail::unique_keys<Container> && requires { elements.erase(e.first); })
+                    if (earlier != 0)
+                        elements.erase(e.first); // A value's `load` may expect a fresh one.
                 auto const* const key = std::addressof(e.first);
                 auto const at = elements.insert(elements.end(), std::move(e));
                 ar.reset_object_address(std::addressof(at->first), key);
@@ -445,8 +446,7 @@ void load_slices_of(portable_iarchive& ar, Container& elements)
                 typename Container::key_type e{};
                 ar >> e;
                 auto const* const key = std::addressof(e);
-                ar.reset_object_address(
-                    std::addressof(*elements.insert(elements.end(), std::move(e))), key);
+                ar.reset_object_address(std::addressof(*elements.insert(elements.end(), std::move(e))), key);
             }
         } else {
             using value_type = typename Container::value_type;
@@ -466,16 +466,12 @@ void load_slices_of(portable_iarchive& ar, Container& elements)
                 auto array = boost::serialization::make_array(elements.data() + before,
                                                               static_cast<std::size_t>(n));
                 ar >> array;
-            } else if constexpr (detail::may_be_named<value_type> &&
-                                 requires { elements.back(); }) {
+            } else if constexpr (detail::may_be_named<value_type> && requires { elements.back(); }) {
                 for (; n != 0; --n) {
-                    void const* const before =
-                        elements.empty() ? nullptr : std::addressof(elements.front());
+                    void const* const before = elements.empty() ? nullptr : std::addressof(elements.front());
                     elements.push_back(value_type{});
-                    if (void const* const now = std::addressof(elements.front());
-                        before != nullptr && now != before)
-                        relocate_parts(ar, before, now, (elements.size() - 1) * sizeof(value_type),
-                                       first_part);
+                    if (void const* const now = std::addressof(elements.front()); before != nullptr && now != before)
+                        relocate_parts(ar, before, now, (elements.size() - 1) * sizeof(value_type), first_part);
                     ar >> elements.back();
                 }
             } else {

@@ -286,8 +286,15 @@ private:
     }
     void empty(std::string const& in)
     {
-        for (auto const& name : names_in(in))
+        auto names = names_in(in);
+        // Without `replaced`, the remains of a crash would look like a database that is still needed.
+        bool const is_replaced = std::erase(names, replaced) != 0;
+        for (auto const& name : names)
             remove(path_of(in, name));
+        if (is_replaced) {
+            sync_directory(in);
+            remove(path_of(in, replaced));
+        }
     }
     void remove(std::string const& path)
     {
