@@ -177,6 +177,15 @@ protected:
         m.host.cut_power();
         m.host.replace_files("disk", {});
         m.is_damaged = false;
+        // A short `patience` ends a lone founder's wait before the others notice a power cut.
+        if (options_.patience < options_.network.silence_max)
+            renew_lone_list(m);
+    }
+    /// The manual demands `joins` or a current list for an empty member that nobody may call.
+    void renew_lone_list(member& m)
+    {
+        if (joins_ == 0 && m.options.members.size() == 1)
+            m.options.members = addresses();
     }
     void move_member(member& m, random_stream& random)
     {
@@ -276,9 +285,7 @@ private:
             if (random.chance(0.3) && spare_disks() != 0) {
                 send(report::used, "wipe");
                 wipe(m);
-                // Nobody calls at the new address, so the manual demands `joins` or a current list.
-                if (joins_ == 0 && m.options.members.size() == 1)
-                    m.options.members = addresses();
+                renew_lone_list(m); // Nobody calls at the new address.
             }
             move_member(m, random);
         });
