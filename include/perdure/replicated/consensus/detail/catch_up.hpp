@@ -83,6 +83,23 @@ public:
             follower.ask(peer, applied, me.log, out);
     }
 
+    void set_backlogged(bool yes) { is_backlogged_ = yes; }
+    /// A request acknowledges entries that are only in memory. So during a backlog the newest one
+    /// waits, and the sender's window limits what arrives. Dropped responses would idle the disk.
+    void pace_requests(std::vector<outgoing_message>& messages)
+    {
+        if (!is_backlogged_) {
+            messages.insert(messages.begin(), held_request_.begin(), held_request_.end());
+            held_request_.clear();
+            return;
+        }
+        auto const is_request = [](auto const& m) { return m.message.kind == message_kind::learn; };
+        for (auto const& m : messages)
+            if (is_request(m))
+                held_request_.assign(1, m);
+        std::erase_if(messages, is_request);
+    }
+
 private:
     static constexpr unsigned source_patience = 4 * ticks_per_election_timeout;
 
@@ -91,6 +108,8 @@ private:
     std::size_t next_source_ = 0; // selects it after a failure
     log_index applied_at_tick_ = 0;
     member_id unknown_peer_ = 0; // sends heartbeats and is ahead, but is not in the configuration
+    bool is_backlogged_ = false;
+    std::vector<outgoing_message> held_request_; // at most one
 };
 
 /// A member waits for committed entries from `first` on, which only the disk has (etcd: `Storage`).

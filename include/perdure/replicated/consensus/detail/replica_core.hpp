@@ -210,6 +210,8 @@ public:
     void stored(on_disk written) { outbox_.stored(written); }
     /// Whether the state takes no more entries. If that lasts, the member is stalled.
     void set_blocked(bool yes) { disk_.set_blocked(yes); }
+    /// Whether so much waits for the disk that the member must not request more.
+    void set_backlogged(bool yes) { catch_up_.set_backlogged(yes); }
     /// Reports which entries the driver can read from its disk. At first there are none.
     void set_readable(readable_entries r) { retention_.set_readable(r); }
     /// Answers one of disk_requests::reads. Any run of committed entries will do.
@@ -378,6 +380,7 @@ public:
         if (!streams_.empty())
             streams_.step(me(), first_readable(), outbox_, disk.reads, now);
         follower_.reply(log_, outbox_);
+        catch_up_.pace_requests(outbox_.next().messages);
         confirm_reads(now);
         outbox_.next().deadline = next_deadline(now);
         effects_ = outbox_.finish(log_, options_.message_bytes, options_.rewrite_bytes,

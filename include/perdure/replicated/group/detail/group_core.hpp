@@ -475,6 +475,7 @@ private:
         older_.limit_dropping(snapshots_.next_beginning());
         snapshots_.step(now);
         replica_.set_blocked(is_state_overloaded_);
+        replica_.set_backlogged(writer_.bytes_in_flight() > options_.consensus.bytes_waiting_max);
         auto const& todo = replica_.step(now, disk_);
         if (auto const ec = writer_.check(todo, snapshots_.newest()))
             return fail({ec, "the records of this member"});
@@ -562,10 +563,6 @@ private:
         if (group_message::channel_of(m.kind) == 0)
             settings_.on_message(from);
         if (is_state_overloaded_ && entry_count(m) != 0)
-            return;
-        // Only catching up does not wait for the disk. The replica asks again.
-        if (m.kind == message_kind::learned && !m.entries.empty() &&
-            writer_.bytes_in_flight() > options_.consensus.bytes_waiting_max)
             return;
         if (beginning_.begun())
             replica_.receive(std::move(m), now);
