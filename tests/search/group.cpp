@@ -844,9 +844,6 @@ private:
         auto const dials =
             !faulty.is_open || fault_ == lasting_fault::cut_off || !neighbours_.empty();
         std::size_t allowed = dials ? 128'000 : 10'000;
-        // A snapshot that is due by time begins without a command, and holds a chunk until it ends.
-        if (fault_ == lasting_fault::stalled && options_.storage.mean_time_between_failures > 0s)
-            allowed += std::size_t{1} << 20;
         for (int rises = 0; heap_bytes() != 0; allowed *= 2) {
             // A vector that has grown since the fault began doubles within this time.
             auto const end = now() + (now() - fault_began_);
@@ -857,8 +854,13 @@ private:
                 last = resting_heap();
                 lowest = std::min(lowest, last);
             }
-            note("  the heap has risen by ", last - lowest);
-            if (last - lowest <= allowed)
+            auto rise = last - lowest;
+            note("  the heap has risen by ", rise);
+            // A timer can begin a snapshot of each state, which holds a chunk while the disk stalls.
+            constexpr std::size_t chunk = perdure::snapshot_format::chunk_size;
+            if (fault_ == lasting_fault::stalled)
+                rise -= std::min(rise, std::min<std::size_t>((rise + allowed) / chunk, 2) * chunk);
+            if (rise <= allowed)
                 return reached("level memory");
             require(++rises != 2, "memory grows while a fault lasts;", statuses());
         }
