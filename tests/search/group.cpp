@@ -634,9 +634,14 @@ private:
         auto const syncs = static_cast<int>(
             20ms / (disk.sync_min + disk.sync_tail)); // Slow disks keep the load small.
         auto& replaced = any_member(random_);
+        // A member takes about bytes_waiting_max for each write. If that is little, and snapshots
+        // hold up most writes, a slower disk cannot carry the load at all.
+        auto const interval = options_.storage.snapshot_every_bytes;
+        auto const is_cramped =
+            options_.consensus.bytes_waiting_max <= 10'000 && interval != 0 && interval <= 20'000;
         for (auto* const m : group())
             m->host.faults.sync_repeats =
-                m == &replaced ? (syncs + 1) * one_of(random_, {1, 3}) : syncs;
+                m == &replaced ? (syncs + 1) * one_of(random_, {1, is_cramped ? 1 : 3}) : syncs;
         wipe(replaced);
         replaced.host.start();
         auto& busy = group().front() == &replaced ? *group().back() : *group().front();
