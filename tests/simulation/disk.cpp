@@ -354,6 +354,16 @@ TEST_CASE("disk: a process that is killed loses only what it had not begun", "[s
     CHECK(b.after_crash(10ms).contains("f=0"));
 }
 
+TEST_CASE("disk: a sync covers the write that a killed process had in flight", "[simulation][core]")
+{
+    bench b;
+    b.d.write(b.file("f", "0"), 0, bytes("11"), {5ms, 9ms});
+    b.now = 6ms;
+    b.d.kill(b.now);
+    b.sync(b.open("f"));
+    CHECK(b.after_crash(10ms) == states{"f=11"});
+}
+
 TEST_CASE("disk: an open file outlives its name until it is closed", "[simulation][core]")
 {
     bench b;

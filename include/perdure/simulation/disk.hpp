@@ -356,6 +356,7 @@ public:
         close_all();
         for (auto& [id, f] : files_) {
             f.bytes.undo_after(t);
+            f.bytes.end_changes(t);
             f.space.cut(f.bytes.size());
         }
     }

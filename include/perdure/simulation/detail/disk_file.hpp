@@ -279,6 +279,16 @@ public:
         }
     }
 
+    /// The next process sees a change that was in flight at `t`, so its syncs must cover it.
+    void end_changes(duration t)
+    {
+        for (auto& [number, list] : changes_)
+            for (auto& c : list)
+                c.when.end = (std::min)(c.when.end, t);
+        for (auto& c : sizes_)
+            c.when.end = (std::min)(c.when.end, t);
+    }
+
     /// Flips one bit wherever the byte is kept.
     void flip(std::uint64_t offset, int bit)
     {
