@@ -5,6 +5,7 @@
 #include "support/catch.hpp"
 #include <perdure/detector/fixed_timeout.hpp>
 #include <perdure/detector/monitor.hpp>
+#include <perdure/detector/phi_accrual.hpp>
 
 #include <map>
 #include <random>
@@ -504,4 +505,17 @@ TEST_CASE("monitor: many healthy peers cost few timeouts and no drains", "[detec
     CHECK(timeouts < 1000); // at most 100 a second, not one a peer and interval
     CHECK(m.silent_count() == 0);
     CHECK(m.check_invariants() == 0);
+}
+
+TEST_CASE("monitor: a peer that replaces a removed one has the newest options", "[detector][core]")
+{
+    monitor<phi_accrual> m(quick, {});
+    m.add_peer(7, start);
+    m.remove_peer(7);
+    m.set_estimator_options({.acceptable_pause = 10s}, start);
+    for (node_id const node : {8u, 9u}) {
+        m.add_peer(node, start);
+        m.handle_heartbeat(beat(node, 0), start);
+        CHECK(m.evidence(node, start)->limit > 10s);
+    }
 }

@@ -373,6 +373,8 @@ private:
             detail::make_room(peers_, peers_.size() + 1);
             peers_.emplace_back(prototype_);
             free_.push_back(static_cast<slot_type>(peers_.size() - 1));
+        } else {
+            peers_[free_.back()].estimator = prototype_; // The options may have changed.
         }
         auto const slot = free_.back();
         index_.add(node, slot);
