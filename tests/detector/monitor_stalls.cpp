@@ -5,9 +5,11 @@
 
 #include "detector/monitor_script.hpp"
 #include "support/catch.hpp"
+#include <perdure/detector/bertier.hpp>
 #include <perdure/detector/chen.hpp>
 #include <perdure/detector/monitor.hpp>
 #include <perdure/detector/phi_accrual.hpp>
+#include <perdure/detector/two_window.hpp>
 
 using namespace monitor_test;
 
@@ -223,4 +225,58 @@ TEST_CASE("monitor: a loop that starts late blames nobody", "[detector][core]")
     CHECK(s.said() == "");
     s.pass(1ms);
     CHECK(s.events.size() == 10);
+}
+
+namespace {
+
+// A peer beats every 100 ms. The observer stalls for a minute, and then reads `waiting` heartbeats.
+template <class Estimator>
+void check_model_after_stall(std::uint64_t waiting, std::uint64_t heard_before = 50)
+{
+    CAPTURE(waiting, heard_before);
+    monitor<Estimator> m({}, {});
+    script<monitor<Estimator>> s{m};
+    auto const promising = [](std::uint64_t sequence) {
+        auto h = beat(7, sequence);
+        h.interval = 100ms;
+        return h;
+    };
+    s.add(7);
+    for (std::uint64_t i = 0; i != heard_before; ++i) {
+        s.hear(promising(i));
+        s.pass(100ms);
+    }
+    for (std::uint64_t i = 0; i != waiting; ++i)
+        s.waiting.push_back(promising(heard_before + i));
+    s.stall(60s);
+    s.pass(100ms);
+    CHECK(m.status(7) == peer_status::up);
+    s.pass(2s);
+    CHECK(m.status(7) == peer_status::down);
+}
+
+} // namespace
+
+TEST_CASE("monitor: heartbeats that waited during a stall neither blame nor excuse a peer",
+          "[detector][core]")
+{
+    // The socket has room for a part of them, or for all.
+    for (std::uint64_t const waiting : {3u, 300u, 601u}) {
+        check_model_after_stall<phi_accrual>(waiting);
+        check_model_after_stall<chen>(waiting);
+        check_model_after_stall<two_window>(waiting);
+        check_model_after_stall<bertier>(waiting);
+        check_model_after_stall<chen>(waiting, 0);
+    }
+}
+
+TEST_CASE("chen: a burst of late heartbeats is not in pace, whatever the margin",
+          "[detector][core]")
+{
+    chen e({.interval = 100ms, .window = 1000});
+    for (std::uint64_t i = 0; i != 500; ++i)
+        e.handle_heartbeat({i, start + static_cast<int>(i) * 100ms});
+    for (std::uint64_t i = 500; i != 510; ++i)
+        e.handle_heartbeat({i, start + 60s});
+    CHECK(*e.deadline() < start + 60s);
 }

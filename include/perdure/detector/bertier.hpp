@@ -65,8 +65,10 @@ public:
         }
         interval_ = interval;
         expected_ = history_.at(arrival.sequence + 1, interval);
-        if (shift_.shifted(arrival.sequence, arrival.at, interval, interval,
-                           freshness() <= arrival.at)) {
+        if (!arrival.timely) {
+            expected_ = detail::expected_after_stall(expected_, arrival.at, interval, freshness() - expected_);
+        } else if (shift_.shifted(arrival.sequence, arrival.at, interval, interval,
+                                  freshness() <= arrival.at)) {
             history_.restart(arrival.sequence, arrival.at);
             delay_ = variation_ = 0;
             expected_ = history_.at(arrival.sequence + 1, interval);

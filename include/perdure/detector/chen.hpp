@@ -32,9 +32,10 @@ struct chen_options {
  *  @par Algorithm   NFD-E [Chen, Toueg, Aguilera: On the quality of service of failure detectors,
  *                   IEEE Transactions on Computers 51(5), 2002, section 6; the issue of May, the
  *                   January printing has errors]. Departures: an arrival during a stall of the
- *                   observer is not learned; a change of the promised interval restarts the
- *                   history, and so do eight heartbeats that come in pace and yet too late, because
- *                   then the sender's machine has slept or the path is another.
+ *                   observer is not learned, and counts as just sent if it has used up the
+ *                   margin; a change of the promised interval restarts the history, and so do
+ *                   eight heartbeats that come in pace and yet too late, because then the
+ *                   sender's machine has slept or the path is another.
  *  @par Units       level() is 1 at the deadline and falls by 1 per interval before it, down to 0.
  *  @par Complexity  O(1); memory grows to 8 bytes * window.
  *  @par Models      `estimator`; see there for the expressions.
@@ -64,8 +65,10 @@ public:
             history_.push(arrival.sequence, arrival.at, interval);
         interval_ = interval;
         expected_ = history_.at(arrival.sequence + 1, interval);
-        if (shift_.shifted(arrival.sequence, arrival.at, interval, options_.margin,
-                           expected_ + options_.margin <= arrival.at)) {
+        if (!arrival.timely) {
+            expected_ = detail::expected_after_stall(expected_, arrival.at, interval, options_.margin);
+        } else if (shift_.shifted(arrival.sequence, arrival.at, interval, options_.margin,
+                                  expected_ + options_.margin <= arrival.at)) {
             history_.restart(arrival.sequence, arrival.at);
             expected_ = history_.at(arrival.sequence + 1, interval);
         }

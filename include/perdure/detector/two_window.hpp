@@ -65,6 +65,8 @@ public:
         interval_ = interval;
         expected_ = (std::max)(short_.at(arrival.sequence + 1, interval),
                              long_.at(arrival.sequence + 1, interval));
+        if (!arrival.timely)
+            expected_ = detail::expected_after_stall(expected_, arrival.at, interval, options_.margin);
     }
 
     void prefetch() const

@@ -127,7 +127,8 @@ private:
  *
  * A heartbeat that comes after its successor's freshness point proves nothing, so that old ones
  * which were stuck somewhere do not excuse the missing ones. But if so many in a row come at the
- * promised pace, they come from a live process, and the history is what is out of date.
+ * promised pace, they come from a live process, and the history is what is out of date. A burst may
+ * be within the tolerance from one heartbeat to the next, so the whole row must take its time too.
  */
 class shift_watch {
 public:
@@ -145,19 +146,34 @@ public:
         count_ = in_pace ? count_ + 1 : 1;
         sequence_ = sequence;
         at_ = at;
+        if (count_ == 1)
+            first_at_ = at;
         if (count_ < in_a_row)
             return false;
         count_ = 0;
-        return true;
+        return at - first_at_ >= in_a_row / 2 * interval;
     }
 
 private:
     static constexpr int in_a_row = 8;
 
     std::uint64_t sequence_ = 0;
-    time_point at_{};
+    time_point at_{}, first_at_{};
     int count_ = 0;
 };
+
+/* When the next heartbeat is expected after one that waited for a stalled observer.
+ *
+ * The observer's socket may have dropped the newer ones. So a heartbeat that has used up the margin
+ * counts as sent at `at`. None was sent later than that.
+ */
+inline time_point expected_after_stall(time_point estimate, time_point at,
+                                       std::chrono::nanoseconds interval,
+                                       std::chrono::nanoseconds margin)
+{
+    auto const latest = at + interval;
+    return estimate + margin <= latest ? latest : (std::min)(estimate, latest);
+}
 
 // 1 at the deadline, 1 less for every interval before it, and not below 0.
 inline double level_before(time_point deadline, time_point now, std::chrono::nanoseconds interval)
