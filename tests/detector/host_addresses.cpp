@@ -211,3 +211,18 @@ TEST_CASE("heartbeats: a node that is listed by name hears IPv4 and IPv6", "[det
     while (one.status(2) != peer_status::up || one.status(3) != peer_status::up)
         io.run_one();
 }
+
+TEST_CASE("heartbeats: an opening that fails can be repeated", "[detector][sim]")
+{
+    simulation::cluster machines(1);
+    machines.add("1", [](simulation::world const&) {});
+    // A simulated machine cannot send to IPv6.
+    basic_heartbeats<phi_accrual, simulation::world> nodes(
+        machines.world_of("1"), {.node = 1, .peers = {{.node = 2, .host = "[::1]:7100"}}});
+    CHECK_THROWS(nodes.open());
+    error_code ec;
+    nodes.open(ec);
+    CHECK(ec == asio::error::address_family_not_supported);
+    nodes.remove_peer(2);
+    CHECK_NOTHROW(nodes.open());
+}

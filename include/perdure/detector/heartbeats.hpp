@@ -108,19 +108,26 @@ public:
     {
     }
 
-    /// Begins to listen and to send.
+    /// Begins to listen and to send. After a failure you may call it again.
     void open(error_code& ec)
     {
         detector::open(ec);
-        if (!ec)
-            sender_->open(ec);
-        if (!ec)
-            roster_->open();
+        if (ec)
+            return;
+        sender_->open(ec);
+        if (ec)
+            return detector::close();
+        roster_->open();
     }
     void open()
     {
         detector::open();
-        sender_->open();
+        try {
+            sender_->open();
+        } catch (...) {
+            detector::close();
+            throw;
+        }
         roster_->open();
     }
     /// Stops listening and sending, without notifying the peers. The object may be opened again.
