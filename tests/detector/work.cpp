@@ -194,3 +194,16 @@ TEST_CASE("work: a burst of delayed heartbeats does not end a lag", "[detector][
     CHECK(hear(3, 399ms) == work_status::lagging);
     CHECK(hear(4, 400ms) == work_status::lagging);
 }
+
+TEST_CASE("work: a node that restarts and sends no progress has no status", "[detector][core]")
+{
+    worker_node n;
+    n.beat(5, 1, 30);
+    n.monitor.hear({.node = 3, .boot = 1}, n.now); // It was sent before the first progress.
+    REQUIRE(n.monitor.status(3).value().status == work_status::hung);
+    n.monitor.hear({.node = 3, .boot = 2}, n.now);
+    CHECK_FALSE(n.monitor.status(3));
+    n.boot = 2;
+    CHECK(n.beat(0, 0).starts_with("node 3 is idle"));
+    CHECK(n.monitor.status(3));
+}

@@ -184,19 +184,26 @@ private:
         {
             if (heard)
                 heard(h, at);
-            if (!h.progress || h.leaving || !peers->status(h.node))
+            if (h.leaving || !peers->status(h.node))
                 return;
-            auto const is_late = [](std::optional<work_event> const& e) {
-                return e && (e->status == work_status::lagging || e->status == work_status::hung);
-            };
-            bool const was_late = is_late(monitor.status(h.node));
             auto const change = monitor.hear(h, at);
+            if (!change)
+                return;
             // A healthy node changes between idle and working all the time.
-            if (change && on_work && (was_late || is_late(change)))
+            bool const is_late =
+                change->status == work_status::lagging || change->status == work_status::hung;
+            bool const was_late = is_late ? !late.insert(h.node).second : late.erase(h.node) != 0;
+            if (on_work && (was_late || is_late))
                 on_work(*change);
+        }
+        void forget(node_id node)
+        {
+            monitor.forget(node);
+            late.erase(node);
         }
 
         work_monitor monitor;
+        std::set<node_id> late; // The nodes that were last reported as lagging or hung.
         std::function<void(work_event const&)> on_work;
         std::function<void(heartbeat const&, time_point)> heard;
         detail::any_monitor const* peers = nullptr; // Of that engine.
@@ -206,10 +213,10 @@ private:
     basic_heartbeats(Source& source, options_type const& o, std::shared_ptr<work_watch> const& work)
         : detector(source, for_detector(source, o, work)),
           sender_(std::make_shared<basic_heartbeat_sender<World>>(source, for_sender(o))),
-          roster_(detail::make_roster_engine(
-              world_with_names(source),
-              {this->inside(), sender_->engine_, for_sender(o), own_place(o).first, o.join,
-               [work](node_id node) { work->monitor.forget(node); }})),
+          roster_(detail::make_roster_engine(world_with_names(source),
+                                             {this->inside(), sender_->engine_, for_sender(o),
+                                              own_place(o).first, o.join,
+                                              [work](node_id node) { work->forget(node); }})),
           work_(work)
     {
         work_->peers = this->inside()->monitor.get();

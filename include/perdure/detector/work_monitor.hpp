@@ -95,8 +95,11 @@ public:
     /// carries no progress.
     std::optional<work_event> hear(heartbeat const& h, time_point now)
     {
-        if (!h.progress)
+        if (!h.progress) {
+            if (auto const at = nodes_.find(h.node); at != nodes_.end())
+                at->second.is_outdated |= h.boot != at->second.boot;
             return std::nullopt;
+        }
         auto const [at, is_new] = nodes_.try_emplace(h.node);
         auto& n = at->second;
         auto const& p = *h.progress;
@@ -125,6 +128,7 @@ public:
             n.moved_in = h.sequence;
         }
         n.sequence = h.sequence;
+        n.is_outdated = false;
         n.last.progress = p;
         n.last.stuck = now - n.moved;
         // Heartbeats wait while this process is paused. The sender's slots show their true age.
@@ -137,11 +141,12 @@ public:
         return before == n.last.status ? std::nullopt : std::optional(n.last);
     }
 
-    /// The state at the node's last heartbeat; nothing if it never reported progress.
+    /// The state at the node's last heartbeat; nothing if it has reported no progress since it started.
     std::optional<work_event> status(node_id node) const
     {
         auto const at = nodes_.find(node);
-        return at == nodes_.end() ? std::nullopt : std::optional(at->second.last);
+        return at == nodes_.end() || at->second.is_outdated ? std::nullopt
+                                                            : std::optional(at->second.last);
     }
     /// Drops a node that will not come back.
     void forget(node_id node) { nodes_.erase(node); }
@@ -153,6 +158,7 @@ private:
         time_point moved{};         ///< The last time that work was completed, or none was pending.
         std::uint64_t moved_in = 0; ///< The sequence number of that heartbeat.
         work_event last{};
+        bool is_outdated = false; ///< Another boot was heard, which reported no progress.
     };
 
     work_status judge(work_event const& e) const
