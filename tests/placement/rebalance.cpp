@@ -315,7 +315,7 @@ TEST_CASE("rebalance: nodes join, drain and fail during moves", "[placement]")
 TEST_CASE("rebalance: draining nodes serve until they have replacements", "[placement]")
 {
     auto map = small_map(3);
-    replica_inventory const inventory(map);
+    replica_inventory inventory(map);
     for (auto const& node : cluster(3)) {
         auto const before = map;
         map.set_state(node.name, node_state::draining);
@@ -390,7 +390,7 @@ TEST_CASE("rebalance: a slot may have any number of copies", "[placement]")
 TEST_CASE("rebalance: only an inventory without a seed leads to another seed", "[placement]")
 {
     auto const before = small_map(4);
-    replica_inventory const inventory(before);
+    replica_inventory inventory(before);
     placement_map other({.slots = 16, .seed = 1}, cluster(4));
     CHECK_THROWS_AS(plan_movement(before, other), std::invalid_argument);
     CHECK_THROWS_AS(other.hold(before), std::invalid_argument);
@@ -410,4 +410,28 @@ TEST_CASE("rebalance: only an inventory without a seed leads to another seed", "
         reported.add(move.slot, plan.nodes[move.to].name);
     CHECK(update_owners(other, reported));
     CHECK(other.held_count() == 0);
+}
+
+TEST_CASE("rebalance: a new node with the name of one that left has no copies", "[placement]")
+{
+    auto map = small_map(4);
+    replica_inventory inventory(map);
+    auto const replaced = map.node(map.index_of("node-0"));
+    auto const copies = map.copies_on(map.index_of("node-0"));
+    auto const take_first_step = [&](auto change) {
+        auto const before = map;
+        change();
+        map.hold(before);
+        update_owners(map, inventory);
+    };
+    take_first_step([&] { map.set_state("node-0", node_state::down); });
+    auto const repair = plan_repair(map, inventory).missing;
+    for (auto const& move : repair.moves)
+        inventory.add(move.slot, repair.nodes[move.to].name);
+    take_first_step([&] { map.leave("node-0"); });
+    take_first_step([&] { map.join(replaced); });
+    CHECK(map.copies_on(map.index_of("node-0")) == 0);
+    auto const plan = plan_repair(map, inventory);
+    CHECK(plan.missing.moves.size() == copies);
+    CHECK(plan.surplus.empty());
 }

@@ -406,7 +406,7 @@ public:
     std::size_t table_stride() const noexcept { return stride_; }
 
 private:
-    friend bool update_owners(placement_map& map, replica_inventory const& inventory);
+    friend bool update_owners(placement_map& map, replica_inventory& inventory);
 
     using overrides = std::map<std::uint32_t, std::vector<owner_index>>; // owners by slot
     struct entry {

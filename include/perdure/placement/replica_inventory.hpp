@@ -99,6 +99,7 @@ public:
 
 private:
     friend class detail::real_copies;
+    friend bool update_owners(placement_map& map, replica_inventory& inventory);
 
     static constexpr std::uint32_t none = 0xffffffff;
     struct copy {
@@ -125,6 +126,14 @@ private:
             if (c.node == id)
                 return c.there ? 2 : 1;
         return 0;
+    }
+    void remove_nodes_not_in(placement_map const& map)
+    {
+        std::vector<bool> gone;
+        for (auto const& name : names_)
+            gone.push_back(!map.contains(name));
+        for (auto& slot : held_)
+            std::erase_if(slot, [&](copy const& c) { return gone[c.node]; });
     }
     void put(std::uint32_t slot, std::string_view node, bool there)
     {
@@ -199,6 +208,7 @@ struct repair_plan {
     std::size_t on_their_way = 0; ///< copies that were begun already
     /// Copies that can be dropped, until the map changes or a copy is lost. Their nodes neither serve
     /// the slot nor are wanted, every wanted owner has its copy, and no draining node lacks a replacement.
+    /// A slot that is pinned to fewer nodes than the rules want keeps all its copies.
     std::vector<surplus_copy> surplus;
 };
 
@@ -251,12 +261,16 @@ inline repair_plan plan_repair(placement_map const& map, replica_inventory const
  *  the map has a replacement for it. A slot without any readable copy stays as it is, and plan_repair
  *  lists it as lost. Pins by hand stay.
  *
+ *  The inventory forgets the copies of nodes that are not in the map, because a new node may get the
+ *  name of one that has left.
+ *
  *  Returns whether the map changed; then its epoch has grown by one. Throws as plan_repair, and leaves
  *  the map as it was. Complexity: O(slots * copies^2 + nodes log nodes), so report copies in batches.
  */
-inline bool update_owners(placement_map& map, replica_inventory const& inventory)
+inline bool update_owners(placement_map& map, replica_inventory& inventory)
 {
     detail::real_copies copies("update_owners", map, inventory);
+    inventory.remove_nodes_not_in(map);
     auto const needed = detail::copies_needed(map);
     placement_map::overrides holds;
     std::vector<owner_index> serving;
