@@ -523,6 +523,15 @@ TEST_CASE("slot_table: equal nodes differ by one slot at most, and a join takes 
     }
 }
 
+TEST_CASE("slot_table: weights may be very large", "[ring][core]")
+{
+    perdure::slot_table table;
+    table.add("a", 0x1p1020);
+    table.add("b", 0x3p1020);
+    CHECK(table.slots_of(table.index_of("a")) == 4096);
+    CHECK(table.slots_of(table.index_of("b")) == 3 * 4096);
+}
+
 TEST_CASE("slot_table: what is no table is refused", "[ring][core]")
 {
     for (std::uint32_t slots : {0u, 1u, 3u, 1000u, 1u << 25})

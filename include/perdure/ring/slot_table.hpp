@@ -255,7 +255,9 @@ private:
         std::size_t given = 0;
         for (auto n : order) {
             // The number of slots is a power of two: one rounding, in the division.
-            auto const share = detail::rounded(static_cast<double>(owners_.size()) * weight(n)) / detail::rounded(total);
+            // That comes first, because the product could overflow.
+            auto const share = detail::rounded(static_cast<double>(owners_.size()) *
+                                               detail::rounded(weight(n) / detail::rounded(total)));
             quota[n] = static_cast<std::size_t>(share);
             given += quota[n];
             // A share that is a whole number is not rounded up, whatever the node has had.
