@@ -33,7 +33,7 @@ struct movement_limits {
  *
  *  A core: you copy, it decides. Call start() until it gives nothing, and finish() as copies end:
  *  @code
- *      while (auto i = queue.start()) copy(queue.plan().moves[*i], [=](bool ok) { queue.finish(*i, ok); });
+ *      while (auto i = queue.start()) copy(queue.plan().moves[*i], [&queue, i](bool ok) { queue.finish(*i, ok); });
  *  @endcode
  *  A move that waits for a node does not hold back later ones of other nodes. No move is given twice
  *  unless it failed.
