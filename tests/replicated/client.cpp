@@ -720,6 +720,21 @@ TEST_CASE("client: one that the group has forgotten begins anew", "[replicated][
     }
 }
 
+TEST_CASE("client: a command succeeds after the group has forgotten all its sessions",
+          "[replicated][sim]")
+{
+    served s(1, [](replicated_options& o) { o.storage.sessions.clients = 64; });
+    client idle(s.outside(), s.options()), busy(s.outside(), s.options());
+    for (auto* const c : {&idle, &busy}) {
+        for (int i = 0; i != 64; ++i)
+            c->async_execute(1, [](error_code ec, std::uint64_t) { CHECK(!ec); });
+        s.machines.run_for(2s);
+    }
+    auto const begun = s.machines.now();
+    CHECK(s.wait(idle.async_execute(2)) == result(129));
+    CHECK(s.machines.now() - begun < 200ms);
+}
+
 TEST_CASE("client: a late copy of its first command has no effect after its session",
           "[replicated][sim]")
 {

@@ -170,7 +170,7 @@ private:
     }
 
     /// Whether the call ends with this error. It may replace the error.
-    static bool is_final(call& c, error_code& ec)
+    bool is_final(call& c, error_code& ec)
     {
         // A member that has loaded a snapshot meanwhile knows the result when it is asked again.
         if (ec == errc::timed_out ||
@@ -183,7 +183,7 @@ private:
             return false;
         }
         if (ec == errc::session_expired && c.session && !in_doubt(c)) {
-            c.session.reset();
+            c.session = new_session(); // The idle ones are older, so they may have expired too.
             return false;
         }
         // These two errors hold for all attempts.
@@ -208,10 +208,11 @@ private:
         return 0;
     }
 
+    client_command new_session() { return {++last_client_, 1}; }
     client_command next_session()
     {
         if (idle_sessions_.empty())
-            return {++last_client_, 1};
+            return new_session();
         auto const last = idle_sessions_.back();
         idle_sessions_.pop_back();
         return {last.client, last.sequence + 1};
