@@ -21,6 +21,7 @@
 
 #include <algorithm>
 #include <array>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -541,6 +542,36 @@ TEST_CASE("peer_link: closing writes what waits", "[replicated][sim]")
     error_code ec;
     g[1].open(ec);
     CHECK(ec == errc::already_open);
+}
+
+TEST_CASE("peer_link: a receiver with a full queue gets all messages before a close",
+          "[replicated][sim]")
+{
+    group g(2);
+    auto o = g.options(2);
+    o.unread_bytes_max = 100;
+    g.start(1);
+    g.start(name(2), o);
+    g.c.run_for(1s);
+    REQUIRE(!g[1].try_send(2, text(200'000))); // It makes the read buffer grow.
+    g.c.run_for(1s);
+    REQUIRE(g.read(2).size() == 1);
+    int received = 0;
+    std::function<void(error_code, peer_message const&)> next = [&](error_code ec,
+                                                                    peer_message const&) {
+        if (ec)
+            return;
+        ++received;
+        g[2].async_receive(next);
+    };
+    g[2].async_receive(next);
+    for (int i = 0; i != 100; ++i)
+        REQUIRE(!g[1].try_send(2, text(200)));
+    std::optional<error_code> closed;
+    g[1].async_close([&](error_code ec) { closed = ec; });
+    g.c.run_for(1s);
+    CHECK(closed == error_code());
+    CHECK(received == 100);
 }
 
 TEST_CASE("peer_link: closing ends if the last connected peer is removed", "[replicated][sim]")

@@ -612,9 +612,13 @@ private:
             if (c->stage == stage::open && c->inbox.held() != c->charged_bytes)
                 enforce_budget(*c);
         }
+        // set_reading() resumes a paused connection, even if messages_end() calls it. A read from
+        // here could reach the end of the stream while messages are still in the buffer.
+        bool const is_paused = c->stage == stage::open && !is_reading_;
         if (any && listener_)
             listener_->messages_end();
-        read(c);
+        if (!is_paused)
+            read(c);
     }
 
     /// Counts a connection's incomplete messages, and drops connections until the rest fit.
