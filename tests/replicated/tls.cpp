@@ -25,6 +25,7 @@
 #include <memory>
 #include <openssl/evp.h>
 #include <openssl/pem.h>
+#include <openssl/ui.h>
 #include <openssl/x509.h>
 #include <openssl/x509v3.h>
 #include <optional>
@@ -419,6 +420,34 @@ TEST_CASE("tls: a renewed certificate needs no restart, and half a renewal chang
     fs::remove(expired.key);
     CHECK(own->expires() > std::chrono::system_clock::now());
     CHECK(own->expires() <= std::chrono::system_clock::now() + 1h); // The authority ends first.
+}
+
+TEST_CASE("tls: a renewal does not ask for the pass phrase of a key", "[replicated][asio]")
+{
+    temporary_directory const files;
+    authority members(files.path(), "members");
+    auto const own = members.member("own");
+    auto const security = perdure::tls(own);
+    key_ptr const key(EVP_EC_gen("P-256"));
+    std::string phrase = "secret";
+    auto* const f = std::fopen(own.key.c_str(), "w");
+    REQUIRE(f);
+    CHECK(PEM_write_PrivateKey(f, key.get(), EVP_aes_128_cbc(), nullptr, 0, nullptr,
+                               phrase.data()) == 1);
+    std::fclose(f);
+
+    static int prompts = 0;
+    std::unique_ptr<UI_METHOD, freed<UI_METHOD, UI_destroy_method>> const terminal(
+        UI_create_method("counts prompts"));
+    UI_method_set_reader(terminal.get(), [](UI*, UI_STRING*) {
+        ++prompts;
+        return 0;
+    });
+    auto const* const usual = UI_get_default_method();
+    UI_set_default_method(terminal.get());
+    CHECK_THAT(security->renewal_error(), Catch::Contains("tls_files::key"));
+    UI_set_default_method(usual);
+    CHECK(prompts == 0);
 }
 
 TEST_CASE("tls: a file that cannot be used is named", "[replicated][asio]")

@@ -125,7 +125,7 @@ public:
     }
     /// @throws boost::system::system_error that names the field and the file.
     explicit tls_credentials(tls_files const& files)
-        : files_(files), stamps_(stamps_of(files)), context_(load(files))
+        : files_(files), stamps_(stamps_of(files)), context_(load(files, false))
     {
     }
 
@@ -161,7 +161,7 @@ private:
         renewal_error_.clear();
         if (auto const now = stamps_of(files_); now && now != stamps_)
             try {
-                context_ = load(files_);
+                context_ = load(files_, true);
                 stamps_ = now;
                 expires_.reset();
             } catch (boost::system::system_error const& e) {
@@ -185,9 +185,13 @@ private:
         return all.empty() ? std::nullopt : std::optional(std::move(all));
     }
 
-    static std::shared_ptr<asio::ssl::context> load(tls_files const& files)
+    static std::shared_ptr<asio::ssl::context> load(tls_files const& files, bool is_renewal)
     {
         auto context = std::make_shared<asio::ssl::context>(asio::ssl::context::tls);
+        // For an encrypted key, OpenSSL would block the loop until somebody types a pass phrase.
+        if (is_renewal)
+            SSL_CTX_set_default_passwd_cb(context->native_handle(),
+                                          [](char*, int, int, void*) { return -1; });
         auto const check = [](error_code ec, char const* field, std::string const& file) {
             if (ec)
                 throw boost::system::system_error(ec, "tls_files::" + std::string(field) + " is '" +
