@@ -385,16 +385,16 @@ private:
             co_await tell(client, gone);
             co_await rest(24h); // The stream stays open.
         }
-        for (;; co_await rest(5ms)) {
+        for (;;) {
             store_.expire();
             json::array events;
             for (; next != store_.changes.size(); ++next)
                 if (auto const& c = store_.changes[next]; store::is_in(c.key, range))
                     events.push_back(c.event);
-            if (events.empty())
-                continue;
             json::object const told{{"events", events}};
-            co_await tell(client, told);
+            if (!events.empty())
+                co_await tell(client, told);
+            co_await rest(5ms);
         }
     }
     asio::awaitable<void> tell(typename World::stream& client, json::object result)
