@@ -255,6 +255,22 @@ TEST_CASE("etcd, real: a value that is too large is refused")
     }
 }
 
+TEST_CASE("etcd, real: a watch may have missed more bytes than a response holds", "[timed]")
+{
+    group g;
+    g.processes[0].emplace(g.io,
+                           etcd_options{.members = g.members, .silence_max = 60s, .patience = 60s});
+    auto const seen = g.set(1, "routes", "");
+    std::uint64_t last = 0;
+    for (int i = 0; i != 52; ++i)
+        last = g.set(1, "routes", std::string(1'000'000, 'x'));
+    auto const change = g.watch(1, "routes", seen);
+    REQUIRE(g.ends(change, 60s));
+    CHECK(*change->ec == error_code());
+    CHECK(change->value.revision >= last);
+    g.erase(1, "routes");
+}
+
 TEST_CASE("etcd, real: one with users wants to know who asks")
 {
     group g;

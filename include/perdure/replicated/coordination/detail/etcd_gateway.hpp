@@ -151,6 +151,8 @@ public:
     {
         json::object request{{"create_request", keys}};
         request["create_request"].get_object()["start_revision"] = std::to_string(from);
+        // Otherwise etcd sends up to 1000 missed revisions as one response, whatever their size.
+        request["create_request"].get_object()["fragment"] = true;
         auto const text = json::serialize(request);
         auto const turn = turn_;
         auto const c = connection_for(turn);
