@@ -449,6 +449,20 @@ TEST_CASE("etcd: a write without an answer does not return after an erasure", "[
         CHECK(write->value == revision);
 }
 
+TEST_CASE("etcd: a swap that the gateway cancels too late reports its effect", "[replicated][sim]")
+{
+    group g(15);
+    g.set(1, "other", "");
+    g.draw = [next = mishap::cancelled](unsigned) mutable {
+        return std::exchange(next, mishap::none);
+    };
+    auto const write = g.swap(1, "job", 0, "1");
+    REQUIRE(g.ends(write));
+    CHECK(!*write->ec);
+    CHECK(write->value != 0);
+    CHECK(write->value == g.get(2, "job").revision);
+}
+
 TEST_CASE("etcd: authentication may be turned on and off at any time", "[replicated][sim]")
 {
     group g(12, {.user = "app"});

@@ -48,6 +48,7 @@ enum class mishap : std::uint8_t {
     stale,  ///< A member that led before, and does not know better, renews leases without effect.
     learns, ///< A new member, which refuses all.
     full,   ///< The database has reached its quota.
+    cancelled, ///< It takes effect, and the gateway reports that it was cancelled.
 };
 
 /// The state that all members agree on. They share one disk, so no leader is needed.
@@ -348,6 +349,8 @@ private:
             } else {
                 a = store_.handle(path, q);
             }
+            if (wrong == mishap::cancelled)
+                a = {499, {{"message", "context canceled"}, {"code", 1}}};
             if (wrong == mishap::lost)
                 co_return;
             http::response<http::string_body> response(static_cast<http::status>(a.status), 11);

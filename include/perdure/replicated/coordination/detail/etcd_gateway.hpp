@@ -366,7 +366,7 @@ private:
         c.answer() = {}; // An idle connection keeps no large body.
         // Any other status means that the request was refused without effect.
         if (lost || (status == 200 && reply.ec) ||
-            ((status >= 500 || status == 408) && reply.ec == condition::transient))
+            (may_be_interrupted(status) && reply.ec == condition::transient))
             reply.may_have_applied = true;
     }
 

@@ -188,6 +188,13 @@ inline bool is_authentication_off(json::object const& body)
     return text_in(body, "message").ends_with("authentication is not enabled");
 }
 
+/// Whether a status may follow a request that was interrupted, and so may have taken effect. For a
+/// cancelled request, older gateways send 408, and newer ones 499.
+inline bool may_be_interrupted(unsigned status)
+{
+    return status >= 500 || status == 408 || status == 499;
+}
+
 /// The error code for a status other than 200. With condition::transient, another try or another
 /// member may succeed.
 inline error_code error_of_etcd(unsigned status, json::object const& body)
@@ -225,7 +232,7 @@ inline error_code error_of_etcd(unsigned status, json::object const& body)
     default:
         if (status == 401 || status == 403) // From a proxy.
             return make_error_code(errors::permission_denied);
-        return status >= 500 || status == 429 || status == 408
+        return may_be_interrupted(status) || status == 429
                    ? make_error_code(errc::unavailable)
                    : make_error_code(errors::protocol_error);
     }
