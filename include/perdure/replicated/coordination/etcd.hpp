@@ -81,7 +81,9 @@ struct etcd_options {
  *                      revision is below one that this process has seen; the change may have been
  *                      made. This error ends when etcd reaches that revision again. OpenSSL's
  *                      errors: the TLS handshake fails with every member. wrong_cluster: all
- *                      addresses lead to a different etcd than the one that answered first.
+ *                      addresses lead to a different etcd than the one that answered first. After
+ *                      no_space the change may have been made, because etcd applies the write that
+ *                      exceeds its quota.
  *  @par Thread safety  async_ functions: any thread. All others, and destruction: on its executor, which
  *                      must be a strand if several threads run the loop.
  *
