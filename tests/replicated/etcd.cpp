@@ -463,6 +463,19 @@ TEST_CASE("etcd: a swap that the gateway cancels too late reports its effect", "
     CHECK(write->value == g.get(2, "job").revision);
 }
 
+TEST_CASE("etcd: a watch moves on from a member that refuses it", "[replicated][sim]")
+{
+    group g(16);
+    auto const revision = g.set(1, "a", "1");
+    g.stored.refused_watches = GENERATE(1U, 100U);
+    bool const all_refuse = g.stored.refused_watches != 1;
+    auto const change = g.watch(1, "a", revision);
+    g.run_for(1s);
+    g.set(2, "a", "2");
+    REQUIRE(g.ends(change));
+    CHECK(change->ec->failed() == all_refuse);
+}
+
 TEST_CASE("etcd: authentication may be turned on and off at any time", "[replicated][sim]")
 {
     group g(12, {.user = "app"});

@@ -70,7 +70,8 @@ public:
     std::vector<change> changes{};
     std::string token{}; ///< That its user gets by signing in. Empty: it has no users.
     unsigned sign_ins = 0;
-    std::uint64_t ttl_min = 2; ///< In seconds, as with etcd's default election timeout.
+    unsigned refused_watches = 0; ///< A broken proxy answers so many watches with 404.
+    std::uint64_t ttl_min = 2;    ///< In seconds, as with etcd's default election timeout.
 
     /// Like etcd 3.4.23, it also drops an erasure at that very revision.
     void compact(std::uint64_t up_to)
@@ -321,8 +322,10 @@ private:
             std::string const path(request.target());
             auto const q = json::parse(request.body()).as_object();
             bool const known = request["Authorization"] == store_.token;
-            if (path == "/v3/watch")
+            if (path == "/v3/watch" && store_.refused_watches == 0)
                 co_return co_await watch(std::move(client), object_in(q, "create_request"), known);
+            if (path == "/v3/watch")
+                --store_.refused_watches;
             auto const wrong = draw_(path);
             store::answer a;
             if (wrong == mishap::learns) {

@@ -317,11 +317,12 @@ private:
         for (bool refused = false;;) {
             auto event = co_await etcd_.next_event(keys, from, wanted);
             bool const was_refused =
-                std::exchange(refused, event.ec == boost::system::errc::permission_denied);
+                std::exchange(refused, event.ec == boost::system::errc::permission_denied ||
+                                           etcd_gateway::is_member_specific(event.ec));
             if (event.ec == condition::transient ? give_up() : !refused || was_refused)
                 co_return event;
-            // The member may be partitioned, or the token may have expired. The probe finds a
-            // connected member, and renews the token.
+            // The member may be partitioned or broken, or the token may have expired. The probe
+            // finds a member that works, and renews the token.
             auto const ec = co_await probe(keys);
             if (ec && ec != condition::transient) {
                 event.ec = ec;

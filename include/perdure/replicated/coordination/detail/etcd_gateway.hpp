@@ -188,6 +188,13 @@ public:
         co_return reply;
     }
 
+    /// Whether an error may be specific to one member, or to a proxy in front of it.
+    static bool is_member_specific(error_code ec)
+    {
+        return is_tls_error(ec) || ec == errc::malformed ||
+               ec == boost::system::errc::protocol_error;
+    }
+
     /// Moves to the next member, because the current one has stale information.
     void fail_over() { fail_over(turn_); }
 
@@ -245,12 +252,6 @@ private:
     static bool is_tls_error(error_code ec)
     {
         return ec.category().name() == std::string_view("asio.ssl");
-    }
-    /// Whether an error may be specific to one member, or to a proxy in front of it.
-    static bool is_member_specific(error_code ec)
-    {
-        return is_tls_error(ec) || ec == errc::malformed ||
-               ec == boost::system::errc::protocol_error;
     }
     static error_code translate_error(connection const& c, error_code ec)
     {
