@@ -3,10 +3,12 @@
 
 #include "support/catch.hpp"
 #include "workflow/shop.hpp"
+#include <perdure/workflow/replicated_workflows.hpp>
 #include <perdure/workflow/workflows.hpp>
 
 #include <cstddef>
 #include <map>
+#include <memory>
 #include <stdexcept>
 #include <string>
 
@@ -198,5 +200,64 @@ TEST_CASE("workflow: an empty id does not repeat a change at each start", "[work
         CHECK(s.now()->state<accounts>().all.at("a") == 100);
         CHECK(s.now()->list().at(0).parked.starts_with("its id is empty"));
         s.crash();
+    }
+}
+
+TEST_CASE("workflow: a reference to a kept state survives a snapshot from the leader",
+          "[workflow][sim]")
+{
+    using member = basic_replicated_workflows<world>;
+    simulation::cluster machines(1);
+    std::map<member_id, std::weak_ptr<member>> flows;
+    for (member_id id = 1; id <= 3; ++id)
+        machines.add("m" + std::to_string(id), [&, id](world const& w) {
+            replicated_options group{.directory = "orders", .self = id};
+            for (member_id i = 1; i <= 3; ++i)
+                group.members.push_back(
+                    {i, machines.address("m" + std::to_string(i)).to_string() + ":7000"});
+            group.consensus.bytes_kept = 1000;
+            group.storage.snapshot_every_bytes = 10'000;
+            group.storage.log.segment_bytes = 65536;
+            workflow_options o;
+            o.wall_clock = [&] { return (machines.now() + 1s).count(); };
+            auto f = std::make_shared<member>(w, std::move(group), std::move(o));
+            f->keep<accounts, transfer, deposit>("accounts");
+            f->async_open([](error_code ec, workflow_report const&) { CHECK(!ec); });
+            flows[id] = f;
+            return f;
+        });
+    machines.run_for(3s);
+    auto const leader = flows[1].lock()->status().leader, away = leader % 3 + 1;
+    std::string const name(4000, 'a');
+    auto const pay_in = [&](int times) {
+        for (int i = 0; i != times; ++i) {
+            flows[leader].lock()->async_apply<accounts>(deposit{name, 1})([](error_code) {});
+            machines.run_for(100ms);
+        }
+    };
+    pay_in(1);
+    auto const& held = flows[away].lock()->state<accounts>();
+    machines.isolate("m" + std::to_string(away));
+    pay_in(200);
+    machines.heal();
+    machines.run_for(10s);
+    REQUIRE(&held == &flows[away].lock()->state<accounts>());
+    CHECK(held.all.at(name) == 201);
+}
+
+TEST_CASE("workflow: a reference to a kept state shows what the opening loads", "[workflow][sim]")
+{
+    static accounts const* held = nullptr;
+    shop s([](sim_workflows& f) {
+        add_accounts(f);
+        held = &f.state<accounts>();
+    });
+    s.adjust = [](workflow_options& o) { o.storage.snapshot_every_bytes = 1; };
+    for (long start = 1; start != 4; ++start) {
+        s.now()->async_apply<accounts>(deposit{"a", 1})([](error_code) {});
+        s.machines.run_for(1s);
+        s.crash();
+        REQUIRE(held == &s.now()->state<accounts>());
+        CHECK(held->all.at("a") == start);
     }
 }

@@ -136,7 +136,8 @@ public:
         engine_->keep(detail::own_state_type_of<State, Commands...>(std::move(name)));
     }
 
-    /// The state after the last change that is on disk. @throws std::logic_error if none of this type is kept.
+    /// The state after the last change that is on disk. The reference stays valid until the
+    /// workflows are closed. @throws std::logic_error if none of this type is kept.
     template <class State>
     State const& state() const
     {

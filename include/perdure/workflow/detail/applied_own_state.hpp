@@ -52,16 +52,15 @@ public:
         ar << type_.types.state_version;
         state_.value().save(ar);
     }
+    /// Only for a state that has had no command.
     void load(portable_iarchive& ar)
     {
         std::uint16_t version = 0;
         ar >> version;
-        durable_image image{};
-        image.loaded = new_states(type_.types, state_use::incoming);
-        image.loaded->load(ar, version, false);
-        state_.load(std::move(image), 1);
-        state_.release_replaced();
+        state_.value().load(ar, version, false);
     }
+    /// Takes the value of a state that was just made or loaded. value() keeps its address.
+    void take(applied_own_state& other) { state_.value().take(other.state_.value()); }
 
 private:
     own_state_type type_;

@@ -137,7 +137,13 @@ public:
     {
         auto& o = static_cast<workflow_state&>(other);
         std::swap(journals, o.journals); // The engine destroys `other` beside the loop.
-        std::swap(own_, o.own_);
+        // The program may hold references to its states, so only their values are replaced.
+        for (auto const& type : program_->home->own_states) {
+            bool const has_changed = o.own_.contains(type.name);
+            to_change(type.name).take(o.to_change(type.name));
+            if (!has_changed)
+                unchanged_.insert(own_.extract(type.name));
+        }
         ++replacements_;
     }
     std::uint64_t digest() const override
