@@ -261,3 +261,50 @@ TEST_CASE("workflow: a reference to a kept state shows what the opening loads", 
         CHECK(held->all.at("a") == start);
     }
 }
+
+namespace {
+
+/// Its type refuses to load a negative amount, and to save 0.
+struct checked_amount {
+    long cents = 1;
+    template <class Archive>
+    void serialize(Archive& archive, unsigned)
+    {
+        archive& cents;
+        if (Archive::is_loading::value ? cents < 0 : cents == 0)
+            throw std::invalid_argument("a bad amount");
+    }
+};
+struct checked_till {
+    long cents = 0;
+    void apply(checked_amount const& by) { cents += by.cents; }
+    void serialize(auto& archive, unsigned) { archive& cents; }
+};
+
+workflow<void> ring_up_twice(steps& run, long undo, long second)
+{
+    co_await run.apply<checked_till, checked_amount>(5).undo_by<checked_till, checked_amount>(undo);
+    co_await run.apply<checked_till, checked_amount>(second);
+}
+
+void add_checked_till(sim_workflows& f)
+{
+    f.add("ring up", 1, ring_up_twice);
+    f.keep<checked_till, checked_amount>("till");
+}
+
+} // namespace
+
+TEST_CASE("workflow: a change that cannot be loaded fails only its step or call", "[workflow][sim]")
+{
+    shop s(add_checked_till);
+    error_code refusal;
+    s.now()->async_apply<checked_till, checked_amount>(-1)([&](error_code ec) { refusal = ec; });
+    s.now()->async_start("1", ring_up_twice, 2, -1)(ignore);
+    s.machines.run_for(1s);
+    CHECK(refusal == errc::cannot_encode);
+    s.crash();
+    CHECK(s.result("1").error() ==
+          "'change till' failed: its command's type cannot load what it has saved");
+    CHECK(s.now()->state<checked_till>().cents == 7);
+}

@@ -13,6 +13,7 @@
 #include <perdure/snapshot/portable_iarchive.hpp>
 #include <perdure/snapshot/portable_oarchive.hpp>
 #include <perdure/workflow/journal.hpp>
+#include <perdure/world/detail/explained.hpp>
 
 #include <boost/system/system_error.hpp>
 
@@ -40,8 +41,9 @@ struct own_command_type {
     std::unique_ptr<any_command> (*make)() = nullptr;
     /// An archive of the result of such a command, after it was applied. May throw.
     std::vector<std::byte> (*result)(any_command const&) = nullptr;
-    /// Throws errc::unsupported_version if a change sets a field that this program lacks.
-    void (*check_fields)(workflow_change const&) = nullptr;
+    /// Throws errc::cannot_encode if a change cannot be loaded, and errc::unsupported_version if it
+    /// sets a field that this program lacks. In the log, either would fail every opening.
+    void (*check_change)(workflow_change const&) = nullptr;
 };
 
 /// A state that the program keeps with the journals of its workflows, as the program declared it.
@@ -82,7 +84,7 @@ public:
     {
         return {typeid(Command),  &forms_of<State, Command, codec>,
                 &write_for,       [] { return std::unique_ptr<any_command>(new own_command); },
-                &archived_result, &check_fields};
+                &archived_result, &check_change};
     }
 
     void apply(any_state& state, apply_info const&) override
@@ -108,16 +110,17 @@ private:
             return {};
     }
 
-    static void check_fields(workflow_change const& c)
+    static void check_change(workflow_change const& c)
     {
         auto const* known = versioned_class::newest;
         while (known && !known->add_fields)
             known = known->next;
-        if (!known) // Programs without a schema do not pay for the check.
-            return;
         auto const decoded_command = codec::decode(c.bytes, c.version);
         if (!decoded_command)
-            refuse_change(c);
+            throw boost::system::system_error(
+                explained(errc::cannot_encode, "the command's type cannot load what it has saved"));
+        if (!known) // Programs without a schema do not pay for the second check.
+            return;
         memory_sink unused;
         command_archives().encode(*decoded_command, unused);
     }

@@ -213,6 +213,8 @@ public:
             attempts_.on_recorded(key, !ec);
         if (t.why == purpose::change && ec == errc::unsupported_version)
             return wait_for_members(t.of);
+        if (t.why == purpose::change && ec == errc::cannot_encode)
+            return write_failure(t.of, "its command's type cannot load what it has saved");
         // The outcome is unknown. A new epoch continues from the journals, and fences the command.
         if (ec && t.why != purpose::notice && t.of.epoch == epoch_)
             resign();

@@ -557,7 +557,7 @@ private:
     bool is_fatal(error_code ec) const
     {
         return ec && !is_too_large(ec) && ec != errc::closed && ec != errc::unsupported_version &&
-               has_core() && !journals_->is_shared();
+               ec != errc::cannot_encode && has_core() && !journals_->is_shared();
     }
 
     /// The core's command. If too much waits for the group, it is submitted again later.

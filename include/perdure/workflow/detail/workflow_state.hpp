@@ -269,7 +269,7 @@ public:
             throw boost::system::system_error(make_error_code(errc::unsupported_version),
                                               "the journals have format 1");
         if (auto const& change = this->command->change; this->command->what == kind::change)
-            program->own_state(change.state).commands.at(change.command).check_fields(change);
+            program->own_state(change.state).commands.at(change.command).check_change(change);
         bool const converts = readers && this->command->what == kind::change;
         if (format_ == this->command->format && !converts)
             return Command::append_to(record, readers, version);
