@@ -308,3 +308,14 @@ TEST_CASE("workflow: a change that cannot be loaded fails only its step or call"
           "'change till' failed: its command's type cannot load what it has saved");
     CHECK(s.now()->state<checked_till>().cents == 7);
 }
+
+TEST_CASE("workflow: an undo whose command cannot be saved parks only its workflow",
+          "[workflow][sim]")
+{
+    shop s(add_checked_till);
+    s.now()->async_start("1", ring_up_twice, 0, 0)(ignore);
+    s.now()->async_start("2", ring_up_twice, 1, 1)(ignore);
+    CHECK(!s.result("2").failed());
+    s.crash();
+    CHECK(s.report.parked.at(0).parked == "an undo cannot begin: a bad amount");
+}

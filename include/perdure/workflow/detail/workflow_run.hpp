@@ -11,6 +11,7 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <exception>
 #include <functional>
 #include <iterator>
 #include <map>
@@ -456,6 +457,18 @@ private:
         undo_next();
     }
 
+    /// This copies or encodes the program's values outside the coroutine. An exception would leave
+    /// the event loop, and again in every replay.
+    static void ask_for(step_undo const& undo)
+    try {
+        undo.ask();
+    } catch (workflow_diverged const&) {
+        throw;
+    } catch (...) {
+        throw workflow_diverged("an undo cannot begin: " +
+                                failed_entry(std::current_exception()).error);
+    }
+
     /// Steps under way end first. Then the steps are undone, the last one first.
     void undo_next()
     {
@@ -475,7 +488,7 @@ private:
         auto const undo = steps_.undos_.extract(last->second);
         BOOST_ASSERT(!undo.empty());
         to_undo_.erase(last);
-        undo.mapped().ask();
+        ask_for(undo.mapped());
         undoing_ = steps_.order_.back().get();
         undoing_->work->undoes = key_of(*undo.key());
         undoing_->work->comes_last = !undo.key()->is_change;
