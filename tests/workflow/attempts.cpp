@@ -593,14 +593,12 @@ TEST_CASE("workflow: no timer outlives its round", "[workflow][sim]")
 TEST_CASE("workflow: cancelled waits for a result do not pile up", "[workflow][sim]")
 {
     shop s([](sim_workflows&) {});
-    workflow_journals journals;
-    journals.apply({.what = workflow_command::kind::begin, .id = "1"});
     detail::result_waiters waiters;
     std::vector<detail::waiting<workflow_result>> all;
     for (int i = 0; i != 200; ++i) {
         all.push_back(detail::make_waiting<workflow_result>(
             [](error_code, workflow_result const&) {}, out->here->get_executor()));
-        waiters.add(journals, "1", all.back());
+        waiters.add("1", all.back());
         if (i != 0)
             all.back()->cancel_all();
     }

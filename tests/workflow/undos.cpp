@@ -11,6 +11,7 @@
 #include <algorithm>
 #include <chrono>
 #include <map>
+#include <optional>
 #include <stdexcept>
 #include <string>
 #include <utility>
@@ -294,3 +295,43 @@ TEST_CASE("workflow: one whose result was too large is parked if a new program c
 }
 
 } // namespace
+
+namespace {
+
+void fail_without_text()
+{
+    throw std::runtime_error("");
+}
+workflow<void> never_undone(steps& run)
+{
+    co_await run("step", [] {}).undo("undo", fail_without_text);
+    throw std::runtime_error("no");
+}
+
+} // namespace
+
+TEST_CASE("workflow: calls before the end of the opening deny no workflow", "[workflow][sim]")
+{
+    shop s([](sim_workflows& f) { f.add("never undone", 1, never_undone); });
+    s.now()->async_start("1", never_undone)(ignore);
+    s.machines.run_for(1s);
+    s.now()->async_terminate("1", "enough", ignore);
+    s.now()->async_close([](error_code) {});
+    s.machines.run_for(1s);
+
+    sim_workflows flows(*out->here, {.directory = "orders", .wall_clock = [] { return 1; }});
+    std::map<std::string, error_code> ends;
+    auto const note = [&](char const* call) {
+        return [&ends, call](error_code ec, auto const&) { ends[call] = ec; };
+    };
+    flows.async_result("1", note("too early"));
+    flows.async_open(note("open"));
+    flows.async_result("1", note("known"));
+    flows.async_result("2", note("unknown"));
+    flows.async_give_up("1", "undo", note("give up"));
+    s.machines.run_for(1s);
+    CHECK(ends.at("too early") == errc::closed);
+    CHECK(!ends.at("known"));
+    CHECK(ends.at("unknown") == errc::result_forgotten);
+    CHECK(ends.at("give up") == errc::closed);
+}

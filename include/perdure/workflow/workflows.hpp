@@ -392,7 +392,7 @@ public:
             std::forward<Token>(token));
     }
 
-    /** Waits until a workflow has ended.
+    /** Waits until a workflow has ended. On one machine, a call during the opening waits for that.
      *
      *  @par Completion signature        void(error_code, workflow_result)
      *  @par Errors                      result_forgotten: there is none of this id, or it ended

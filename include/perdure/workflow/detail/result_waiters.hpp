@@ -22,14 +22,14 @@ namespace perdure::detail {
 /// The callers of async_result. A result is reported only for a workflow that no longer lives.
 class result_waiters {
 public:
-    void add(workflow_journals const& journals, std::string const& id, waiting<workflow_result> who)
+    /// Call check() afterwards, or check_all() when the journals are complete.
+    void add(std::string const& id, waiting<workflow_result> who)
     {
         if (waiters_.size() >= sweep_at_) { // A cancelled caller leaves an empty queue.
             std::erase_if(waiters_, [](auto const& w) { return w.second.who->empty(); });
             sweep_at_ = 2 * waiters_.size() + 16;
         }
         waiters_.emplace(id, waiter{std::move(who)});
-        check(journals, id);
     }
 
     /// The workflow has just ended. One batch of commands may end so many others that the journals

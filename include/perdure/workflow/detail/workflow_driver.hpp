@@ -225,7 +225,7 @@ public:
 
     void give_up(std::string id, std::string const& step, waiting<bool> who) override
     {
-        if (auto const ec = refusal())
+        if (auto const ec = group_ ? refusal() : life_.refusal()) // It needs whole journals.
             return who->complete_all(ec, false);
         if (!journals_->is_shared())
             return give_up_now(id, step, who);
@@ -241,7 +241,7 @@ public:
 
     void result(std::string id, waiting<workflow_result> who) override
     {
-        if (!journals_)
+        if (!journals_ || (life_.is(phase::initial) && !journals_->is_shared()))
             return who->complete_all(errc::closed, {});
         if (!journals_->is_shared() || journal_of(state(), id) || state().ended().contains(id))
             return wait_for_end(id, who);
@@ -738,7 +738,9 @@ private:
         if (auto const ec = life_.is(phase::closed) ? error_code(errc::closed) : life_.failure();
             ec && (life_.is(phase::closed) || !state().ended().contains(id)))
             return who->complete_all(ec, {});
-        results_.add(state(), id, who);
+        results_.add(id, who);
+        if (!life_.is(phase::opening)) // The replay may not have reached this id.
+            results_.check(state(), id);
     }
 
     workflow_options options_;
