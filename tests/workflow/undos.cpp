@@ -335,3 +335,17 @@ TEST_CASE("workflow: calls before the end of the opening deny no workflow", "[wo
     CHECK(ends.at("unknown") == errc::result_forgotten);
     CHECK(ends.at("give up") == errc::closed);
 }
+
+TEST_CASE("workflow: an undo that fails without a text is listed, and can be given up",
+          "[workflow][sim]")
+{
+    shop s([](sim_workflows& f) { f.add("never undone", 1, never_undone); });
+    s.now()->async_start("1", never_undone)(ignore);
+    s.machines.run_for(1min);
+    CHECK(s.now()->list().at(0).failing.size() == 1);
+    std::optional<bool> found;
+    s.now()->async_give_up("1", "undo", [&](error_code, bool b) { found = b; });
+    s.until([&] { return found.has_value(); });
+    REQUIRE(*found);
+    CHECK(s.result("1").error() == "no; undoing it, 'undo' failed: an exception");
+}

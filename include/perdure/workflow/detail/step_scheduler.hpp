@@ -213,6 +213,8 @@ protected:
     void write_failed_attempt(step_ref const& of, std::string error, std::int64_t next)
     {
         bool const is_shortest = error == error_too_large;
+        if (error.empty()) // Only the text tells a failed attempt from the marker of once().
+            error = "an exception";
         out_.write(
             kind::attempt,
             {.why = purpose::failed_attempt, .of = of, .time = next, .is_shortest = is_shortest},
