@@ -908,3 +908,22 @@ TEST_CASE("retry: reference parameters stay valid until the attempt ends", "[ret
     finish(bank.async_call(&ticket_office::use, &office, &s, 7, std::cref(s)));
     CHECK(bank.counters().succeeded == 3);
 }
+
+TEST_CASE("retry: a call after its deadline reaches neither service nor breaker", "[retry][sim]")
+{
+    service s;
+    s.replies = {{1ms}};
+    sim_retry bank(*s.here, {});
+    auto const passed = s.here->now();
+    s.machines.run_for(1ms);
+    for (int i = 0; i != 30; ++i) {
+        auto const r = call(s, bank.with({.deadline = passed}));
+        s.machines.run_for(10ms);
+        CHECK(r->ec == errc::timed_out);
+    }
+    CHECK(s.calls() == 0);
+    CHECK(bank.counters().refused == 30);
+    auto const r = call(s, bank);
+    s.machines.run_for(10ms);
+    CHECK(r->ec == error_code());
+}

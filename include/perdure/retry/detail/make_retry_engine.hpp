@@ -168,6 +168,9 @@ private:
     /// `posted`: we are not inside the function that began the call.
     void start(retry_call& c, bool posted)
     {
+        // The attempt would be cancelled at once, and would count against the service.
+        if (now_ >= c.options.deadline)
+            return refuse(c, kind::no_time, errc::timed_out, posted);
         if (options_.per_second != 0) {
             auto const wait = rate_.wait(now_);
             if (wait > options_.wait_longest || after(now_, wait) >= c.options.deadline)
