@@ -927,3 +927,16 @@ TEST_CASE("retry: a call after its deadline reaches neither service nor breaker"
     s.machines.run_for(10ms);
     CHECK(r->ec == error_code());
 }
+
+TEST_CASE("retry: a call continues although on_event throws", "[retry][sim]")
+{
+    service s;
+    s.replies = {{1ms, asio::error::connection_refused}, {1ms}};
+    retry_options o;
+    o.on_event = [](retry_event const&) { throw std::length_error("the log is full"); };
+    sim_retry bank(*s.here, o);
+    auto const r = call(s, bank);
+    CHECK_THROWS_AS(s.machines.run_for(1s), std::length_error);
+    s.machines.run_for(1s);
+    CHECK(r->ec == error_code());
+}

@@ -49,6 +49,7 @@ struct retry_options {
     /// The retry predicate, which classifies errors. If it is empty, perdure::judge is used.
     std::function<verdict(error_code)> judge{};
     /// Called for each retry, and with the reason when there is none. It costs nothing if empty.
+    /// If it throws, the call continues, and the exception leaves the event loop in a later turn.
     std::function<void(retry_event const&)> on_event{};
 };
 

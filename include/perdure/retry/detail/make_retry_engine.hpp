@@ -20,6 +20,7 @@
 #include <algorithm>
 #include <cstddef>
 #include <deque>
+#include <exception>
 #include <utility>
 #include <vector>
 
@@ -503,7 +504,12 @@ private:
             bool before;
             ~restore() { flag = before; }
         } const guard{in_on_event_, std::exchange(in_on_event_, true)};
-        options_.on_event(e);
+        try {
+            options_.on_event(e);
+        } catch (...) { // From here, it would leave the call with neither an attempt nor an end.
+            run_on(executor_,
+                   [thrown = std::current_exception()] { std::rethrow_exception(thrown); });
+        }
     }
 
     void take_slot(retry_call& c)
