@@ -75,6 +75,15 @@ TEST_CASE("redundant_k_of_n: different units share the common cause of the best"
         WithinRel(redundant_k_of_n(2, 3, unavailability(0.01)).beta_10_percent.value(), 1e-13));
 }
 
+TEST_CASE("redundant_k_of_n: a common cause does not improve the worse units", "[availability]")
+{
+    std::vector<unavailability> const units = {unavailability(0.01), unavailability(0.01),
+                                               unavailability(1e-6)};
+    auto const r = redundant_k_of_n(2, units);
+    CHECK(r.beta_1_percent > r.independent);
+    CHECK_THAT(r.beta_10_percent.value(), WithinRel(r.independent.value() + 1e-7, 1e-4));
+}
+
 TEST_CASE("flexible_quorums: must intersect", "[availability]")
 {
     auto const q = flexible_quorums(5, 2, 4, unavailability(0.01));

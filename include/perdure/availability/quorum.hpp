@@ -47,12 +47,13 @@ constexpr redundant with_common_cause(double common, System system)
     return {system(1.0), at(0.01), at(0.1)};
 }
 
-inline std::vector<unavailability> scaled(std::span<unavailability const> units, double factor)
+/// The units' own causes. Precondition: no unit's unavailability is below `common`.
+inline std::vector<unavailability> without(std::span<unavailability const> units, double common)
 {
     std::vector<unavailability> result;
     result.reserve(units.size());
     for (auto u : units) {
-        result.emplace_back(u.value() * factor);
+        result.emplace_back(u.value() - common);
     }
     return result;
 }
@@ -82,11 +83,12 @@ constexpr redundant redundant_k_of_n(std::size_t k, std::size_t n, unavailabilit
     return detail::with_common_cause(
         unit.value(), [&](double own) { return k_of_n(k, n, unavailability(unit.value() * own)); });
 }
-/// `k` of different units.
+/// `k` of different units. The common cause is a share of the best unit's unavailability.
 inline redundant redundant_k_of_n(std::size_t k, std::span<unavailability const> units)
 {
-    return detail::with_common_cause(detail::common_of(units), [&](double own) {
-        return k_of_n(k, detail::scaled(units, own));
+    double const least = detail::common_of(units);
+    return detail::with_common_cause(least, [&](double own) {
+        return k_of_n(k, detail::without(units, (1 - own) * least));
     });
 }
 /// A majority of `n` equal units. An even number buys nothing: 4 nodes are less available than 3.
