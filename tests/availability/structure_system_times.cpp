@@ -186,6 +186,20 @@ TEST_CASE("mean_time_to_failure: rates may differ by any factor", "[availability
                WithinRel(harmonic, 1e-12));
 }
 
+TEST_CASE("mean_time_to_failure: thousands of parts in series", "[availability]")
+{
+    fault_tree tree;
+    std::vector<fault_tree::node> disks;
+    for (int i = 0; i < 2000; ++i) {
+        disks.push_back(tree.add_event(basic_event{std::to_string(i), chance(1, 0), 1e-6, 0}));
+    }
+    tree.any_of(disks);
+    CHECK_THAT(mean_time_to_failure(diagram(tree)), WithinRel(500.0, 1e-11));
+    tree.at_least(3, disks);
+    CHECK_THAT(mean_time_to_failure(diagram(tree)),
+               WithinRel(1e6 / 2000 + 1e6 / 1999 + 1e6 / 1998, 1e-11));
+}
+
 TEST_CASE("mean_time_to_failure: never, at once, and not at all", "[availability]")
 {
     auto const a = never_repaired("a", 1), never = never_repaired("never", 0);

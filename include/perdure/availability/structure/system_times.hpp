@@ -156,11 +156,10 @@ inline double mean_time_to_failure(diagram const& d)
                 break;
             }
         }
-        // Below: the terms fall as e^x.
+        // Below: the terms are at most e^x. With many parts in series, the first ones underflow.
         for (double x = first - step;; x -= step) {
-            double const add = term(x);
-            sum += add;
-            if (add <= 1e-18 * sum) {
+            sum += term(x);
+            if (std::exp(x) <= 1e-18 * sum) {
                 break;
             }
         }
