@@ -506,3 +506,22 @@ TEST_CASE("incidents: an end in the minute of the start is on the same day", "[a
     auto const x = tool::read_incidents("start,end\n2026-11-03 14:05:10,14:05").incidents.at(0);
     CHECK((x.end.value() - x.begin).count() == 0);
 }
+
+TEST_CASE("incidents: the list's clock may be ahead of this machine's", "[availability]")
+{
+    auto const now = sys_days(year(2026) / 11 / 3) + 8h;
+    CHECK(november("start,minutes\n2026-11-03 13:00,120\n", 99.9, now).down == 120min);
+    CHECK(november("start,minutes\n2026-11-03 13:00,30\n2026-11-03 12:00,\n", 99.9, now).down ==
+          90min);
+    // An expected end and a planned window prove nothing about the clock.
+    auto list = tool::read_incidents("start,minutes\n2026-11-03 07:50,120\n");
+    tool::add_maintenance(list, tool::read_incidents("start,minutes\n2026-11-03 20:00,5\n"));
+    CHECK(tool::report_period(list, 99.9, {year(2026) / 11}, now).down == 10min);
+
+    auto const is_utc = [](std::string const& title) {
+        return tool::read_incidents(title + ",end\n2026-11-03 13:00,14:00\n").zoned;
+    };
+    CHECK(is_utc("Start (UTC)"));
+    CHECK(is_utc("start_utc"));
+    CHECK_FALSE(is_utc("Start (UTC-5)"));
+}

@@ -192,6 +192,13 @@ public:
         return c != none && titles[c].has_word({"created", "opened", "resolved", "closed"});
     }
 
+    /// Whether a title such as "Start (UTC)" gives the zone of times that lack one.
+    [[nodiscard]] bool is_in_utc() const
+    {
+        auto title = lower(titles[begin].written);
+        title.erase(title.find_last_not_of(" )]") + 1);
+        return title.ends_with("utc") || title.ends_with("gmt");
+    }
     [[nodiscard]] bool is_end(std::size_t c) const
     {
         return std::ranges::any_of(

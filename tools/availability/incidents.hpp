@@ -249,6 +249,7 @@ private:
             throw text_error(line, in_quotes(text) +
                                        " is no date with a time of day; write 2026-11-03 14:05");
         }
+        t->zoned = t->zoned || columns_.is_in_utc();
         if (zoned_.value_or(t->zoned) != t->zoned) {
             throw text_error(line, in_quotes(text) + (t->zoned ? " has" : " lacks") +
                                        " a distance from UTC, unlike the times before it");

@@ -89,16 +89,36 @@ inline bool is_within(time_span const& span, std::vector<time_span> const& windo
     return window != windows.end() && window->first <= span.first;
 }
 
+/** The present by the list's clock. That is ahead of ours if an incident starts after `now`.
+ *  @throws text_error if it would be more than a day ahead
+ */
+inline time_point present_of(incident_list const& list, time_point now)
+{
+    auto const limit = now + std::chrono::days(1);
+    auto present = now;
+    for (auto const& x : list.incidents) {
+        if (x.planned || x.begin <= now) {
+            continue;
+        }
+        if (x.begin > limit) {
+            throw text_error(x.line, "the incident starts in the future");
+        }
+        present = std::max(present, std::min(x.end.value_or(x.begin), limit));
+    }
+    return present;
+}
+
 } // namespace detail
 
 /** Adds up the downtime of one period outside its maintenance windows. These do not shorten the budget.
- *  @param now      by the same clock as the list; incidents that last go on until then
- *  @throws std::invalid_argument if the period has not begun, or an incident lies ahead of `now`
+ *  @param now      by the list's clock, or up to a day behind it; incidents that last go on until then
+ *  @throws std::invalid_argument if the period has not begun, or an incident lies further ahead
  */
 inline period_report report_period(incident_list const& list, double percent, period when,
                                    time_point now)
 {
     using namespace std::chrono;
+    now = detail::present_of(list, now);
     time_point const begin = sys_days(when.first / 1);
     time_point const end = sys_days((when.first + months(when.months)) / 1);
     if (now < begin) {
@@ -121,9 +141,6 @@ inline period_report report_period(incident_list const& list, double percent, pe
     for (auto const& x : list.incidents) {
         if (x.planned) {
             continue;
-        }
-        if (x.begin > now + days(1)) { // clocks of two places differ by less
-            throw text_error(x.line, "the incident starts in the future");
         }
         r.latest = std::max(r.latest.value_or(x.begin), x.begin);
         if (auto const span = clipped(x);
