@@ -36,6 +36,8 @@ perdure_tool_run(curve "<polyline.*</svg>" --svg curve ${tool_availability_model
 perdure_tool_run(importance "share of the unavailability.*</svg>" --svg importance ${tool_availability_models}/data_loss.txt)
 perdure_tool_run(tree "AND.*</svg>" --svg structure ${tool_availability_models}/data_loss.txt)
 perdure_tool_run(open_psa "unavailability   0\\.074\n" ${tool_availability_models}/two_sets.xml)
+perdure_tool_run(part "three_tiers, network.*unavailability   6\\.39898e-09\n" --top network ${tool_availability_models}/three_tiers.txt)
+perdure_tool_run(no_part "no formula 'lan'" --top lan ${tool_availability_models}/three_tiers.txt)
 perdure_tool_run(usage "which model\\?")
 
 perdure_tool_run(month "yes: 99\\.9 % is met in November 2026, with 31\\.0 min down of 43\\.2 min allowed"

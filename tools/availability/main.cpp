@@ -40,7 +40,7 @@ constexpr char const* usage =
     "  --svg curve            the unavailability over time, from everything up\n"
     "  --svg importance       which components it is made of\n"
     "  --output <file>        where to write it; standard output otherwise\n"
-    "  --top <gate>           of an Open-PSA file: the gate to calculate\n"
+    "  --top <gate>           the gate or named formula to calculate\n"
     "  --mission <hours>      how long the curve runs, and the mission time of Open-PSA\n"
     "  --month <2026-11>      of an objective: another month than this one\n"
     "  --quarter <2026-Q4>    of an objective: a quarter instead\n"
@@ -87,7 +87,7 @@ options read_options(int argc, char** argv)
     for (int i = 1; i < argc; ++i) {
         std::string_view const word = argv[i];
         auto const value = [&]() -> std::string {
-            if (i + 1 >= argc) {
+            if (i + 1 >= argc || *argv[i + 1] == 0) { // A script's variable may be unset.
                 throw wrong_usage{std::string(word) + " needs a value"};
             }
             return argv[++i];
@@ -260,6 +260,13 @@ std::vector<std::string> run(options const& o, std::ostream& out)
         skipped = std::move(psa.skipped);
     } else {
         model = tool::read_model(text);
+        if (!o.top.empty() && o.top != (model->works ? "system" : "top")) {
+            if (!model->formulas.contains(o.top)) {
+                throw std::invalid_argument("the model has no formula '" + o.top + "'");
+            }
+            model->top = {tool::formula::kind::name, o.top, 0, {}};
+            title += ", " + o.top;
+        }
         tree = model->tree();
         mission = o.mission ? duration(hours(*o.mission)) : model->mission;
     }
