@@ -6,6 +6,7 @@
 
 #include "checking.hpp"
 #include <perdure/durable/detail/state_directory.hpp>
+#include <perdure/replicated/consensus/log.hpp>
 #include <perdure/replicated/replicated.hpp>
 #include <perdure/standby/detail/standby_disk.hpp>
 #include <perdure/wal/detail/log_lock.hpp>
@@ -795,6 +796,37 @@ void lone_member_of_damaged_log()
     check(rescued->state().value == 3, "it has its last command", r);
 }
 
+/// Leaders 1 and 2 have the same round, and the longer log may be that of the deposed one.
+void successive_leaders()
+{
+    perdure::ballot ballot;
+    for (perdure::member_id const id : {1U, 2U}) {
+        ballot = ballot.next(id);
+        perdure::replicated_log entries;
+        entries.begin(id);
+        entries.promise(ballot);
+        entries.adopt(ballot, 1, std::vector<perdure::log_entry>());
+        perdure::configuration const members{
+            .group = 7, .index = 1, .sizes = {}, .members = {{.id = id, .disk = id}}};
+        entries.append({.proposed = ballot,
+                        .kind = perdure::entry_kind::configuration,
+                        .from = {},
+                        .bytes = perdure::shared_bytes(encode(members))});
+        std::vector<std::vector<std::byte>> records;
+        entries.take_records(4096, records);
+
+        auto const name = "leader" + std::to_string(id);
+        boost::asio::io_context io;
+        perdure::wal log(io, {.directory = root / name, .segment_bytes = 65536});
+        log.open();
+        for (auto const& record : records)
+            log.append(record);
+        auto const r = expect("alone --json " + name, 0);
+        check(r.says(R"("accepted_in":1,"accepted_from":)" + std::to_string(id)),
+              "the later leader can be recognised", r);
+    }
+}
+
 /// Two of three members have lost their disks: the third one goes on, from a snapshot or from its log alone.
 void group(bool has_snapshot, bool shares_log = false)
 {
@@ -942,6 +974,7 @@ int main(int argc, char** argv)
         fs::remove_all(root / m);
     group(true, true);
     lone_member_of_damaged_log();
+    successive_leaders();
     fs::remove_all(root);
     std::cout << (failures == 0 ? "all as promised\n"s
                                 : std::to_string(failures) + " checks failed\n");

@@ -1053,6 +1053,7 @@ private:
                              {"members", all},
                              {"chosen", member.log().chosen()},
                              {"accepted_in", member.log().accepted().round},
+                             {"accepted_from", member.log().accepted().member},
                              {"has", member.kept()},
                              {"lost_here", member.log().length() - member.kept()}});
         out_.item("missing", {{"what", "commands behind entry " + std::to_string(member.kept()) +
@@ -1068,8 +1069,8 @@ private:
                 "alone",
                 {{"done",
                   "nothing: --apply does it, and copies the log first. Of several members that "
-                  "are left, take the one with the highest accepted_in, and then the one that has "
-                  "most"}});
+                  "are left, take the one with the highest accepted_in, then the highest "
+                  "accepted_from, and then the one that has most"}});
             return lacks_end ? corruption : clean;
         }
         std::string copy;
