@@ -342,6 +342,41 @@ void cut_of_state()
     }
 }
 
+/// No command may call a state sound that has lost a command after its snapshot.
+void gap_in_state()
+{
+    make_state("holed", 50); // Its snapshot has 30 commands.
+    fs::copy(root / "holed", root / "covered", fs::copy_options::recursive);
+    fs::copy(root / "holed", root / "unhurt", fs::copy_options::recursive);
+    constexpr int in_tenth_record = 4096 + 1400; // Of a segment, which has about 28.
+    flip(root / "covered/log/wal-00000000000000000001.seg", in_tenth_record, 300);
+    auto r = expect("repair covered --apply", 0);
+    expect("verify covered", 0);
+    check(value_in("covered") == 50, "a snapshot makes up for lost records", r);
+
+    flip(root / "holed/log/wal-00000000000000000002.seg", in_tenth_record, 300);
+    auto const before = contents(root / "holed");
+    r = expect("repair holed --apply", 2);
+    check(contents(root / "holed") == before, "a useless repair changes nothing", r);
+    std::smatch advice;
+    if (std::regex_search(r.text, advice, std::regex("OUT( --mode salvage --position ([0-9]+))"))) {
+        inspect("restore holed before_hole" + advice.str(1));
+        check(std::to_string(value_in("before_hole")) == advice.str(2), "the advice works", r);
+    }
+    check(!advice.empty(), "the repair names the way out", r);
+    check(expect("repair holed --mode strict --apply", 2).says("nothing"),
+          "a mode that fails is useless too", {});
+
+    fs::copy(root / "holed", root / "given_up", fs::copy_options::recursive);
+    expect("repair given_up --from holed --mode salvage --apply", 2);
+    check(expect("verify given_up", 2).says("skips none"), "the gap is reported", {});
+    expect("repair given_up", 2);
+    check(expect("repair given_up --from unhurt --apply", 2).says("stay lost"), "it is final", {});
+    r = expect("repair holed --from unhurt --apply", 0);
+    expect("verify holed", 0);
+    check(value_in("holed") == 50, "another copy fills the gap", r);
+}
+
 /// Marks numbers. Saved in slices, while commands go on.
 struct marks {
     static constexpr bool replay_is_idempotent = true;
@@ -956,6 +991,7 @@ int main(int argc, char** argv)
     copies();
     states();
     cut_of_state();
+    gap_in_state();
     mistake_in_snapshot();
     backups_in_s3();
     stores();

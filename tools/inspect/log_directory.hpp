@@ -269,12 +269,17 @@ perdure::recovered_log read_log(log_directory& source, perdure::recovery_mode mo
 }
 
 /// The same without the records. If a trim takes a file away meanwhile, judging begins again.
-inline perdure::recovered_log judge_log(log_directory& source, perdure::recovery_mode mode)
+/// @param gaps  gets all positions without a record, even those that an earlier opening gave up
+inline perdure::recovered_log judge_log(log_directory& source, perdure::recovery_mode mode,
+                                        std::vector<perdure::position_range>* gaps = nullptr)
 {
     for (int attempt = 1;; ++attempt) {
+        std::vector<perdure::position_range> found;
         auto log = read_log(
             source, mode, [](position, std::span<std::byte const>, std::uint64_t) {},
-            [](perdure::position_range) {});
+            [&](perdure::position_range lost) { found.push_back(lost); });
+        if (gaps != nullptr)
+            *gaps = std::move(found);
         if (!is_gone(log.error) || attempt == attempts_max)
             return log;
         source = source.anew();

@@ -243,6 +243,26 @@ private:
         return corruption;
     }
 
+    // A durable state skips no commands, so a snapshot must lie after the last gap in its log.
+    int check_gaps(perdure::recovered_log const& log, std::vector<position_range> const& gaps)
+    {
+        if (gaps.empty() || !at_.state || !at_.identity || at_.identity->log != log.log ||
+            at_.identity->of != manifest::kind::alone)
+            return clean;
+        error_code no_store;
+        position next = 1;
+        for (auto const& s : check_snapshots(at_.state->snapshots(), no_store))
+            next = s.error ? next : std::max<position>(next, s.info.position);
+        auto const gap = std::ranges::lower_bound(gaps, next, {}, &position_range::last);
+        if (no_store || gap == gaps.end())
+            return clean;
+        std::cerr << "perdure-inspect: neither the log nor a snapshot has the commands "
+                  << to_string(*gap) << ", and a durable state skips none; use another copy, or "
+                  << "give up all later commands too with 'restore " << at_.state->root()
+                  << " OUT --mode salvage --position " << std::max(gap->first, next) - 1 << "'\n";
+        return corruption;
+    }
+
     void print(std::string const& kind, perdure::recovered_log const& log)
     {
         auto const& r = log.report;
@@ -334,6 +354,7 @@ private:
         snapshot_range extent;
         int result = clean;
         perdure::recovered_log log;
+        std::vector<position_range> gaps;
         std::vector<found_snapshot> all;
         error_code ec;
         // A log and snapshots in use are read one after the other: if they do not fit, it may be because of what was
@@ -342,7 +363,7 @@ private:
             auto const before = position_range{log.front, log.last};
             if (at_.log) {
                 auto source = at_.open_log();
-                log = judge_log(source, mode());
+                log = judge_log(source, mode(), &gaps);
                 if (!log.error && (at_.snapshots || at_.log != args_.paths[0]))
                     entries = entries_of(at_, log.log, source, mode());
             }
@@ -357,6 +378,7 @@ private:
         if (at_.log) {
             print("log", log);
             result = worse(code_of(log), check_end(log));
+            result = worse(result, check_gaps(log, gaps));
         }
         if (at_.snapshots)
             result = worse(result, print_snapshots(*at_.snapshots, all, ec));
@@ -784,6 +806,16 @@ private:
         return judge_log(source, recovery_mode::salvage);
     }
 
+    int check_remaining_loss()
+    {
+        if (!at_.identity)
+            return clean;
+        std::vector<position_range> gaps;
+        auto source = at_.open_log();
+        auto const log = judge_log(source, recovery_mode::salvage, &gaps);
+        return worse(check_end(log), check_gaps(log, gaps));
+    }
+
     // Whether the other copy continues a log that ends at `last` without a loss, up to `noted` at least.
     static bool continues(perdure::recovery_report const& other, position last, position noted)
     {
@@ -861,7 +893,9 @@ private:
         if (found.undecided != 0)
             return done("nothing: both have other records at the same positions", corruption);
         if (!damaged && found.items == given_up)
-            return done("nothing: it has all that the other one has", clean);
+            return done(given_up == 0 ? "nothing: it has all that the other one has"
+                                      : "nothing: records that were given up stay lost",
+                        check_remaining_loss());
         if (!args_.apply)
             return done("nothing: --apply does it, and copies the log first",
                         damaged ? corruption : clean);
@@ -881,7 +915,7 @@ private:
         return done(std::string(is_whole ? "what was lost is there again"
                                          : "the records that both have lost are given up") +
                         "; the files as they were are in " + copy,
-                    lacks_end ? check_end(salvaged()) : int{clean});
+                    check_remaining_loss());
     }
 
     int repair()
@@ -890,9 +924,11 @@ private:
             return mend();
         auto const mode = args_.mode.value_or(recovery_mode::salvage);
         auto source = at_.open_log();
-        auto const before = judge_log(source, recovery_mode::tail);
+        std::vector<position_range> gaps;
+        auto const before = judge_log(source, recovery_mode::tail, &gaps);
         print("log", before);
-        if (check_end(before) != clean) // A new segment would hide the loss.
+        // A new segment would hide a lost end.
+        if (check_end(before) != clean || check_gaps(before, gaps) != clean)
             return corruption;
         if (code_of(before) == clean) {
             out_.item("repair", {{"done", "nothing: the log is clean"}});
@@ -902,8 +938,12 @@ private:
             out_.item("repair", {{"done", "nothing: this tool cannot read the log"}});
             return input_output;
         }
-        auto const after = judge_log(source, mode);
+        auto const after = judge_log(source, mode, &gaps);
         print("would_be", after);
+        if (after.error || check_gaps(after, gaps) != clean) {
+            out_.item("repair", {{"done", "nothing: it would still not open"}});
+            return after.error ? code_of(after) : int{corruption};
+        }
         if (!args_.apply) {
             out_.item("repair", {{"done", "nothing: --apply does it, and copies the log first"}});
             return code_of(before);
