@@ -342,6 +342,18 @@ void cut_of_state()
     }
 }
 
+/// One directory of a state may be a link to a disk that is not mounted.
+void missing_parts()
+{
+    make_state("parted", 200);
+    for (std::string const part : {"parted/log", "parted/snapshots"}) {
+        fs::rename(root / part, root / "unmounted");
+        check(expect("verify parted", 3).says(part), "the missing directory is named", {});
+        fs::rename(root / "unmounted", root / part);
+        expect("verify " + part, 0);
+    }
+}
+
 /// No command may call a state sound that has lost a command after its snapshot.
 void gap_in_state()
 {
@@ -991,6 +1003,7 @@ int main(int argc, char** argv)
     copies();
     states();
     cut_of_state();
+    missing_parts();
     gap_in_state();
     mistake_in_snapshot();
     backups_in_s3();

@@ -348,6 +348,22 @@ private:
         return lost ? corruption : clean;
     }
 
+    // A program may keep a part elsewhere, so its absence proves no loss.
+    int check_parts(perdure::recovered_log const& log)
+    {
+        if (!at_.state || !at_.identity || at_.log == args_.paths[0])
+            return clean;
+        bool const needs_snapshot =
+            at_.identity->of == manifest::kind::alone && !log.error && log.front > 1;
+        if (at_.log && (at_.snapshots || !needs_snapshot))
+            return clean;
+        std::cerr << "perdure-inspect: the state needs "
+                  << (at_.log ? at_.state->snapshots() : at_.state->log())
+                  << ", which is missing; mount it. If the program keeps it elsewhere, verify each "
+                     "part by itself\n";
+        return input_output;
+    }
+
     int verify()
     {
         std::optional<log_extent> entries;
@@ -385,6 +401,7 @@ private:
         // A durable state may keep its snapshots elsewhere, but a member does not.
         if (at_.log && (at_.snapshots || entries) && result <= torn_tail)
             result = worse(result, check_together(extent, log.log, all));
+        result = worse(result, check_parts(log));
         return at_.log && !log.error ? worse(result, print_manifest(log.log)) : result;
     }
 
