@@ -525,3 +525,12 @@ TEST_CASE("incidents: the list's clock may be ahead of this machine's", "[availa
     CHECK(is_utc("start_utc"));
     CHECK_FALSE(is_utc("Start (UTC-5)"));
 }
+
+TEST_CASE("incidents: a plural in brackets is no unit", "[availability]")
+{
+    CHECK(november("start,Downtime in minute(s)\n2026-11-03 14:05,90\n").down == 90min);
+    CHECK(november("start,Duration(s)\n2026-11-03 14:05,90\n").down == 90s);
+    auto const named = tool::read_incidents("start,Hour(s)\n2026-11-03 14:05,2\n",
+                                            tool::date_order::unknown, {.duration = "Hour(s)"});
+    CHECK(named.incidents.at(0).end == named.incidents.at(0).begin + 2h);
+}

@@ -125,8 +125,8 @@ private:
     void take_unit(std::string_view rest, std::string_view in_brackets)
     {
         unit = seconds_of_unit(in_brackets.substr(0, in_brackets.find('.')));
-        if (unit == 0) {
-            auto const last = rest.substr(rest.rfind(' ') + 1); // all of it if it is one word
+        auto const last = rest.substr(rest.rfind(' ') + 1); // all of it if it is one word
+        if (unit == 0 || (in_brackets == "s" && seconds_of_unit(last) != 0)) { // "minute(s)"
             auto const first = rest.substr(0, rest.find(' '));
             if (unit = seconds_of_unit(last); unit != 0 && last != rest) {
                 rest = trimmed(rest.substr(0, rest.size() - last.size()));
