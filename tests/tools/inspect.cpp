@@ -80,7 +80,7 @@ void comparison()
     check(r.says("\"differs_at\":7,\"first\":\"7 20\",\"second\":\"7 21\""),
           "compare names the first difference", r);
     r = expect("compare old.txt type.txt", 1);
-    check(r.says("state_differs_after") && r.says("may have changed"),
+    check(r.says("state_differs_after 6") && r.says("may have changed"),
           "compare tells states from results", r);
     write("one.txt", "5 17\n6 workflow a waits for 'a state of mind'\n");
     write("two.txt", "5 17\n6 workflow a is parked: no state of this type\n");

@@ -74,7 +74,7 @@ public:
         std::cout << kind << '\n';
         for (auto const& f : fields)
             if (!f.text.empty())
-                std::cout << "  " << std::left << std::setw(16) << f.name << f.text << '\n';
+                std::cout << "  " << std::left << std::setw(15) << f.name << ' ' << f.text << '\n';
         last_.clear();
     }
     void row(std::string const& kind, std::vector<field> const& fields)
