@@ -132,6 +132,10 @@ private:
                                             "and a count from 1 to a million");
             if (r.key == "." || r.key == "..")
                 throw std::invalid_argument("no URL can name an order with this Idempotency-Key");
+            // The bank gets the key in a header, where " a" would become the key of the order "a".
+            if (r.key.find_first_of(" \t\"") == 0)
+                throw std::invalid_argument("an Idempotency-Key must not begin with a blank or a "
+                                            "quote");
         }
 
         if (is("POST", "stock", 2)) {

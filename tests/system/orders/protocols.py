@@ -45,6 +45,9 @@ def check_statuses() -> None:
         (400, f"{post}\nIdempotency-Key: a\nIdempotency-Key: b"),
         (400, f'{post}\nIdempotency-Key: "a"b"'),
         (400, f'{post}\nIdempotency-Key: "a\\"'),
+        (400, 'POST /orders/lamp/1 HTTP/1.1\nHost: shop\nIdempotency-Key: " a"'),  # The bank would take it for the key a.
+        (400, 'POST /orders/lamp/1 HTTP/1.1\nHost: shop\nIdempotency-Key: "\ta"'),
+        (400, 'POST /orders/lamp/1 HTTP/1.1\nHost: shop\nIdempotency-Key: "\\"a"'),
         (200, f"{post}\nIdempotency-Key: a\nTransfer-Encoding: chunked\n\n1\nx\n0"),
         (422, "POST /stock/lamp/2 HTTP/1.1\nHost: shop\nIdempotency-Key: a"),
         (400, f"{post}\nTransfer-Encoding: chunked\n\n0\nIdempotency-Key: a"),
