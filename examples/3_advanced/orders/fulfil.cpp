@@ -40,7 +40,10 @@ asio::awaitable<bool> charge(perdure::step_info step, long cents)
 asio::awaitable<void> refund(perdure::step_info step)
 {
     auto& b = step.service<bank>();
-    co_await b.calls.async_call(ask_bank, b.address, std::string("/refund"), step.undoes);
+    bool const refunded =
+        co_await b.calls.async_call(ask_bank, b.address, std::string("/refund"), step.undoes);
+    if (!refunded) // The undo is repeated, and the alert WorkflowsStuck reports it.
+        throw std::runtime_error("the bank refuses the refund");
 }
 
 asio::awaitable<std::string> take(perdure::step_info step, std::string id, std::string item,

@@ -4,6 +4,7 @@
 """protocols.py PROGRAM: checks one member of the order service against HTTP (RFC 9110 and 9112) and against systemd's documents."""
 
 import configparser
+import contextlib
 import email.utils
 import http.client
 import pathlib
@@ -94,6 +95,22 @@ def check_order(shop: Shop) -> None:
     assert ask(1, "DELETE", "/orders/a%2Fb%2b%22/more")[0] != 202 and ask(1, "DELETE", "/orders/a%2Fb%2b%22/")[0] != 202
 
 
+def check_refused_refund(shop: Shop) -> None:
+    """An order stays open while the bank refuses its refund."""
+    assert shop.call("POST", "/stock/vase/1", "vases")[0] == 200
+    with socket.create_server((HOST, 9000)) as bank:
+        bank.settimeout(60)
+        assert shop.call("POST", "/orders/vase/1", "refused")[0] == 202
+        refunds = 0
+        while refunds < 2:
+            with bank.accept()[0] as connection, connection.makefile("rb") as request, contextlib.suppress(ConnectionError):
+                is_refund = request.readline().startswith(b"POST /refund ")
+                is_ours = http.client.parse_headers(request).get("Idempotency-Key", "").startswith("refused")
+                refunds += is_refund and is_ours
+                connection.sendall(b"HTTP/1.1 402 No\r\nContent-Length: 0\r\n\r\n")
+    assert shop.call("GET", "/orders/refused") == (200, "reserved")
+
+
 def check_systemd(shop: Shop) -> None:
     unit = configparser.ConfigParser()
     unit.read(EXAMPLE / "orders.service")
@@ -152,6 +169,7 @@ def main(program: str) -> None:
         check_statuses()
         check_fields()
         check_order(shop)
+        check_refused_refund(shop)
         check_systemd(shop)
         check_wrong_settings(shop, program)
 
