@@ -202,7 +202,8 @@ private:
             text << '\n' << backup_->status();
         for (auto const node : nodes_.peers())
             text << "\nnode " << node << ": " << *nodes_.status(node);
-        for (auto const& flow : flows_.list())
+        // Listing replays workflows on the loop, so listing all could cost this member its lead.
+        for (auto const& flow : flows_.list_from("", 100))
             text << '\n' << flow;
         return text.str();
     }

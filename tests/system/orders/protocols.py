@@ -111,6 +111,14 @@ def check_refused_refund(shop: Shop) -> None:
     assert shop.call("GET", "/orders/refused") == (200, "reserved")
 
 
+def check_many_orders(shop: Shop) -> None:
+    """The bank is down, so orders pile up."""
+    assert shop.call("POST", "/stock/cup/150", "cups")[0] == 200
+    for i in range(150):
+        assert shop.call("POST", "/orders/cup/1", f"cup-{i}")[0] == 202
+    assert shop.call("GET", "/status")[1].count("(fulfil, version") == 100
+
+
 def check_systemd(shop: Shop) -> None:
     unit = configparser.ConfigParser()
     unit.read(EXAMPLE / "orders.service")
@@ -170,6 +178,7 @@ def main(program: str) -> None:
         check_fields()
         check_order(shop)
         check_refused_refund(shop)
+        check_many_orders(shop)
         check_systemd(shop)
         check_wrong_settings(shop, program)
 
