@@ -37,6 +37,8 @@ public:
     asio::awaitable<void> run();
     /// Accepts no more, and waits for the requests under way.
     asio::awaitable<void> drain();
+    /// Whether the last free connections should go to requests that are answered at once.
+    bool is_crowded() const { return under_way_ > 400; }
 
 private:
     asio::awaitable<void> talk(asio::ip::tcp::socket socket);

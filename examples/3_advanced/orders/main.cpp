@@ -126,6 +126,9 @@ private:
             co_return response{200, metrics()};
         if (is("GET", "status"))
             co_return response{200, status()};
+        // Without a majority, each request waits 10 s. The probes above must still get through.
+        if (http_.is_crowded())
+            co_return response{503, "too many requests are waiting"};
         if (is("POST", "stock", 2) || is("POST", "orders", 2)) {
             if (r.key.empty() || r.key.size() > 200 || count == 0)
                 throw std::invalid_argument("POST needs an Idempotency-Key of at most 200 bytes, "

@@ -8,6 +8,7 @@ import contextlib
 import email.utils
 import http.client
 import pathlib
+import signal
 import socket
 import sys
 import tempfile
@@ -167,6 +168,18 @@ def check_wrong_settings(shop: Shop, program: str) -> None:
         assert shop.processes[1].wait(120) == 1 and message in (shop.work / "1.log").read_text().splitlines()[-1], (name, value)
 
 
+def check_probes_without_majority(shop: Shop, program: str) -> None:
+    shop.members = [2, 3]
+    for node in shop.members:
+        shop.start(node, program)
+    shop.leader()
+    shop.end(3, signal.SIGKILL)
+    with contextlib.ExitStack() as clients:
+        for _ in range(520):  # More than the service accepts.
+            clients.enter_context(socket.create_connection((HOST, 8082))).sendall(b"GET /stock/lamp HTTP/1.0\r\n\r\n")
+        assert ask(2, "GET", "/livez", timeout=5)[0] == 200, "Kubernetes would kill a healthy member"
+
+
 def main(program: str) -> None:
     with tempfile.TemporaryDirectory() as work, cleaned_up(shop := Shop(pathlib.Path(work))):
         shop.members = [1]
@@ -181,6 +194,7 @@ def main(program: str) -> None:
         check_many_orders(shop)
         check_systemd(shop)
         check_wrong_settings(shop, program)
+        check_probes_without_majority(shop, program)
 
 
 if __name__ == "__main__":
