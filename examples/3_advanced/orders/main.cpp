@@ -73,6 +73,9 @@ public:
         flows_.add("fulfil", fulfil_version, fulfil);
         flows_.provide(shop_);
         flows_.provide(bank_);
+        for (auto const& m : group.members) // The group may have other members by now.
+            if (m.id != group.self)
+                addresses_[m.id] = m.address;
     }
 
     asio::awaitable<void> run()
@@ -254,7 +257,7 @@ private:
                 systemd_.notify("EXTEND_TIMEOUT_USEC=60000000");
             else if (!failed_) // It repeats READY=1, in case the first one was dropped.
                 systemd_.notify(stopping_ ? "WATCHDOG=1" : "READY=1\nWATCHDOG=1");
-            if (opened_)
+            if (opened_ && !group.members.empty())
                 follow_members(group);
             co_await sleep_for(supervisor::period());
         }

@@ -158,6 +158,15 @@ def check_systemd(shop: Shop) -> None:
         assert shop.processes[1].wait(120) == 0
 
 
+def check_outdated_members(shop: Shop, program: str) -> None:
+    """Heartbeats follow the group, even if the command line still has a former member."""
+    shop.members = [1, 5]
+    shop.start(1, program)
+    shop.members = [1]
+    wait_until("node 5 is not watched", lambda: (s := ask(1, "GET", "/status"))[0] == 200 and "node 5:" not in s[1])
+    shop.end(1, signal.SIGKILL)
+
+
 def check_wrong_settings(shop: Shop, program: str) -> None:
     for name, value, message in [("ORDERS_JOINS", "12x", "ORDERS_JOINS is '12x'"), ("ORDERS_JOINS", "9" * 20, "from 1 to"),
                                  ("ORDERS_HISTORY", "0", "ORDERS_HISTORY is '0'"), ("ORDERS_TLS", f"{shop.work}/none", "/none/"),
@@ -193,6 +202,7 @@ def main(program: str) -> None:
         check_refused_refund(shop)
         check_many_orders(shop)
         check_systemd(shop)
+        check_outdated_members(shop, program)
         check_wrong_settings(shop, program)
         check_probes_without_majority(shop, program)
 
