@@ -167,6 +167,25 @@ TEST_CASE("waiter_queue: a cancellation has no effect on waiters that moved to a
     CHECK(!results[0].ec);
 }
 
+TEST_CASE("waiter_queue: a cancellation never hits a waiter that came from another queue",
+          "[world][asio]")
+{
+    asio::io_context io;
+    queue other(io.get_executor());
+    queue q(io.get_executor());
+    asio::cancellation_signal signal;
+    std::vector<result> moved, own;
+    other.push(keep(moved));
+    q.take_all(other);
+    q.push(asio::bind_cancellation_slot(signal.slot(), keep(own)));
+    signal.emit(asio::cancellation_type::all);
+    signal.emit(asio::cancellation_type::all);
+    io.poll();
+    CHECK(moved.empty());
+    REQUIRE(own.size() == 1);
+    CHECK(own[0].ec == asio::error::operation_aborted);
+}
+
 TEST_CASE("waiter_queue: a cancellation after the queue is gone does nothing", "[world][asio]")
 {
     asio::io_context io;

@@ -176,6 +176,9 @@ public:
     void take_all(waiting_state& other) noexcept
     {
         auto taken = std::move(other.waiters);
+        // Each queue counts for itself, so these numbers may be those of this queue's own waiters.
+        for (auto* w = taken.front(); w; w = taken.next(*w))
+            w->number = 0;
         // While the context shuts down, one queue may be detached before the other.
         if (attached())
             waiters.append(std::move(taken));
