@@ -5,6 +5,7 @@
 #include "support/catch.hpp"
 #include <perdure/simulation/crash_search.hpp>
 
+#include <stdexcept>
 #include <string>
 
 namespace {
@@ -113,4 +114,18 @@ TEST_CASE("crash_search: where there are too many states, what matters most is t
     CHECK(!visited.all);
     CHECK(visited.states > 16u * 2 * 8);
     CHECK(visited.states < 2000);
+}
+
+TEST_CASE("crash_search: a check that throws has failed, even if the program catches that",
+          "[simulation][core]")
+{
+    simulation::disk disk;
+    simulation::crash_search search(disk, [](simulation::disk&) -> std::string {
+        throw std::runtime_error("the store does not open");
+    });
+    perdure::error_code ec;
+    CHECK_THROWS_AS(search.files().open("f", perdure::open_mode::create, ec), std::runtime_error);
+    search.cut();
+    CHECK(search.report().failure == "the check threw: the store does not open");
+    CHECK(search.report().operation == "creation of f");
 }

@@ -9,6 +9,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <exception>
 #include <functional>
 #include <ostream>
 #include <sstream>
@@ -94,7 +95,8 @@ inline std::string to_string(crash_search_report const& r)
  *  @par Which cuts  What was not synced may be there in part (see disk), so the states before an
  *       operation include those inside the one before it: a cut before each operation, and one at
  *       the end, are all cuts. Promises made in between are seen by the next cut.
- *  @par After a failure  nothing more is checked; the program runs on.
+ *  @par After a failure  nothing more is checked; the program runs on. An exception of the check
+ *       is a failure too, and also leaves the program's file operation.
  *  @par Complexity  one disk copy and one check a state; see crash_search_options.
  *  @par Thread safety  It and its disk belong to one thread.
  */
@@ -130,11 +132,22 @@ public:
                 if (!report_.ok())
                     return;
                 disk own = left;
-                report_.failure = check_(own);
-                if (!report_.ok()) {
+                auto const note = [&](std::string failure) {
+                    report_.failure = std::move(failure);
+                    if (report_.ok())
+                        return;
                     report_.cut = report_.cuts;
                     report_.operation = before;
                     report_.power_cut = power_cut;
+                };
+                try {
+                    note(check_(own));
+                } catch (std::exception const& e) { // The program may catch it as its own error.
+                    note(std::string("the check threw: ") + e.what());
+                    throw;
+                } catch (...) {
+                    note("the check threw");
+                    throw;
                 }
             },
             options_.tries_per_cut, options_.drawn_per_cut, options_.seed + report_.cuts);
