@@ -459,3 +459,15 @@ TEST_CASE("cluster: waits that were cancelled or lie in the far past end at once
     c.run_for(std::chrono::seconds(1));
     CHECK(has_ended);
 }
+
+TEST_CASE("cluster: the longest duration means no limit", "[simulation][sim]")
+{
+    simulation::cluster c(1);
+    c.run_for(1s);
+    bool due = false, early = false;
+    c.after(std::chrono::nanoseconds::max(), [&] { early = true; });
+    c.after(1h, [&] { due = true; });
+    CHECK(c.run_until([&] { return due; }, std::chrono::nanoseconds::max()));
+    CHECK(c.now() == 1h + 1s);
+    CHECK(!early);
+}

@@ -281,7 +281,7 @@ public:
     /// Runs everything that is due within `d`.
     void run_for(duration d)
     {
-        auto const end = now() + d;
+        auto const end = in(d);
         while (step(end)) {
         }
         all_.timeline.advance_to(end);
@@ -290,7 +290,7 @@ public:
     /// `limit`.
     [[nodiscard]] bool run_until(std::predicate auto reached, duration limit)
     {
-        auto const end = now() + limit;
+        auto const end = in(limit);
         while (!reached())
             if (!step(end)) {
                 all_.timeline.advance_to(end);
@@ -301,7 +301,7 @@ public:
     /// Calls `f()` when `d` has passed; the test's own events, such as a crash at a given time.
     void after(duration d, std::invocable auto f)
     {
-        own_.schedule(detail::make_operation(std::move(f)), now() + d);
+        own_.schedule(detail::make_operation(std::move(f)), in(d));
     }
 
     // ---- what it is made of
@@ -353,6 +353,14 @@ private:
         bool frozen = false;
         std::unique_ptr<detail::installed_program> program; // null if it runs on a World
     };
+
+    // The time when `d` has passed. The longest duration stands for no limit, and ends at a time
+    // that the machines' clocks can still show.
+    duration in(duration d) const noexcept
+    {
+        constexpr auto last = (duration::max)() / 2;
+        return d == (duration::max)() ? (std::max)(now(), last) : now() + d;
+    }
 
     process* find(std::string_view name) noexcept
     {
