@@ -8,6 +8,7 @@
 #include "support/temporary_directory.hpp"
 #include <perdure/simulation/crash_search.hpp>
 #include <perdure/simulation/disk_files.hpp>
+#include <perdure/snapshot/directory_backend.hpp>
 #include <perdure/snapshot/faulty_backend.hpp>
 #include <perdure/snapshot/memory_backend.hpp>
 #include <perdure/snapshot/object_backend.hpp>
@@ -19,8 +20,11 @@
 #include <boost/asio/io_context.hpp>
 
 #include <algorithm>
+#include <atomic>
 #include <filesystem>
 #include <functional>
+#include <future>
+#include <stdexcept>
 
 using namespace standby_machines;
 
@@ -857,6 +861,65 @@ TEST_CASE("backup: a damaged snapshot does not take the place of what is sound",
     auto const r = restore(stored);
     CHECK_FALSE(r.error);
     CHECK(r.values.size() == 1000);
+}
+
+TEST_CASE("backup: a snapshot is not sent during its trial load, nor after that has failed",
+          "[standby][asio]")
+{
+    // The simulator runs a trial at one instant, so this needs real threads.
+    temporary_directory const place;
+    boost::asio::io_context io;
+    auto const run_until = [&](auto const& holds) {
+        auto const deadline = std::chrono::steady_clock::now() + 1min;
+        while (!holds() && std::chrono::steady_clock::now() < deadline) {
+            io.restart();
+            io.run_one_for(1ms);
+        }
+        REQUIRE(holds());
+    };
+    auto const result_of = [&](auto start) {
+        auto const result = std::make_shared<std::optional<error_code>>();
+        start([result](error_code ec, auto const&...) { *result = ec; });
+        run_until([&] { return result->has_value(); });
+        return **result;
+    };
+    std::optional<error_code> saved;
+    std::optional<durable<journal, std::uint64_t>> state;
+    std::promise<void> verdict; // If a check fails, its destructor ends the trial.
+    auto const is_on_trial = std::make_shared<std::atomic<bool>>(false);
+    durable_options options{.directory = place / "state"};
+    options.snapshots.trial_load = [is_on_trial, end = verdict.get_future().share()](byte_source&) {
+        *is_on_trial = true;
+        end.wait();
+        throw std::runtime_error("a mistake in loading");
+    };
+    state.emplace(io, options);
+    REQUIRE_FALSE(result_of([&](auto done) { state->async_open(done); }));
+    directory_backend storage(posix_files<>(), place / "backup");
+    backup copy(io, *state, directory_backend(posix_files<>(), place / "backup"), {.every = 10ms});
+    REQUIRE_FALSE(result_of([&](auto done) { copy.async_open(done); }));
+    auto const back_up_commands = [&] {
+        for (int i = 0; i != 3; ++i) {
+            REQUIRE_FALSE(result_of([&](auto done) { state->async_execute(1, done); }));
+            REQUIRE_FALSE(result_of([&](auto done) { copy.async_reach(state->applied(), done); }));
+        }
+    };
+    back_up_commands();
+    state->async_snapshot([&](error_code ec, snapshot_info const&) { saved = ec; });
+    run_until([&] { return is_on_trial->load(); });
+    back_up_commands();
+    verdict.set_value();
+    run_until([&] { return saved.has_value(); });
+    CHECK((saved == error_code(errc::cannot_decode)));
+    back_up_commands();
+
+    error_code ec;
+    auto const done = restore_backup(storage, place / "restored", {}, 7, ec);
+    CHECK_FALSE(ec);
+    CHECK(done.snapshots.empty());
+    CHECK(done.records.first == 1);
+    CHECK(done.records.last == 9);
+    CHECK_FALSE(result_of([&](auto closed) { state->async_close(closed); }));
 }
 
 TEST_CASE("backup: a directory that went back is refused, however long its log grows",
