@@ -1677,6 +1677,8 @@ TEST_CASE("backup: a new snapshot replaces those whose stored pack is spoilt", "
     s.work(1);
     REQUIRE_FALSE(s.back_up());
     s.work_with_snapshots(2);
+    s.how.keep_for = 1min; // The spoilt snapshots stay until the end.
+    REQUIRE_FALSE(s.back_up());
     auto const pack = names(s.stored, ".pack").at(0);
     s.stored->objects = with_damage(s.stored, {pack})->objects;
     if (is_lost)
@@ -1684,7 +1686,9 @@ TEST_CASE("backup: a new snapshot replaces those whose stored pack is spoilt", "
     REQUIRE(restore(s.stored).error);
     s.work_with_snapshots(1);
     REQUIRE_FALSE(s.reach());
-    CHECK(s.copy->status().cause);
+    CHECK(s.copy->status().failures != 0);
+    CHECK_FALSE(s.copy->status().cause);
+    CHECK(s.copy->status().first == s.state->applied());
     CHECK(restore(s.stored).values.size() == s.state->applied());
     s.work_with_snapshots(2);
     CHECK_FALSE(s.copy->status().cause);

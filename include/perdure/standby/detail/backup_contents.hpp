@@ -55,6 +55,7 @@ public:
         std::set<std::array<std::uint64_t, 3>> chunks{};
         /// Why it or a pack could not be read. It stays for its time, but no state relies on it.
         error_code unread{};
+        bool has_damaged_pack = false;
     };
 
     backup_contents() = default;
@@ -157,11 +158,11 @@ public:
     /// Whether every object is sound, as far as is known.
     bool is_sound() const noexcept { return suspects_.empty() && unusable_.empty(); }
 
-    /// Why a snapshot cannot be read, or a part that the newest state needs.
+    /// Why a snapshot cannot be read, or a pack or a part that the newest state needs.
     error_code unreadable() const
     {
         for (auto const& s : snapshots_)
-            if (s.unread)
+            if (s.unread && (!s.has_damaged_pack || snapshots_.back().unread))
                 return s.unread;
         if (suspects_.empty())
             return {};
@@ -292,8 +293,10 @@ public:
     void pack_damaged(std::string const& name, error_code const& why)
     {
         for (auto& s : snapshots_)
-            if (s.packs.contains(name))
+            if (s.packs.contains(name)) {
                 s.unread = why;
+                s.has_damaged_pack = true;
+            }
     }
     /// The next snapshot verifies all chunks that it shares with stored ones.
     void distrust_packs()
