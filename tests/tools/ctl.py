@@ -267,6 +267,15 @@ def resume(group, options, least, revision):
     assert min(numbers("revisions")) > revision
 
 
+def lose_newest_objects():
+    """A copy of the continuous backup keeps only its oldest snapshot, which looks sound by itself."""
+    short = pathlib.Path(shutil.copytree("continuous", "short"))
+    for path in [*short.glob("log-*"), *sorted(short.glob("*.snap"))[1:]]:
+        path.unlink()
+    expect("verify short --log-keys 7=key", 1, "has lost its newest objects")
+    expect("restore short shortened --log-keys 7=key", 0, "has lost its newest objects")
+
+
 def recover(group):
     """All machines of an encrypted group are lost, twice."""
     at, options = group.at(1, 2, 3), "admin backup encrypted encrypts_copies"
@@ -291,7 +300,8 @@ def recover(group):
     least = max(numbers("counts-*"))
     until(lambda: as_printed("backup", group))
     eventually(f"{at} backup backups/monday", 1, "is not empty")
-    expect("verify backups/monday", 0, "is sound")
+    one_off = ctl("verify backups/monday")
+    assert matches(one_off, 0, "is sound") and "history" not in one_off.stdout
     expect("restore backups/monday data-1", 1, "is not empty")
     seen = max(numbers("counts-*"))
     until(lambda: max(numbers("counts-*")) > seen + 10)
@@ -308,8 +318,12 @@ def recover(group):
     pathlib.Path("key").write_text("ab" + "00" * 31 + "\n")
     expect("verify continuous --log-keys 7=key", 0, "is sound")
     expect("times continuous", 0, "history 1: positions")
+    eventually(f"{at} snapshot", 0)
+    until(lambda: len(list(pathlib.Path("continuous").glob("*.snap"))) > 1)
     revision = lose_all(group)
-    expect("verify continuous --log-keys 7=key --history 2", 1, "choose from these")
+    expect("verify continuous --log-keys 7=key", 0, "of history 1. It reaches back to entry")
+    lose_newest_objects()
+    expect("verify continuous --log-keys 7=key --history 2", 1, "choose from these, and name the history with --history")
     expect("verify continuous --log-keys 7=key --position 1", 1, "no state at that position")
     expect(f"restore continuous beyond --log-keys 7=key --position {2**60}", 1, "no state at that position")
     late = ctl("restore continuous beyond --log-keys 7=key --time 2200-01-01T00:00:00Z")

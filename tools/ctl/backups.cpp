@@ -10,6 +10,7 @@
 #include <perdure/snapshot/s3.hpp>
 #include <perdure/standby/detail/backup_manifest.hpp>
 #include <perdure/standby/detail/backup_names.hpp>
+#include <perdure/standby/detail/backup_reading.hpp>
 #include <perdure/standby/restore_backup.hpp>
 #include <perdure/world/posix_files.hpp>
 
@@ -247,11 +248,10 @@ std::string text_of(std::vector<perdure::restorable_range> const& ranges)
     return text;
 }
 
-std::string text_of(perdure::restored_backup const& done)
+std::string entry_text(perdure::position at, std::uint64_t unix_ms)
 {
-    return "the state up to entry " + std::to_string(done.records.last) +
-           (done.unix_ms == 0 ? "" : ", sent at " + inspect::time_text(done.unix_ms)) +
-           ", of history " + std::to_string(done.history);
+    return "entry " + std::to_string(at) +
+           (unix_ms == 0 ? "" : ", sent at " + inspect::time_text(unix_ms));
 }
 
 /// A private directory that is removed with this object.
@@ -289,11 +289,15 @@ public:
         auto const& a = arguments_;
         if (a.command == "verify")
             return verify();
-        if (a.command == "restore")
-            return a.directory + " has " + text_of(restore(a.directory, to_)) +
+        if (a.command == "restore") {
+            auto const done = restore(a.directory, to_);
+            if (auto const loss = lost_end(done); !loss.empty())
+                std::cerr << loss << '\n';
+            return a.directory + " has " + state_text(done) +
                    (is_group ? ". Give it to the member with the lowest id, and empty directories "
                                "to the others"
                              : "");
+        }
         auto const all = ranges();
         if (all.empty())
             throw failure(exit_code::no, a.backup + " has no complete state; use another backup");
@@ -309,6 +313,34 @@ private:
         return all;
     }
 
+    /// A one-off backup has no times, and only one history.
+    std::string state_text(perdure::restored_backup const& done) const
+    {
+        bool const is_one_off = done.unix_ms == 0 && done.history == 1 && to_.history == 0;
+        return "the state up to " + entry_text(done.records.last, done.unix_ms) +
+               (is_one_off ? "" : ", of history " + std::to_string(done.history));
+    }
+
+    /// Describes the loss of a history's newest objects, if its manifest proves that. Otherwise empty.
+    std::string lost_end(perdure::restored_backup const& done)
+    {
+        error_code ec;
+        perdure::detail::backup_storage_of<Backend&> storage(backend_);
+        auto const objects = names::by_history(storage.list(ec))[done.history];
+        storage.select(done.history);
+        auto const manifest = perdure::detail::backup_reading::read_manifest(storage, objects, ec)
+                                  .value_or(backup_manifest());
+        // The manifest names a snapshot after its records are stored, unless it closes a gap.
+        perdure::position next = 0;
+        for (auto const& [name, facts] : manifest.facts)
+            if (!facts.closes_gap)
+                next = (std::max)(next, facts.complete);
+        if (next <= done.records.last + 1 || !ends_before(done.history, next - 1))
+            return {};
+        return arguments_.backup + " has lost its newest objects, because it once had entry " +
+               std::to_string(next - 1) + "; look for a complete copy";
+    }
+
     /// Whether the running backup has given up this point, and all before it.
     bool has_expired(perdure::restore_point const& to)
     {
@@ -316,14 +348,13 @@ private:
             ranges(), [&](auto const& r) { return r.history == to.history && r.first <= to.last; });
     }
 
-    /// Whether its history has nothing newer. False if that cannot be found out.
-    bool is_newest(perdure::restored_backup const& done)
+    /// Whether a history has nothing from this position on. False if that cannot be found out.
+    bool ends_before(std::uint32_t history, perdure::position at)
     {
         error_code ec;
         auto const all = perdure::list_backup(backend_, ec, to_.packing);
-        return !ec && std::ranges::none_of(all, [&](auto const& r) {
-            return r.history == done.history && r.last > done.records.last;
-        });
+        return !ec && std::ranges::none_of(
+                          all, [&](auto const& r) { return r.history == history && r.last >= at; });
     }
 
     /// Restores the wanted state, and then older ones until it has read all objects of its history.
@@ -341,11 +372,14 @@ private:
                 break;
             }
             if (!done.damaged.empty() || !done.unreadable.empty())
-                throw failure(exit_code::no, arguments_.backup + " gives " + text_of(done) +
+                throw failure(exit_code::no, arguments_.backup + " gives " + state_text(done) +
                                                  ", but has damaged or unreadable objects; check "
                                                  "the storage and the keys, and take a snapshot");
-            if (text.empty())
-                text = arguments_.backup + " is sound, and gives " + text_of(done);
+            if (text.empty()) {
+                if (auto const loss = lost_end(done); !loss.empty())
+                    throw failure(exit_code::no, loss);
+                text = arguments_.backup + " is sound, and gives " + state_text(done);
+            }
             auto unread = (std::min)(done.records.first,
                                      (std::max<perdure::position>)(done.records.last, 1)) -
                           1;
@@ -367,6 +401,9 @@ private:
         if (own.size() > 1)
             text += ". The state could not send some older records, so it restores only:\n" +
                     text_of(own);
+        else if (!own.empty() && own.front().first != own.front().last)
+            text +=
+                ". It reaches back to " + entry_text(own.front().first, own.front().first_unix_ms);
         return text;
     }
 
@@ -390,15 +427,20 @@ private:
             throw failure(exit_code::no,
                           a.backup + " holds another type than '" + a.type + "'; check the name");
         if (ec == errc::no_snapshot) {
-            auto const others = text_of(ranges());
-            throw failure(exit_code::no,
-                          a.backup +
-                              (!a.time.empty() ? " has no state as of that time"
-                               : a.position    ? " has no state at that position"
-                                               : " has no complete state") +
-                              (others.empty() ? "; use another backup"
-                                              : " in history " + std::to_string(done.history) +
-                                                    "; choose from these:\n" + others));
+            auto const all = ranges();
+            bool const has_others =
+                std::ranges::any_of(all, [&](auto const& r) { return r.history != done.history; });
+            throw failure(
+                exit_code::no,
+                a.backup +
+                    (!a.time.empty() ? " has no state as of that time"
+                     : a.position    ? " has no state at that position"
+                                     : " has no complete state") +
+                    (all.empty()
+                         ? "; use another backup"
+                         : " in history " + std::to_string(done.history) + "; choose from these" +
+                               (has_others ? ", and name the history with --history" : "") + ":\n" +
+                               text_of(all)));
         }
         check(ec, "restoring " + a.backup + " into " + directory,
               "repeat the command, or use another backup");
@@ -411,7 +453,7 @@ private:
                          "back; use --position to leave it out\n";
         // An idle backup writes nothing, so it looks like one that has stopped.
         if (to.unix_ms != perdure::restore_point().unix_ms && done.unix_ms < to.unix_ms &&
-            is_newest(done))
+            ends_before(done.history, done.records.last + 1))
             std::cerr << "the backup ends before --time; any commands after its end are missing\n";
         return done;
     }
