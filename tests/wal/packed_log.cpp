@@ -3,13 +3,16 @@
 
 // The driver with compression and encryption: appending, rotating, following, cutting, reopening.
 
+#include "search/heap.hpp"
 #include "support/catch.hpp"
+#include "support/temporary_directory.hpp"
 #include <perdure/wal/aes_gcm.hpp>
 #include <perdure/wal/log_follower.hpp>
 #include <perdure/wal/lz4.hpp>
 
 #include <boost/asio/io_context.hpp>
 
+#include <algorithm>
 #include <filesystem>
 #include <optional>
 #include <string>
@@ -108,4 +111,36 @@ TEST_CASE("wal: compressed and encrypted records are appended, followed, cut, tr
         CHECK(report.lost.empty());
     }
     std::filesystem::remove_all(path);
+}
+
+TEST_CASE("wal: a few large records do not enlarge all buffers of an encrypted replay",
+          "[wal][asio]")
+{
+    temporary_directory const place;
+    wal_options options;
+    options.directory = place / "log";
+    options.packing.encryption = std::make_shared<aes_gcm_encryption>(1, aes_gcm_encryption::key{});
+    asio::io_context io;
+    wal log(io, options);
+    log.open();
+    auto const append = [&](std::size_t size, durability wanted) {
+        std::string const record(size, 'x');
+        log.async_append(as_bytes(record), wanted, [](error_code ec, position) { CHECK(!ec); });
+        io.restart();
+        io.run();
+    };
+    // The replay reads half a MiB at a time, so the second large record has a new place in each piece.
+    for (int large = 0; large != 100; ++large) {
+        for (int i = 0; i != large; ++i)
+            append(20, durability::os);
+        append(240'000, durability::os);
+    }
+    append(20, durability::disk);
+    auto const before = search::heap_bytes();
+    auto most = before;
+    log.replay(log.first_position(), [&](position, std::span<std::byte const> record) {
+        if (record.size() > 20)
+            most = (std::max)(most, search::heap_bytes());
+    });
+    CHECK(most - before < 8'000'000);
 }
