@@ -4,10 +4,12 @@
 #include "driven.hpp"
 #include <perdure/durable/sqlite.hpp>
 
+#include <cerrno>
 #include <cstddef>
 #include <cstdint>
 #include <filesystem>
 #include <fstream>
+#include <functional>
 #include <iterator>
 #include <map>
 #include <optional>
@@ -177,6 +179,78 @@ TEST_CASE("SQLite: a row that is not inserted cannot use up AUTOINCREMENT")
         s.open(false);
         s.base.begin();
     }
+}
+
+TEST_CASE("SQLite: a command that uses up AUTOINCREMENT and then needs an id only fails")
+{
+    tables s;
+    s.create_and_begin();
+    s.raw_command("CREATE TABLE c (id INTEGER PRIMARY KEY AUTOINCREMENT, v UNIQUE);"
+                  "INSERT INTO c (v) VALUES (1)");
+    s.base.commit();
+    s.base.begin();
+    auto const is_undone = [&](std::function<void()> const& apply) {
+        CHECK_THAT(s.command(apply), Contains("id 2^63 - 1 is refused"));
+        if (!s.has_kept_batch)
+            s.base.begin();
+        return s.value<int>("SELECT seq + (SELECT count(*) FROM c) FROM sqlite_sequence") == 2;
+    };
+    std::string const use_up = "INSERT OR IGNORE INTO c VALUES (9223372036854775807, 1)";
+    CHECK(is_undone([&] { s.raw(use_up + "; INSERT INTO c (v) VALUES (2)"); }));
+    CHECK(is_undone([&] { s.execute(use_up + ", (NULL, 2)"); }));
+    CHECK(is_undone([&] {
+        s.execute("INSERT INTO c VALUES (?, 1) ON CONFLICT DO UPDATE SET v = 1", INT64_MAX);
+        s.execute("INSERT INTO c (v) VALUES (2)");
+    }));
+    CHECK(s.raw_command("INSERT INTO c (v) VALUES (2)") == "ok");
+
+    // It hides no later fault.
+    auto const then_lacks_memory = [&] {
+        s.raw(use_up + ", (NULL, 3)");
+        sqlite3_hard_heap_limit64(sqlite3_memory_used() + 1'000'000);
+        s.raw("SELECT hex(zeroblob(9000000))");
+        sqlite3_hard_heap_limit64(0);
+    };
+    CHECK(thrown([&] { s.command(then_lacks_memory); }) % "a fault of this machine");
+}
+
+TEST_CASE("SQLite: a lack of space is a fault of the machine, even with AUTOINCREMENT")
+{
+    test::driven<perdure::sqlite_state> s(perdure::sqlite_options{
+        .schema = "CREATE TABLE c (id INTEGER PRIMARY KEY AUTOINCREMENT, v)",
+        .on_open = [](sqlite3* db) {
+            sqlite3_exec(db, "PRAGMA cache_size = 10", nullptr, nullptr, nullptr);
+        }});
+    s.create_and_begin();
+    std::string sql = "INSERT INTO c (v) VALUES (zeroblob(3000000))";
+    bool is_disk_full = true;
+    SECTION("in the WAL") {}
+    SECTION("in a temporary file")
+    {
+        sql = "WITH n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 9000) "
+              "SELECT zeroblob(1000), i FROM n ORDER BY -i";
+    }
+    SECTION("at the page limit")
+    {
+        is_disk_full = false;
+        sqlite3_set_authorizer(s.db(), nullptr, nullptr);
+        s.execute("PRAGMA max_page_count = 4");
+    }
+    auto* const files = sqlite3_vfs_find(nullptr);
+    auto const no_space = +[](int, void const*, std::size_t, std::int64_t) -> std::ptrdiff_t {
+        errno = ENOSPC;
+        return -1;
+    };
+    auto const apply = [&] {
+        if (is_disk_full)
+            for (auto const* call : {"write", "pwrite", "pwrite64"})
+                files->xSetSystemCall(files, call, reinterpret_cast<sqlite3_syscall_ptr>(no_space));
+        sqlite3_exec(s.db(), sql.c_str(), nullptr, nullptr, nullptr);
+        files->xSetSystemCall(files, nullptr, nullptr);
+    };
+    thrown const fault([&] { s.command(apply); });
+    CHECK(fault % "a fault of this machine");
+    CHECK(fault % "disk is full");
 }
 
 TEST_CASE("SQLite: an existing database must have rowids left")

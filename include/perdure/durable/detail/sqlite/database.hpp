@@ -4,6 +4,7 @@
 #ifndef PERDURE_DURABLE_DETAIL_SQLITE_DATABASE_HPP
 #define PERDURE_DURABLE_DETAIL_SQLITE_DATABASE_HPP
 
+#include <perdure/durable/detail/sqlite/disk_watch.hpp>
 #include <perdure/durable/detail/sqlite/errors.hpp>
 #include <perdure/durable/detail/sqlite/guard.hpp>
 #include <perdure/durable/detail/sqlite/statements.hpp>
@@ -17,6 +18,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <span>
 #include <sqlite3.h>
 #include <string>
@@ -62,6 +64,8 @@ public:
             return users_.run<Columns...>(handle(), rows_max, sql, arguments...);
         } catch (boost::system::system_error const&) {
             guard_.throw_if_refused(); // SQLite only reports "not authorized".
+            if (guard_.running == author::command)
+                refuse_missing_id();
             throw;
         }
     }
@@ -77,7 +81,10 @@ public:
         path_ = std::filesystem::absolute(directory).string() + '/' + file_name;
         if (!is_new && !std::filesystem::exists(path_))
             fail(SQLITE_NOTADB, directory + " has files, but no " + file_name);
-        db_ = open_connection(path_, SQLITE_OPEN_READWRITE | (is_new ? SQLITE_OPEN_CREATE : 0));
+        if (!disk_)
+            disk_.emplace();
+        db_ = open_connection(path_, SQLITE_OPEN_READWRITE | (is_new ? SQLITE_OPEN_CREATE : 0),
+                              disk_->name());
         running_as const library(guard_, author::library);
         script("PRAGMA locking_mode = EXCLUSIVE; PRAGMA cache_size = -32768; PRAGMA "
                "journal_size_limit = 67108864");
@@ -126,6 +133,7 @@ public:
     {
         reset_statements();
         adopt();
+        disk_->forget();
         own("BEGIN IMMEDIATE");
     }
 
@@ -148,6 +156,7 @@ public:
     {
         finish_command();
         guard_.throw_if_refused();
+        refuse_missing_id();
         if (thread_errors::suspects_index)
             fail(SQLITE_CORRUPT_VTAB, "a full-text index differs from its content; rebuild it");
         if (!is_in_transaction())
@@ -164,8 +173,7 @@ public:
     bool end_command(bool keep) override
     {
         finish_command();
-        // After the largest rowid, AUTOINCREMENT reports a full disk on all members.
-        if (thread_errors::first_local == SQLITE_FULL && guard_.has_used_up_rowids())
+        if (has_missed_id() && is_far_from_page_limit())
             thread_errors::first_local = SQLITE_OK;
         if (thread_errors::first_local != SQLITE_OK)
             fail_locally(thread_errors::first_local);
@@ -366,6 +374,25 @@ private:
                                   " is refused, because the next one would look like a full disk");
     }
 
+    /// The command has used up AUTOINCREMENT, and then needed an id. All members report SQLITE_FULL.
+    bool has_missed_id() const noexcept
+    {
+        return thread_errors::first_local == SQLITE_FULL && guard_.may_have_sequences &&
+               !disk_->was_full();
+    }
+
+    void refuse_missing_id() const
+    {
+        if (has_missed_id())
+            fail(SQLITE_AUTH, "the AUTOINCREMENT id 2^63 - 1 is refused, because no id follows it");
+    }
+
+    /// That limit is the third cause of SQLITE_FULL, and members reach it at different commands.
+    bool is_far_from_page_limit()
+    {
+        return number("PRAGMA page_count") < number("PRAGMA max_page_count") / 2;
+    }
+
     /// Repairing an orphan can make SQLite's count of deferred violations negative. That would hide
     /// the violation of a later command, but only in the same batch.
     void refuse_orphans()
@@ -515,6 +542,7 @@ private:
     sqlite_options options_;
     std::string path_;
     guard guard_;
+    std::optional<disk_watch> disk_; ///< From the first opening on.
     connection db_;
     statement_cache users_;
     statement_cache own_; ///< Apart, because the guard checks a statement only when it is prepared.

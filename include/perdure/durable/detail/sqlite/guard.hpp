@@ -51,12 +51,10 @@ public:
     }
 
     bool has_refused() const noexcept { return reason_[0] != '\0'; }
-    /// Whether the SQL was refused for the largest rowid, before any fault of this machine.
-    bool has_used_up_rowids() const noexcept { return has_used_up_rowids_; }
     void forget() noexcept
     {
         reason_[0] = '\0';
-        has_used_up_rowids_ = creates_virtual_table = false;
+        creates_virtual_table = false;
     }
     void throw_if_refused() const
     {
@@ -144,8 +142,6 @@ private:
         if (row != (std::numeric_limits<sqlite3_int64>::max)() || action == SQLITE_DELETE)
             return;
         auto& g = *static_cast<guard*>(self);
-        if (thread_errors::first_local == SQLITE_OK)
-            g.has_used_up_rowids_ = true;
         g.refuse("the rowid 2^63 - 1 in ", table, "SQLite would choose later ones at random");
     }
 
@@ -217,7 +213,6 @@ private:
     std::array<char, 256> reason_{}; ///< No string, because SQLite's callbacks must not throw.
     connection originals_;           ///< It still has SQLite's own functions.
     std::map<std::string, replaced_function> functions_;
-    bool has_used_up_rowids_ = false;
 };
 
 } // namespace perdure::detail::sqlite

@@ -30,12 +30,12 @@ struct closer {
 using connection = std::unique_ptr<sqlite3, closer>;
 using statement = std::unique_ptr<sqlite3_stmt, closer>;
 
-inline connection open_connection(std::string const& path, int flags)
+inline connection open_connection(std::string const& path, int flags, char const* vfs = nullptr)
 {
     sqlite3* opened = nullptr;
     int const result = sqlite3_open_v2(
         path.c_str(), &opened,
-        flags | SQLITE_OPEN_NOMUTEX | SQLITE_OPEN_PRIVATECACHE | SQLITE_OPEN_EXRESCODE, nullptr);
+        flags | SQLITE_OPEN_NOMUTEX | SQLITE_OPEN_PRIVATECACHE | SQLITE_OPEN_EXRESCODE, vfs);
     connection db(opened);
     if (result != SQLITE_OK)
         fail(result, "cannot open " + path);
