@@ -188,6 +188,25 @@ TEST_CASE("database: a local fault is no result, and a restart applies only the 
     CHECK(f.number == 3); // The header, and the results since the older of two snapshots.
 }
 
+TEST_CASE("database: commands wait for no sync of the database, and a snapshot does")
+{
+    database_fixture f;
+    REQUIRE(!f.open());
+    auto const syncs = [&] {
+        f.state->async_query([](table const& t) -> std::uint64_t { return t.data.sync_count; },
+                             f.into(f.number));
+        REQUIRE(!f.wait());
+        return f.number;
+    };
+    auto const before = syncs();
+    for (std::uint64_t row = 1; row != 10; ++row)
+        REQUIRE(!f.add(row));
+    CHECK(syncs() == before);
+    f.state->async_snapshot(f.done());
+    REQUIRE(!f.wait());
+    CHECK(syncs() == before + 1);
+}
+
 TEST_CASE("database: a single state refuses one that does not fit, and changes nothing")
 {
     database_fixture f;
@@ -340,6 +359,51 @@ TEST_CASE("database: a group begins with an existing one, and a stuck member lim
     CHECK(f.wait() == errc::overloaded);
     stuck.unlock();
     CHECK(f.read(second).size() == 91);
+}
+
+TEST_CASE("database: one command or query that hangs is a problem until it ends")
+{
+    database_fixture f;
+    bool const is_query = GENERATE(false, true);
+    auto const kind = perdure::problem_kind::database_stalled;
+    bool is_reported = false;
+    perdure::replicated_options o{.directory = f.directory / "a",
+                                  .self = 1,
+                                  .members = {{1, "127.0.0.1:0"}},
+                                  .patience = 100s};
+    o.storage.log.stall_after = 20ms;
+    o.storage.on_health = [&](perdure::health_event const& e) {
+        if (e.problem.kind == kind)
+            is_reported = e.kind == perdure::health_event_kind::problem;
+    };
+    auto const check = [&](auto& state) {
+        state.async_open(f.done());
+        REQUIRE(!f.wait());
+        f.read(state);
+        f.run_until([&] { return !is_reported; });
+        std::unique_lock stuck(f.brake);
+        insert const c{1};
+        auto const slow = [&f](table const&) -> std::uint64_t {
+            std::lock_guard const lock(f.brake);
+            return 0;
+        };
+        if (is_query)
+            state.async_query(slow, f.into(f.number));
+        else
+            state.async_execute(c, f.into(f.number));
+        f.run_until([&] { return is_reported; });
+        CHECK(perdure::detail::find_problem(state.problems(), kind) != nullptr);
+        stuck.unlock();
+        CHECK(!f.wait());
+        f.run_until([&] { return !is_reported; });
+    };
+    member alone(f.io, o, f.factory());
+    check(alone);
+    alone.async_close(f.done());
+    CHECK(!f.wait());
+    o.storage.directory = f.directory / "b";
+    perdure::durable<table, insert> single(f.io, o.storage, f.factory());
+    check(single);
 }
 
 TEST_CASE("database: combinations that cannot keep their promise are refused")

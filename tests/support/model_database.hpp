@@ -26,6 +26,7 @@ namespace database_model {
 class journal final : public perdure::embedded_database {
 public:
     std::vector<std::uint64_t> rows;
+    std::uint64_t sync_count = 0;
     bool syncs = true;
     bool has_fault = false;        ///< The command has met a fault of this machine.
     bool ends_transaction = false; ///< The command undoes all earlier ones too.
@@ -113,6 +114,7 @@ public:
     void sync() override
     {
         BOOST_ASSERT(is_idle());
+        ++sync_count;
         if (syncs)
             file_.sync(perdure::sync_mode::all, ec_);
         check();

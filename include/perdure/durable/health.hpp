@@ -31,6 +31,8 @@ enum class problem_kind : std::uint8_t {
     member_unreachable,   ///< Another member does not answer this one.
     member_differs,       ///< A command had another result on another member.
     not_a_member,         ///< The group has removed this member, or has not added it yet.
+    /// A database has worked on one batch, query or sync for ten times wal_options::stall_after.
+    database_stalled,
 };
 
 /// The enumerator's name, which is also its label in metrics. Empty for any other value.
@@ -63,6 +65,8 @@ constexpr std::string_view to_string(problem_kind k) noexcept
         return "member_differs";
     case problem_kind::not_a_member:
         return "not_a_member";
+    case problem_kind::database_stalled:
+        return "database_stalled";
     }
     return {};
 }

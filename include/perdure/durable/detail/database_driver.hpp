@@ -8,6 +8,7 @@
 #include <perdure/durable/detail/decided_command.hpp>
 #include <perdure/durable/detail/durable_types.hpp>
 #include <perdure/durable/detail/refused_clients.hpp>
+#include <perdure/durable/health.hpp>
 #include <perdure/durable/report.hpp>
 #include <perdure/error.hpp>
 #include <perdure/snapshot/report.hpp>
@@ -16,6 +17,7 @@
 #include <cstdint>
 #include <exception>
 #include <memory>
+#include <optional>
 #include <span>
 
 namespace perdure::detail {
@@ -112,6 +114,11 @@ public:
     /// Empty unless `first` begins an offer. `more` is called when there is room for another part.
     virtual part_function receive(std::span<std::byte const> first, shared_function<void()> more,
                                   arrived_function done) = 0;
+
+    // -- health
+
+    /// Empty unless the database's present work has taken too long.
+    virtual std::optional<health_problem> stall() const = 0;
 };
 
 } // namespace perdure::detail

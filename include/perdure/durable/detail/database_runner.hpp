@@ -18,6 +18,7 @@
 #include <perdure/durable/detail/state_core.hpp>
 #include <perdure/durable/detail/state_parts.hpp>
 #include <perdure/world/any_world.hpp>
+#include <perdure/world/detail/alarm.hpp>
 
 #include <boost/asio/error.hpp>
 
@@ -309,6 +310,19 @@ public:
                    std::span<std::byte const> part, bool is_last) { to->add(part, is_last); };
     }
 
+    // -- health
+
+    std::optional<health_problem> stall() const override
+    {
+        auto const now = world_.now();
+        if (now < stalls_at_)
+            return std::nullopt;
+        return health_problem{.kind = problem_kind::database_stalled,
+                              .text = "has a database that does not finish its work",
+                              .remedy = "check its disk, and look for a slow command or query",
+                              .lasted = now - stalls_at_};
+    }
+
     // -- the end
 
     void close(done_function done) override
@@ -320,6 +334,7 @@ public:
     void abandon() override
     {
         loading_->has_ended = is_abandoned_ = true;
+        stall_alarm_.reset(); // A job may keep this object beyond the life of the loop.
         {
             std::lock_guard const lock(mutex_);
             database_.close();
@@ -496,8 +511,36 @@ private:
         if (running_.empty())
             return;
         is_busy_ = true;
+        begin_stall_watch();
         world_.file_job([this](any_files&, error_code& ec) { ec = run_job(); },
                         [self = shared_from_this()](error_code ec) { self->end_job(ec); });
+    }
+
+    void begin_stall_watch()
+    {
+        auto const& o = parts().options;
+        if (o.log.stall_after.count() == 0)
+            return;
+        stalls_at_ = after(world_.now(), 10 * o.log.stall_after);
+        if (!o.on_health) // Other observers ask.
+            return;
+        if (!stall_alarm_)
+            stall_alarm_.emplace(world_);
+        stall_alarm_->set(stalls_at_, [this] { check_health(); });
+    }
+
+    void end_stall_watch()
+    {
+        if (stall_alarm_)
+            stall_alarm_->cancel();
+        if (std::exchange(stalls_at_, (time_point::max)()) <= world_.now())
+            check_health();
+    }
+
+    void check_health()
+    {
+        if (host.core->life().is(life_cycle::phase::open))
+            host.owner->update_health(parts().log->health());
     }
 
     void end_job(error_code ec)
@@ -505,6 +548,7 @@ private:
         auto const alive = host.lifetime.lock();
         if (!alive || is_abandoned_)
             return;
+        end_stall_watch();
         if (auto const fault = std::exchange(fault_, nullptr); fault && report_)
             ec = refuse(fault);
         else if (fault)
@@ -618,6 +662,8 @@ private:
     std::uint64_t noted_bytes_ = 0;         ///< Of the results since the last snapshot.
     position last_decided_ = 0;
     std::uint64_t installations_ = 0;
+    time_point stalls_at_ = (time_point::max)(); ///< If the present job has not ended by then.
+    std::optional<alarm<any_world>> stall_alarm_;
 };
 
 } // namespace perdure::detail

@@ -329,6 +329,8 @@ private:
                                        "remove the cause, and restart", core_.halted()));
         if (auto const ec = saver_.error(); ec && ec != asio::error::operation_aborted)
             all.push_back(snapshot_problem(ec));
+        if (auto stall = parts_.database ? parts_.database->stall() : std::nullopt)
+            all.push_back(std::move(*stall));
         for (auto s = problem_sources_.begin(); s != problem_sources_.end();)
             s = (*s)(all) ? s + 1 : problem_sources_.erase(s);
         for (auto& change : problems_.update(std::move(found), world_.now()))
