@@ -349,6 +349,8 @@ void missing_parts()
     for (std::string const part : {"parted/log", "parted/snapshots"}) {
         fs::rename(root / part, root / "unmounted");
         check(expect("verify parted", 3).says(part), "the missing directory is named", {});
+        check(expect("backup parted half", 3).says(part), "a backup names it too", {});
+        fs::remove_all(root / "half");
         fs::rename(root / "unmounted", root / part);
         expect("verify " + part, 0);
     }
@@ -383,6 +385,7 @@ void gap_in_state()
     expect("repair given_up --from holed --mode salvage --apply", 2);
     check(expect("verify given_up", 2).says("skips none"), "the gap is reported", {});
     expect("repair given_up", 2);
+    expect("backup given_up useless", 2);
     check(expect("repair given_up --from unhurt --apply", 2).says("stay lost"), "it is final", {});
     r = expect("repair holed --from unhurt --apply", 0);
     expect("verify holed", 0);

@@ -619,6 +619,10 @@ private:
                       << target.root() << '\n';
             return worse(verified, result);
         }
+        // The copy is true to its source, but cannot open if the source could not.
+        result = worse(result, check_parts(c.source));
+        if (is_state && at_.log && args_.command == "backup" && result <= torn_tail)
+            result = worse(result, check_remaining_loss());
         target.publish(ec);
         if (state_directory const made(args_.paths[1]);
             !ec && is_state && !(at_.log && at_.snapshots))
