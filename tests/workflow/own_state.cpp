@@ -309,6 +309,15 @@ TEST_CASE("workflow: a change that cannot be loaded fails only its step or call"
     CHECK(s.now()->state<checked_till>().cents == 7);
 }
 
+TEST_CASE("workflow: an undo whose command cannot be loaded is not dropped", "[workflow][sim]")
+{
+    shop s(add_checked_till);
+    s.now()->async_start("1", ring_up_twice, -1, -1)(ignore);
+    s.machines.run_for(60s);
+    CHECK(s.now()->list().size() == 1);
+    CHECK(s.now()->state<checked_till>().cents == 5);
+}
+
 TEST_CASE("workflow: an undo whose command cannot be saved parks only its workflow",
           "[workflow][sim]")
 {

@@ -214,7 +214,7 @@ public:
         if (t.why == purpose::change && ec == errc::unsupported_version)
             return wait_for_members(t.of);
         if (t.why == purpose::change && ec == errc::cannot_encode)
-            return write_failure(t.of, "its command's type cannot load what it has saved");
+            return retry_or_fail(t.of, "its command's type cannot load what it has saved");
         // The outcome is unknown. A new epoch continues from the journals, and fences the command.
         if (ec && t.why != purpose::notice && t.of.epoch == epoch_)
             resign();
@@ -226,10 +226,7 @@ public:
     void on_refused(write_ticket const& t, std::string const& error)
     {
         out_.report(t.event, event::step_failed, error);
-        auto* const w = loaded(t.of);
-        auto* const s = w ? w->run->find(t.of.name, t.of.number) : nullptr;
-        if (s && !schedule_retry(*w->run, *s, error))
-            write_failure(t.of, error);
+        retry_or_fail(t.of, error);
     }
 
     // -- effects
@@ -276,6 +273,15 @@ public:
     attempt_table const& attempts() const noexcept { return attempts_; }
 
 private:
+    /// A change has had no effect. An undo is repeated until it has one.
+    void retry_or_fail(step_ref const& of, std::string const& error)
+    {
+        auto* const w = loaded(of);
+        auto* const s = w ? w->run->find(of.name, of.number) : nullptr;
+        if (s && !schedule_retry(*w->run, *s, error))
+            write_failure(of, error);
+    }
+
     /// The work of one slice, in entries. It takes a few milliseconds.
     static constexpr std::ptrdiff_t slice = 4096, cost_of_visit = 8;
 
