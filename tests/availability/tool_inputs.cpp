@@ -513,6 +513,8 @@ TEST_CASE("incidents: the list's clock may be ahead of this machine's", "[availa
     CHECK(november("start,minutes\n2026-11-03 13:00,120\n", 99.9, now).down == 120min);
     CHECK(november("start,minutes\n2026-11-03 13:00,30\n2026-11-03 12:00,\n", 99.9, now).down ==
           90min);
+    CHECK(november("start,minutes\n2026-11-03 13:00Z,30\n2026-11-03 07:00Z,\n", 99.9, now).down ==
+          60min);
     // An expected end and a planned window prove nothing about the clock.
     auto list = tool::read_incidents("start,minutes\n2026-11-03 07:50,120\n");
     tool::add_maintenance(list, tool::read_incidents("start,minutes\n2026-11-03 20:00,5\n"));

@@ -105,7 +105,7 @@ inline time_point present_of(incident_list const& list, time_point now)
         }
         present = std::max(present, std::min(x.end.value_or(x.begin), limit));
     }
-    return present;
+    return list.zoned ? now : present; // UTC is the same everywhere.
 }
 
 } // namespace detail
