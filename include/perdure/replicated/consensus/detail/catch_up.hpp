@@ -74,7 +74,7 @@ public:
             --source_ticks_;
         auto const applied = me.applied.index;
         if (std::exchange(applied_at_tick_, applied) != applied || me.role.leading() ||
-            group == 0 || me.is_stalled)
+            group == 0 || me.is_stalled || !held_request_.empty())
             return;
         follower.stuck(applied, me.heartbeats, me.log, out, group);
         // All members that this one knows may have been replaced.
