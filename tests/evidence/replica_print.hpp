@@ -213,7 +213,8 @@ template struct fields<lr, &lr::previous_snapshot_, &lr::reclaims_until_, &lr::r
                        &lr::ballots_, &lr::waits_for_member_, &lr::is_unfinished_>;
 using cu = detail::catch_up;
 template struct fields<cu, &cu::source_, &cu::source_ticks_, &cu::next_source_,
-                       &cu::applied_at_tick_, &cu::unknown_peer_>;
+                       &cu::applied_at_tick_, &cu::unknown_peer_, &cu::is_backlogged_,
+                       &cu::held_request_>;
 using cf = detail::command_forwarder;
 template struct fields<cf, &cf::has_caught_up_, &cf::last_route_, &cf::relay_,
                        &cf::applied_at_tick_, &cf::stalled_ticks_>;
