@@ -112,14 +112,16 @@ inline void remove_last(fs::path const& directory, std::string const& extension)
 }
 
 /// Changes a field of a header and its checksum, which is at the end of `size` bytes at `at`.
-inline void patch(fs::path const& file, std::size_t at, std::size_t size, std::size_t field, char value)
+inline void patch(fs::path const& file, std::size_t at, std::size_t size, std::size_t field,
+                  char value)
 {
     std::fstream f(file, std::ios::binary | std::ios::in | std::ios::out);
     std::string bytes(size, '\0');
     f.seekg(static_cast<std::streamoff>(at));
     f.read(bytes.data(), static_cast<std::streamsize>(size));
     bytes[field] = value;
-    auto const crc = perdure::crc32c(perdure::as_bytes(std::string_view(bytes).substr(0, size - 4)));
+    auto const crc =
+        perdure::crc32c(perdure::as_bytes(std::string_view(bytes).substr(0, size - 4)));
     for (std::size_t i = 0; i != 4; ++i)
         bytes[size - 4 + i] = static_cast<char>(crc >> (8 * i));
     f.seekp(static_cast<std::streamoff>(at));
@@ -172,10 +174,9 @@ inline void make_log(std::string const& name, int n, bool close, bool encrypted 
     log.open();
     for (int i = 1; i <= n; ++i) {
         time = begin + step * static_cast<std::uint64_t>(i);
-        log.async_append(perdure::as_bytes("record " + std::to_string(i)),
-                         [](perdure::error_code ec, perdure::position) {
-                             failures += ec.failed();
-                         });
+        log.async_append(
+            perdure::as_bytes("record " + std::to_string(i)),
+            [](perdure::error_code ec, perdure::position) { failures += ec.failed(); });
         io.restart();
         io.run();
     }
@@ -295,9 +296,7 @@ private:
             while (io.run_one() != 0) {
             }
         };
-        auto const note = [this](perdure::error_code ec, auto const&) {
-            failures_ += ec.failed();
-        };
+        auto const note = [this](perdure::error_code ec, auto const&) { failures_ += ec.failed(); };
         state.async_open(note);
         step();
         for (std::uint64_t i = 1; !stop_; ++i) {
@@ -385,6 +384,7 @@ private:
 
 /// Backups in S3, by the names that programs give them; in inspect_s3.cpp.
 void backups_in_s3();
+void members_of_groups();
 
 } // namespace inspect_check
 
