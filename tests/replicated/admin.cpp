@@ -202,7 +202,7 @@ TEST_CASE("admin: everything is off until the program allows it")
     }
     s.pass(1s);
     CHECK(s[1].status().leader == 1);
-    CHECK(s.seen(1, 2).address == s.address(2).address);
+    CHECK(s.seen(1, 2).address == s.address_of(2).address);
 }
 
 TEST_CASE("admin: any member reports, changes the group, and takes a snapshot")
@@ -220,10 +220,10 @@ TEST_CASE("admin: any member reports, changes the group, and takes a snapshot")
     CHECK(report.snapshot == s[on].status().applied);
     CHECK(report.apply_version == 1);
 
-    s.listed.push_back(s.address(4));
-    admin::request add{.what = command::add, .who = 4, .address = s.address(4).address};
+    s.listed.push_back(s.address_of(4));
+    admin::request add{.what = command::add, .who = 4, .address = s.address_of(4).address};
     CHECK(c.ask(on, add).result == outcome::unfinished); // It does not run yet.
-    s.install(4);
+    s.add_machine(4);
     s.pass(2s);
     CHECK(c.ask(on, add).result == outcome::done);
     CHECK(s.seen(1, 4).role == member_role::voter);
@@ -247,9 +247,10 @@ TEST_CASE("admin: a member that has just failed does not count for the majority"
     s.machines.freeze("3");
     REQUIRE(s.seen(on, 2).can_stop); // Its last response is still recent.
     auto const what = GENERATE(command::can_stop, command::remove, command::add);
-    auto const a = c.ask(
-        on,
-        {.what = what, .who = 2, .role = member_role::observer, .address = s.address(2).address});
+    auto const a = c.ask(on, {.what = what,
+                              .who = 2,
+                              .role = member_role::observer,
+                              .address = s.address_of(2).address});
     CHECK(a.result == outcome::refused);
     CHECK_THAT(a.reason, Contains("without member 2: member 3 does not answer"));
     CHECK(c.ask(on, {.what = command::can_stop, .who = 3}).result == outcome::done);
@@ -442,13 +443,13 @@ TEST_CASE("admin: wrong requests are refused, and too many wait at their caller"
 
     std::uint64_t last = 0;
     for (int i = 0; i != 17; ++i)
-        last = c.send(1, {.what = command::add, .who = 4, .address = s.address(4).address});
+        last = c.send(1, {.what = command::add, .who = 4, .address = s.address_of(4).address});
     CHECK_THAT(c.wait(last).reason, Contains("too many requests"));
     CHECK(c.ask(1, {}).state);
     CHECK(c.wait(last - 1).result == outcome::unfinished);
     CHECK(c.ask(1, {.what = command::snapshot}).result == outcome::done);
 
-    c.send(1, {.what = command::add, .who = 4, .address = s.address(4).address});
+    c.send(1, {.what = command::add, .who = 4, .address = s.address_of(4).address});
     s.pass(100ms);
     s.machines.kill("1"); // Its handler outlives the group.
     s.pass(1s);

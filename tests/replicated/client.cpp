@@ -3,6 +3,7 @@
 
 #include "support/catch.hpp"
 #include "support/hex.hpp"
+#include "support/simulated_group.hpp"
 #include <perdure/durable/detail/command_record.hpp>
 #include <perdure/replicated/client.hpp>
 #include <perdure/replicated/clients/detail/client_message.hpp>
@@ -77,36 +78,30 @@ using comparing_member = basic_replicated<compared_ledger, long, simulation::wor
 using client = basic_replicated_client<ledger, long, simulation::world>;
 
 /// Three members with two states each, and a machine for clients.
-class served {
+class served : public simulated_group<> {
 public:
-    explicit served(std::uint64_t seed, std::function<void(replicated_options&)> change = {})
-        : change_(std::move(change)), machines(seed)
+    explicit served(std::uint64_t seed, std::function<void(replicated_options&)> const& change = {})
+        : simulated_group(seed)
     {
-        for (member_id id = 1; id <= 3; ++id)
-            listed.push_back({id, machines.address(name(id)).to_string() + ":7000"});
-        for (member_id id = 1; id <= 3; ++id)
-            machines.add(name(id), [this, id](simulation::world const& w) {
-                replicated_options o{
-                    .directory = "ledger", .self = id, .members = listed, .group = "books"};
-                o.storage.snapshot_every_bytes = 3000;
-                o.storage.wall_clock = [this] { return machines.now().count(); };
-                o.consensus.bytes_kept = 500;
-                if (change_)
-                    change_(o);
-                auto p = std::make_shared<process>(w, o, compares.contains(id));
-                p->first.async_open(
-                    [this](error_code ec, replicated_report const&) { opened = ec; });
-                processes_[id] = p;
-                return p;
-            });
-        machines.add("client", [](simulation::world const&) { return std::make_shared<int>(); });
+        install(3, [this, change](simulation::world const& w, replicated_options o) {
+            o.directory = "ledger";
+            o.group = "books";
+            o.storage.snapshot_every_bytes = 3000;
+            o.storage.wall_clock = [this] { return machines.now().count(); };
+            o.consensus.bytes_kept = 500;
+            if (change)
+                change(o);
+            auto p = std::make_shared<process>(w, o, compares.contains(o.self));
+            p->first.async_open([this](error_code ec, replicated_report const&) { opened = ec; });
+            return p;
+        });
+        add_idle_machine("client");
         machines.run_for(2s);
     }
 
-    static std::string name(member_id id) { return {static_cast<char>('a' + id - 1)}; }
-    member& at(member_id id) { return processes_.at(id).lock()->first; }
-    member& second(member_id id) { return *processes_.at(id).lock()->second; }
-    comparing_member& comparing(member_id id) { return *processes_.at(id).lock()->comparing; }
+    member& at(member_id id) { return process_of<process>(id)->first; }
+    member& second(member_id id) { return *process_of<process>(id)->second; }
+    comparing_member& comparing(member_id id) { return *process_of<process>(id)->comparing; }
     simulation::world outside() { return machines.world_of("client"); }
     replicated_client_options options() const { return {.members = listed, .group = "books"}; }
 
@@ -114,11 +109,7 @@ public:
     template <class Result = std::uint64_t, class Operation>
     std::pair<error_code, Result> wait(Operation operation)
     {
-        std::optional<std::pair<error_code, Result>> got;
-        std::move(operation)(
-            [&](error_code ec, auto const&... r) { got.emplace(ec, Result(r...)); });
-        REQUIRE(machines.run_until([&] { return got.has_value(); }, 1min));
-        return *got;
+        return wait_for<Result>(std::move(operation), 1min);
     }
 
     /// Starts another group, whose only member has this id, on a machine.
@@ -137,7 +128,6 @@ public:
         return other;
     }
 
-    std::vector<member_address> listed;
     error_code opened;            ///< Of the member that started last.
     std::set<member_id> compares; ///< In their next lives, their second state is comparing().
 
@@ -155,11 +145,6 @@ private:
         std::optional<member> second;
         std::optional<comparing_member> comparing;
     };
-    std::function<void(replicated_options&)> change_;
-    std::map<member_id, std::weak_ptr<process>> processes_;
-
-public:
-    simulation::cluster machines;
 };
 
 std::pair<error_code, std::uint64_t> result(std::uint64_t n)

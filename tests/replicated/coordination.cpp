@@ -39,28 +39,24 @@ struct group final : machines_with_servers {
                    unsigned size = 3)
         : machines_with_servers(seed, size)
     {
-        for (member_id id = 1; id <= size; ++id)
-            listed.push_back({id, machines.address(name(id)).to_string() + ":7000"});
-        for (member_id id = 1; id <= size; ++id)
-            machines.add(
-                name(id), [this, id, short_log, command_bytes_max](simulation::world const& w) {
-                    replicated_options o{.directory = "shared", .self = id, .members = listed};
-                    o.patience = 5s;
-                    if (command_bytes_max != 0)
-                        o.consensus.command_bytes_max = command_bytes_max;
-                    if (short_log) {
-                        o.storage.snapshot_every_bytes = 1000;
-                        o.consensus.bytes_kept = 0;
-                    }
-                    auto m = std::make_shared<member>(w, std::move(o));
-                    members[id] = m;
-                    m->async_open(
-                        [this](error_code ec, replicated_report const&) { opened += !ec ? 1 : 0; });
-                    return m;
-                });
+        install(size, [this, short_log, command_bytes_max](simulation::world const& w,
+                                                           replicated_options o) {
+            o.directory = "shared";
+            o.patience = 5s;
+            if (command_bytes_max != 0)
+                o.consensus.command_bytes_max = command_bytes_max;
+            if (short_log) {
+                o.storage.snapshot_every_bytes = 1000;
+                o.consensus.bytes_kept = 0;
+            }
+            auto m = std::make_shared<member>(w, std::move(o));
+            m->async_open(
+                [this](error_code ec, replicated_report const&) { opened += !ec ? 1 : 0; });
+            return m;
+        });
         REQUIRE(machines.run_until([&] { return opened == static_cast<int>(size); }, 10s));
     }
-    std::shared_ptr<member> member_at(member_id id) { return members.at(id).lock(); }
+    std::shared_ptr<member> member_at(member_id id) { return process_of<member>(id); }
 
     any_coordination& at(unsigned id) override { return *member_at(id); }
     void close(unsigned id, std::function<void(error_code)> done) override
@@ -87,8 +83,6 @@ struct group final : machines_with_servers {
 
     unsigned spare = 0;
     int opened = 0;
-    std::vector<member_address> listed;
-    std::map<member_id, std::weak_ptr<member>> members;
 };
 
 } // namespace

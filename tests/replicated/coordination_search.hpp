@@ -6,6 +6,7 @@
 
 #include "coordination_suite.hpp"
 #include "support/catch.hpp"
+#include "support/simulated_group.hpp"
 #include <perdure/simulation/cluster.hpp>
 
 #include <chrono>
@@ -20,20 +21,19 @@
 namespace coordination_suite {
 
 /// Clients on simulated machines of their own: a, b and c. Behind them there may be others.
-class machines_of_clients : public clients {
+class machines_of_clients : public clients, public simulated_group<> {
 public:
-    explicit machines_of_clients(std::uint64_t seed, unsigned all = 3) : count(all), machines(seed)
+    explicit machines_of_clients(std::uint64_t seed, unsigned all = 3)
+        : simulated_group(seed), count(all)
     {
     }
 
-    static std::string name(unsigned id) { return std::string(1, static_cast<char>('a' + id - 1)); }
     bool run_until(std::function<bool()> reached, std::chrono::nanoseconds limit) override
     {
         return machines.run_until(std::move(reached), limit);
     }
 
     unsigned count;
-    simulation::cluster machines;
 };
 
 /// The same, with servers on the machines from d on.

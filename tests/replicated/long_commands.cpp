@@ -4,6 +4,7 @@
 // Commands of a group that are close to, or beyond, the limits of messages, records and sessions.
 
 #include "support/catch.hpp"
+#include "support/simulated_group.hpp"
 #include <perdure/replicated/replicated.hpp>
 #include <perdure/simulation/cluster.hpp>
 
@@ -31,59 +32,38 @@ struct letters {
     void serialize(auto& archive, unsigned) { archive& count; }
 };
 
-std::string name_of(member_id id)
-{
-    return std::string(1, static_cast<char>('a' + id - 1));
-}
-
 using letter_member = basic_replicated<letters, std::string, simulation::world>;
 
 // Three members with large commands.
-struct letter_group {
+struct letter_group : simulated_group<> {
     letter_group(std::uint64_t seed, std::function<void(replicated_options&)> const& change)
-        : machines(seed)
+        : simulated_group(seed)
     {
-        for (member_id id = 1; id <= 3; ++id)
-            all.push_back({id, machines.address(name_of(id)).to_string() + ":7000"});
-        for (auto const& m : all)
-            machines.add(name_of(m.id), [this, change, id = m.id](simulation::world const& w) {
-                replicated_options o{.directory = "state", .self = id, .members = all};
-                o.storage.wall_clock = [this] { return machines.now().count(); };
-                change(o);
-                auto made = std::make_shared<letter_member>(w, std::move(o));
-                members[id] = made;
-                made->async_open([](error_code ec, replicated_report const&) { CHECK(!ec); });
-                return made;
-            });
+        install(3, [this, change](simulation::world const& w, replicated_options o) {
+            o.storage.wall_clock = [this] { return machines.now().count(); };
+            change(o);
+            auto made = std::make_shared<letter_member>(w, std::move(o));
+            made->async_open([](error_code ec, replicated_report const&) { CHECK(!ec); });
+            return made;
+        });
         machines.run_for(3s);
     }
-    error_code execute(std::size_t size, member_id at = 1)
+    letter_member& at(member_id id) const { return *process_of<letter_member>(id); }
+    error_code execute(std::size_t size, member_id on = 1)
     {
-        std::optional<error_code> ended;
-        members[at].lock()->async_execute(std::string(size, 'x'),
-                                          [&](error_code ec, std::size_t) { ended = ec; });
-        REQUIRE(machines.run_until([&] { return ended.has_value(); }, 20s));
-        return *ended;
+        return error_of(at(on).async_execute(std::string(size, 'x')));
     }
     /// @param id  an idempotency key or a client_command
-    error_code execute_once(auto const& id, member_id at)
+    error_code execute_once(auto const& id, member_id on)
     {
-        std::optional<error_code> ended;
-        members[at].lock()->async_execute_once(id, std::string("x"),
-                                               [&](error_code ec, std::size_t) { ended = ec; });
-        REQUIRE(machines.run_until([&] { return ended.has_value(); }, 20s));
-        return *ended;
+        return error_of(at(on).async_execute_once(id, std::string("x")));
     }
     void check_count(std::size_t expected)
     {
         machines.run_for(1s);
-        for (auto const& [id, member] : members)
-            CHECK(member.lock()->state().count == expected);
+        for (auto const& m : listed)
+            CHECK(at(m.id).state().count == expected);
     }
-
-    simulation::cluster machines;
-    std::vector<member_address> all;
-    std::map<member_id, std::weak_ptr<letter_member>> members;
 };
 
 } // namespace
@@ -101,8 +81,8 @@ TEST_CASE("replicated: a command that no message can hold is refused, and stops 
     int done = 0;
     for (int i = 0; i != 8; ++i)
         for (member_id id = 1; id <= 3; ++id)
-            g.members[id].lock()->async_execute(std::string(largest - 1000, 'x'),
-                                                [&](error_code ec, std::size_t) { done += !ec; });
+            g.at(id).async_execute(std::string(largest - 1000, 'x'),
+                                   [&](error_code ec, std::size_t) { done += !ec; });
     g.machines.run_for(50ms);
     g.machines.crash("b");
     g.machines.restart("b");
@@ -187,45 +167,34 @@ TEST_CASE("replicated: a member that lags catches up, however short messages are
         REQUIRE(!g.execute(10'000));
     g.machines.restart("c");
     g.machines.run_for(5s);
-    CHECK(g.members[3].lock()->state().count == 400'000);
+    CHECK(g.at(3).state().count == 400'000);
 }
 
 TEST_CASE("replicated: members who join a founder take the long commands that it accepts",
           "[replicated][sim]")
 {
-    simulation::cluster machines(16);
-    std::vector<member_address> all;
-    std::map<member_id, std::weak_ptr<letter_member>> members;
-    auto const install = [&](member_id id) {
-        all.push_back({id, machines.address(name_of(id)).to_string() + ":7000"});
-        machines.add(name_of(id), [&, id, listed = all](simulation::world const& w) {
-            replicated_options o{.directory = "state", .self = id, .members = listed};
-            o.network.message_bytes_max = o.storage.log.record_bytes_max = 16384;
-            o.consensus.bytes_under_way = o.consensus.message_bytes = 1024;
-            auto made = std::make_shared<letter_member>(w, std::move(o));
-            members[id] = made;
-            made->async_open([](error_code ec, replicated_report const&) { CHECK(!ec); });
-            return made;
-        });
-        machines.run_for(3s);
+    simulated_group<> g(16);
+    g.install(1, [](simulation::world const& w, replicated_options o) {
+        o.network.message_bytes_max = o.storage.log.record_bytes_max = 16384;
+        o.consensus.bytes_under_way = o.consensus.message_bytes = 1024;
+        auto made = std::make_shared<letter_member>(w, std::move(o));
+        made->async_open([](error_code ec, replicated_report const&) { CHECK(!ec); });
+        return made;
+    });
+    g.machines.run_for(3s);
+    auto& founder = *g.process_of<letter_member>(1);
+    auto const long_command = [&] {
+        return g.wait_for<std::size_t>(founder.async_execute(std::string(1 << 20, 'x')), 1min)
+            .first;
     };
-    auto const succeeds = [&](auto begin) {
-        std::optional<error_code> ended;
-        begin(*members[1].lock(), [&](error_code ec, auto...) { ended = ec; });
-        return machines.run_until([&] { return ended.has_value(); }, 1min) && !*ended;
-    };
-    auto const long_command = [](letter_member& m, auto done) {
-        m.async_execute(std::string(1 << 20, 'x'), done);
-    };
-    install(1);
-    REQUIRE(succeeds(long_command)); // The new member has to fetch this one.
-    install(2);
-    REQUIRE(succeeds([&](letter_member& m, auto done) {
-        m.async_add_member(all[1], member_role::voter, done);
-    }));
-    REQUIRE(succeeds(long_command));
-    machines.run_for(1s);
-    CHECK(members[2].lock()->state().count == 2 << 20);
+    REQUIRE(!long_command()); // The new member has to fetch this one.
+    g.listed.push_back(g.address_of(2));
+    g.add_machine(2);
+    g.machines.run_for(3s);
+    REQUIRE(!g.error_of(founder.async_add_member(g.listed.back(), member_role::voter)));
+    REQUIRE(!long_command());
+    g.machines.run_for(1s);
+    CHECK(g.process_of<letter_member>(2)->state().count == 2 << 20);
 }
 
 TEST_CASE("replicated: long commands of several members find their way at once",
@@ -241,8 +210,8 @@ TEST_CASE("replicated: long commands of several members find their way at once",
     int done = 0;
     for (int i = 0; i != 4; ++i) {
         for (member_id id = 1; id <= 3; ++id)
-            g.members[id].lock()->async_execute(std::string(std::size_t{5} << 20, 'x'),
-                                                [&](error_code ec, std::size_t) { done += !ec; });
+            g.at(id).async_execute(std::string(std::size_t{5} << 20, 'x'),
+                                   [&](error_code ec, std::size_t) { done += !ec; });
         CHECK(g.machines.run_until([&] { return done == 3 * i + 3; }, 20s));
     }
     CHECK(g.machines.now() - begun < 5s);

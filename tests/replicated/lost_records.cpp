@@ -103,7 +103,7 @@ void lose(site& s, std::vector<member_id> const& ids, loss what)
         switch (what) {
         case loss::first_and_last_entry:
         case loss::first_entry_and_tail:
-            damage(s, id, s.address(1).address);
+            damage(s, id, s.address_of(1).address);
             s.damage_tail(id);
             break;
         case loss::all_but_first_record:
@@ -162,10 +162,11 @@ TEST_CASE("lost records: a sole voter keeps its log if only an observer calls")
     CAPTURE(knows_observer);
     site s(1);
     auto const add_observer = [&s] {
-        s.listed.push_back(s.address(2));
-        s.install(2);
-        s.result(site::call(
-            [&](auto done) { s[1].async_add_member(s.address(2), member_role::observer, done); }));
+        s.listed.push_back(s.address_of(2));
+        s.add_machine(2);
+        s.result(site::call([&](auto done) {
+            s[1].async_add_member(s.address_of(2), member_role::observer, done);
+        }));
         s.pass(1s);
     };
     if (knows_observer) {
@@ -281,7 +282,7 @@ TEST_CASE("lost records: a founder that has lost track of the members follows th
     s.result(s.execute(1, 1000));
     s.pass(2s); // A later seal proves the loss.
     s.crash(1);
-    damage(s, 1, s.address(2).address);
+    damage(s, 1, s.address_of(2).address);
     damage_records_from(s, 1, end);
     s.start(1);
     s.pass(8s);

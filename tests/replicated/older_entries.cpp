@@ -67,7 +67,7 @@ struct forgetful_site : site {
         REQUIRE(machines.run_until(
             [&] {
                 peak = (std::max)(peak, budget.used());
-                return opened.contains(id) && members.at(id).lock()->state().count == total;
+                return opened.contains(id) && owned(id)->state().count == total;
             },
             20s));
         return peak;
@@ -280,7 +280,7 @@ TEST_CASE("older entries: a restart applies them instead of keeping them")
     s.write(1, 3);
     s.crash(3);
     s.write(1, 25);
-    s.result(s.add(1, s.address(3)));
+    s.result(s.add(1, s.address_of(3)));
     s.write(2, 25);
     s.write(1, 2, 0); // Their records have the commit index.
     s.crash(1);

@@ -36,8 +36,9 @@ TEST_CASE("operation: every member refuses an impossible change, and names the r
         CHECK(s.machines.now() - before < 100ms);
         return ec.what();
     };
-    CHECK_THAT(reason(s.add(on, {0, s.address(4).address})), Catch::Contains("must not be 0"));
-    CHECK_THAT(reason(s.add(on, {4, s.address(3).address})), Catch::Contains("member 3 answers"));
+    CHECK_THAT(reason(s.add(on, {0, s.address_of(4).address})), Catch::Contains("must not be 0"));
+    CHECK_THAT(reason(s.add(on, {4, s.address_of(3).address})),
+               Catch::Contains("member 3 answers"));
     CHECK_THAT(reason(s.hand_over(on, 9)), Catch::Contains("member 9, which is not in the group"));
     CHECK(s[1].status().members.size() == 3);
 }
@@ -230,7 +231,7 @@ TEST_CASE("operation: a new disk gets its vote under load, although it always la
     std::function<void()> load, delay;
     site s(3, [=](replicated_options& o) { o.consensus.message_bytes = message_bytes; });
     load = [&] {
-        s.members[1].lock()->async_execute(std::string(200, 'x'), [&](error_code ec, long) {
+        s.owned(1)->async_execute(std::string(200, 'x'), [&](error_code ec, long) {
             if (!ec)
                 load();
         });
@@ -382,13 +383,13 @@ TEST_CASE("operation: an empty member follows no caller that the others on its l
     s.result(s.execute(1, 7));
     // Machine 3 is given to a new group, but the old one still has it as a member.
     s.wipe(3);
-    s.listed = {s.address(3), s.address(4), s.address(5)};
+    s.listed = {s.address_of(3), s.address_of(4), s.address_of(5)};
     s.tune = [&](replicated_options& o) { o.members = s.listed; };
-    s.install(4);
+    s.add_machine(4);
     s.pass(2s);
     s.start(3);
     s.pass(3s);
-    s.install(5);
+    s.add_machine(5);
     s.pass(3s);
     CHECK(s[3].status().identity == 0);
     CHECK_THAT(s[4].status().why_no_leader, Catch::Contains("remove that member there"));
@@ -404,7 +405,7 @@ TEST_CASE("operation: an empty member prefers its list to callers with the same 
     // A second group has the same ids on machines 4, 5 and 6.
     std::vector<member_address> second;
     for (member_id const id : {1U, 2U, 3U})
-        second.push_back({id, s.address(id + 3).address});
+        second.push_back({id, s.address_of(id + 3).address});
     bool has_moved = false;
     s.tune = [&](replicated_options& o) {
         if (o.self > 3 || has_moved)
@@ -413,7 +414,7 @@ TEST_CASE("operation: an empty member prefers its list to callers with the same 
             o.self -= 3;
     };
     for (member_id const machine : {4U, 5U, 6U})
-        s.install(machine);
+        s.add_machine(machine);
     s.pass(2s);
     s.result(s.execute(5, 7));
     s.crash(4);
@@ -421,7 +422,7 @@ TEST_CASE("operation: an empty member prefers its list to callers with the same 
 
     // Its member 1 moves to an address that the first group still calls, and faster.
     s.wipe(1);
-    second.front() = s.address(1);
+    second.front() = s.address_of(1);
     has_moved = true;
     s.machines.freeze("5");
     s.machines.freeze("6");
@@ -681,15 +682,15 @@ TEST_CASE("operation: a change of members does not wait for the next regular hea
         s.start(id);
     s.pass(30s);
     for (member_id const id : {1U, 2U, 3U, 1U, 2U, 3U})
-        CHECK(*s.wait(s.add(id, s.address(3))).ec == error_code());
+        CHECK(*s.wait(s.add(id, s.address_of(3))).ec == error_code());
 }
 
 TEST_CASE("operation: a damaged tail does not cost the vote that a group of two has just given")
 {
     site s(1);
-    s.listed.push_back(s.address(2));
-    s.install(2);
-    s.add(1, s.address(2));
+    s.listed.push_back(s.address_of(2));
+    s.add_machine(2);
+    s.add(1, s.address_of(2));
     REQUIRE(s.machines.run_until(
         [&] {
             return s[1].status().members.size() == 2 && s.seen(1, 2).role == member_role::voter;

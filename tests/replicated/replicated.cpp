@@ -3,6 +3,7 @@
 
 #include "support/catch.hpp"
 #include "support/depth.hpp"
+#include "support/simulated_group.hpp"
 #include <perdure/durable/durable.hpp>
 #include <perdure/replicated/found_group.hpp>
 #include <perdure/replicated/replicated.hpp>
@@ -51,37 +52,20 @@ struct outcome {
 };
 
 // A group of simulated machines, asked from outside.
-struct group {
+struct group : simulated_group<> {
     explicit group(std::uint64_t seed, member_id count = 3,
                    simulation::options const& o = network())
-        : machines(seed, o)
+        : simulated_group(seed, o)
     {
-        for (member_id id = 1; id <= count; ++id)
-            listed.push_back(address_of(id));
-        for (member_id id = 1; id <= count; ++id)
-            add(id);
-    }
-
-    static std::string name(member_id id)
-    {
-        return std::string(1, static_cast<char>('a' + id - 1));
-    }
-    member_address address_of(member_id id)
-    {
-        return {id, machines.address(name(id)).to_string() + ":7000"};
-    }
-    void add(member_id id)
-    {
-        machines.add(name(id), [this, id](simulation::world const& w) {
-            replicated_options o{
-                .directory = "state", .self = id, .members = listed, .group = "counters"};
-            o.patience = 5s;
-            o.storage.snapshot_every_bytes = snapshot_every_bytes;
+        install(count, [this](simulation::world const& w, replicated_options given) {
+            auto const id = given.self;
+            given.group = "counters";
+            given.patience = 5s;
+            given.storage.snapshot_every_bytes = snapshot_every_bytes;
             if (message_bytes_max != 0)
-                o.network.message_bytes_max = message_bytes_max;
-            o.storage.on_event = [this](durable_event const& e) { events.push_back(e); };
-            auto m = std::make_shared<member>(w, std::move(o));
-            members[id] = m;
+                given.network.message_bytes_max = message_bytes_max;
+            given.storage.on_event = [this](durable_event const& e) { events.push_back(e); };
+            auto m = std::make_shared<member>(w, std::move(given));
             opened.erase(id);
             m->async_open([this, id](error_code ec, replicated_report const& r) {
                 opened[id] = {ec, r};
@@ -89,13 +73,14 @@ struct group {
             return m;
         });
     }
+
     /// A member that is up, when it has opened.
     member& at(member_id id)
     {
         REQUIRE(machines.run_until([&] { return opened.contains(id); }, 10s));
         INFO(opened[id].second);
         REQUIRE(!opened[id].first);
-        return *members.at(id).lock();
+        return *process_of<member>(id);
     }
 
     std::shared_ptr<outcome> execute(member_id at_, long by)
@@ -134,22 +119,12 @@ struct group {
         REQUIRE(!*o->ec);
         return o->value;
     }
-    /// How a change of the members ends, which `begin(handler)` asks for.
-    template <class F>
-    error_code wish(F begin)
-    {
-        auto o = std::make_shared<outcome>();
-        begin([o](error_code ec) { o->ec = ec; });
-        REQUIRE(done(o));
-        return *o->ec;
-    }
     /// Starts another member, which the others take in.
     void grow(member_id by)
     {
         listed.push_back(address_of(by));
-        add(by);
-        REQUIRE(
-            !wish([&](auto h) { at(1).async_add_member(address_of(by), member_role::voter, h); }));
+        add_machine(by);
+        REQUIRE(!error_of(at(1).async_add_member(listed.back(), member_role::voter)));
     }
     /// Its disk is replaced.
     void lose(member_id id)
@@ -163,8 +138,8 @@ struct group {
         member_id found = 0;
         REQUIRE(machines.run_until(
             [&] {
-                for (auto const& [id, weak] : members)
-                    if (auto const m = weak.lock(); m && m->status().leader == id)
+                for (auto const& [id, ignored] : opened)
+                    if (auto const m = process_of<member>(id); m && m->status().leader == id)
                         found = id;
                 return found != 0;
             },
@@ -172,13 +147,10 @@ struct group {
         return found;
     }
 
-    std::vector<member_address> listed;
     std::uint64_t snapshot_every_bytes = 64 << 20;
     std::uint32_t message_bytes_max = 0;
-    std::map<member_id, std::weak_ptr<member>> members;
     std::map<member_id, std::pair<error_code, replicated_report>> opened;
     std::vector<durable_event> events;
-    simulation::cluster machines;
 };
 
 } // namespace
@@ -296,16 +268,16 @@ TEST_CASE("replicated: members come and go, and one lets another lead", "[replic
     group g(5);
     CHECK(g.add_at(1, 1) == 1);
     g.listed.push_back(g.address_of(4));
-    g.add(4);
-    auto const wish = [&](auto begin) { return g.wish(begin); };
-    CHECK(!wish([&](auto h) { g.at(2).async_add_member(g.address_of(4), member_role::voter, h); }));
+    g.add_machine(4);
+
+    CHECK(!g.error_of(g.at(2).async_add_member(g.listed.back(), member_role::voter)));
     CHECK(g.ask(4) == 1);
     for (member_id id = 4; id != 0; --id) {
-        CHECK(!wish([&](auto h) { g.at(1).async_hand_over(id, h); }));
+        CHECK(!g.error_of(g.at(1).async_hand_over(id)));
         CHECK(g.at(1).status().leader == id);
     }
-    CHECK(wish([&](auto h) { g.at(3).async_hand_over(9, h); }) == asio::error::invalid_argument);
-    CHECK(!wish([&](auto h) { g.at(2).async_remove_member(1, h); }));
+    CHECK(g.error_of(g.at(3).async_hand_over(9)) == asio::error::invalid_argument);
+    CHECK(!g.error_of(g.at(2).async_remove_member(1)));
     CHECK(g.add_at(4, 1) == 2);
     CHECK(g.at(4).status().members.size() == 3);
 }
@@ -394,7 +366,7 @@ TEST_CASE("replicated: a member may be taken in before it is started", "[replica
                              [&](error_code ec) { taken_in.ec = ec; });
     g.machines.run_for(2s);
     CHECK(!taken_in.ec);
-    g.add(4);
+    g.add_machine(4);
     REQUIRE(g.machines.run_until([&] { return taken_in.ec.has_value(); }, 10s));
     CHECK(!*taken_in.ec);
     CHECK(g.ask(4) == 1);
@@ -404,10 +376,10 @@ TEST_CASE("replicated: who leaves hears of it, even after a restart", "[replicat
 {
     group g(10, 4);
     CHECK(g.add_at(1, 1) == 1);
-    CHECK(!g.wish([&](auto h) { g.at(4).async_remove_member(4, h); }));
+    CHECK(!g.error_of(g.at(4).async_remove_member(4)));
     CHECK(g.at(4).status().members.size() == 3);
     g.machines.crash("c");
-    CHECK(!g.wish([&](auto h) { g.at(1).async_remove_member(3, h); }));
+    CHECK(!g.error_of(g.at(1).async_remove_member(3)));
     g.machines.restart("c");
     auto const& removed = g.at(3);
     CHECK(g.machines.run_until([&] { return removed.status().members.size() == 2; }, 10s));
@@ -438,7 +410,7 @@ TEST_CASE("replicated: a member with an empty disk joins although all others on 
     CHECK(g.add_at(1, 100) == 100);
     g.grow(3);
     g.grow(4);
-    CHECK(!g.wish([&](auto h) { g.at(3).async_remove_member(1, h); }));
+    CHECK(!g.error_of(g.at(3).async_remove_member(1)));
     g.machines.crash("a");
     g.listed = first;
     g.lose(2);
@@ -459,15 +431,15 @@ TEST_CASE("replicated: a change of members that has completed counts, whoever is
 
         group shrunk(seed, 4);
         CHECK(shrunk.add_at(1, 1) == 1);
-        REQUIRE(!shrunk.wish([&](auto h) { shrunk.at(1).async_hand_over(1, h); }));
-        REQUIRE(!shrunk.wish([&](auto h) { shrunk.at(1).async_remove_member(4, h); }));
+        REQUIRE(!shrunk.error_of(shrunk.at(1).async_hand_over(1)));
+        REQUIRE(!shrunk.error_of(shrunk.at(1).async_remove_member(4)));
         shrunk.machines.crash("d");
         shrunk.machines.crash("a");
         CHECK(shrunk.add_at(2, 1) == 2);
 
         group pair(seed, 2);
         CHECK(pair.add_at(1, 1) == 1);
-        REQUIRE(!pair.wish([&](auto h) { pair.at(1).async_remove_member(2, h); }));
+        REQUIRE(!pair.error_of(pair.at(1).async_remove_member(2)));
         pair.machines.crash("b");
         pair.machines.crash("a");
         pair.opened.clear();
@@ -501,7 +473,7 @@ TEST_CASE("replicated: handing over delays commands by one round trip", "[replic
     o.disk.write_min = o.disk.write_tail = o.disk.sync_min = o.disk.sync_tail = 1us;
     group g(1, 3, o);
     CHECK(g.add_at(1, 1) == 1);
-    REQUIRE(!g.wish([&](auto h) { g.at(1).async_hand_over(1, h); }));
+    REQUIRE(!g.error_of(g.at(1).async_hand_over(1)));
     for (member_id at = 1; at <= 3; ++at) {
         auto const longest = [&] {
             simulation::duration most{};
@@ -517,7 +489,7 @@ TEST_CASE("replicated: handing over delays commands by one round trip", "[replic
         auto const delayed = longest();
         CHECK(g.leader() == 2);
         CHECK(delayed < std::max(before, longest()) + 2100us);
-        REQUIRE(!g.wish([&](auto h) { g.at(2).async_hand_over(1, h); }));
+        REQUIRE(!g.error_of(g.at(2).async_hand_over(1)));
         g.machines.run_for(1s);
     }
 }
@@ -553,7 +525,7 @@ TEST_CASE("replicated: members whose disks are full for a while wait, and go on"
         for (int i = 0; i != 200; ++i) {
             auto const c = g.execute(static_cast<member_id>(1 + i % 3), 1);
             REQUIRE(g.done(c));
-            INFO(g.members.at(1).lock()->status());
+            INFO(g.process_of<member>(1)->status());
             REQUIRE(*c->ec == error_code());
             CHECK(c->value == ++sum);
         }
@@ -656,7 +628,8 @@ std::size_t rate_of(std::size_t groups, bool apart)
     o.network.delay_tail = 100us;
     o.disk.sync_min = 2ms;
     o.disk.sync_tail = 100us;
-    simulation::cluster machines(1, o);
+    simulated_group<> three(1, o);
+    auto& machines = three.machines;
     std::vector<std::weak_ptr<member>> given;
     std::size_t done = 0;
     std::function<void(std::size_t)> give = [&](std::size_t g) {
@@ -667,21 +640,18 @@ std::size_t rate_of(std::size_t groups, bool apart)
                 give(g);
             });
     };
-    for (member_id id = 1; id <= 3; ++id)
-        machines.add(group::name(id), [&, id](simulation::world const& w) {
-            std::vector<std::shared_ptr<member>> all;
-            for (std::size_t g = 0; g != groups; ++g) {
-                replicated_options r{.directory = "group-" + std::to_string(g), .self = id};
-                for (member_id i = 1; i <= 3; ++i)
-                    r.members.push_back({i, machines.address(group::name(i)).to_string() + ":" +
-                                                std::to_string(7000 + g)});
-                all.push_back(std::make_shared<member>(apart ? w.apart() : w, std::move(r)));
-                all.back()->async_open([](error_code ec, replicated_report const&) { CHECK(!ec); });
-                if (id == 1)
-                    given.push_back(all.back());
-            }
-            return all;
-        });
+    three.install(3, [&](simulation::world const& w, replicated_options r) {
+        auto all = std::make_shared<std::vector<std::shared_ptr<member>>>();
+        for (std::size_t g = 0; g != groups; ++g) {
+            r.directory = "group-" + std::to_string(g);
+            r.members = three.addresses(3, 7000 + static_cast<int>(g));
+            all->push_back(std::make_shared<member>(apart ? w.apart() : w, r));
+            all->back()->async_open([](error_code ec, replicated_report const&) { CHECK(!ec); });
+            if (r.self == 1)
+                given.push_back(all->back());
+        }
+        return all;
+    });
     machines.run_for(3s);
     for (std::size_t g = 0; g != groups; ++g)
         for (int i = 0; i != 32; ++i)
@@ -708,27 +678,29 @@ namespace {
 using single = basic_durable<counter, long, simulation::world>;
 
 /// Machine `a`, with a durable state that becomes the first member of a group, and others that join it.
-struct grown_group {
-    explicit grown_group(std::uint64_t seed) : machines(seed, network())
+struct grown_group : simulated_group<> {
+    explicit grown_group(std::uint64_t seed) : simulated_group(seed, network())
     {
-        machines.add("a", [this](simulation::world const& w) -> std::shared_ptr<void> {
-            world = std::make_unique<simulation::world>(w);
-            if (founded)
-                return start(w, 1);
-            auto s = std::make_shared<single>(w, durable_options{.directory = "alone"});
-            alone = s;
-            s->async_open([](error_code ec, durable_report const&) { CHECK(!ec); });
-            return s;
-        });
+        install(1,
+                [this](simulation::world const& w,
+                       replicated_options const& given) -> std::shared_ptr<void> {
+                    if (founded || given.self != 1)
+                        return start(w, given.self);
+                    auto s = std::make_shared<single>(w, durable_options{.directory = "alone"});
+                    s->async_open([](error_code ec, durable_report const&) { CHECK(!ec); });
+                    return s;
+                });
         machines.run_for(1s);
     }
+    simulation::world world() { return machines.world_of("a"); }
+    single& alone() const { return *process_of<single>(1); }
+    member& at(member_id id) const { return *process_of<member>(id); }
     std::shared_ptr<member> start(simulation::world const& w, member_id id)
     {
         auto o = options(id);
         if (id != 1)
             o.members.push_back(address_of(1));
         auto m = std::make_shared<member>(w, o);
-        members[id] = m;
         m->async_open([](error_code ec, replicated_report const& r) {
             INFO(r);
             CHECK(!ec);
@@ -737,17 +709,9 @@ struct grown_group {
     }
     void join(member_id id)
     {
-        machines.add(group::name(id),
-                     [this, id](simulation::world const& w) { return start(w, id); });
-        std::optional<error_code> added;
-        members[1].lock()->async_add_member(address_of(id), member_role::voter,
-                                            [&](error_code ec) { added = ec; });
-        REQUIRE(machines.run_until([&] { return added.has_value(); }, 20s));
-        CHECK(!*added);
-    }
-    member_address address_of(member_id id)
-    {
-        return {id, machines.address(group::name(id)).to_string() + ":7000"};
+        listed.push_back(address_of(id));
+        add_machine(id);
+        CHECK(!error_of(at(1).async_add_member(listed.back(), member_role::voter)));
     }
     replicated_options options(member_id self)
     {
@@ -755,28 +719,18 @@ struct grown_group {
     }
     error_code found(std::string directory = "shared")
     {
-        std::optional<error_code> result;
         auto first = options(1);
         first.directory = std::move(directory);
-        async_found_group(*world, *alone.lock(), first, [&](error_code ec) { result = ec; });
-        REQUIRE(machines.run_until([&] { return result.has_value(); }, 10s));
-        return *result;
+        return error_of([&](auto done) { async_found_group(world(), alone(), first, done); });
     }
     /// The result of a client's command, which any member or the durable state may get.
     template <class Driver>
     std::pair<error_code, long> once(Driver& d, client_command from, long by)
     {
-        std::optional<std::pair<error_code, long>> result;
-        d.async_execute_once(from, by, [&](error_code ec, long v) { result = {ec, v}; });
-        REQUIRE(machines.run_until([&] { return result.has_value(); }, 20s));
-        return *result;
+        return wait_for<long>(d.async_execute_once(from, by));
     }
 
-    simulation::cluster machines;
-    std::unique_ptr<simulation::world> world;
-    std::weak_ptr<single> alone;
     bool founded = false;
-    std::map<member_id, std::weak_ptr<member>> members;
 };
 
 } // namespace
@@ -785,29 +739,29 @@ TEST_CASE("replicated: a durable state becomes the first member of a group", "[r
 {
     grown_group g(31);
     for (std::uint64_t i = 1; i <= 5; ++i)
-        CHECK(g.once(*g.alone.lock(), {.client = 7, .sequence = i}, 10).second == long(10 * i));
+        CHECK(g.once(g.alone(), {.client = 7, .sequence = i}, 10).second == long(10 * i));
     CHECK(g.found() == error_code());
-    CHECK(g.once(*g.alone.lock(), {.client = 7, .sequence = 6}, 1).first == errc::read_only);
+    CHECK(g.once(g.alone(), {.client = 7, .sequence = 6}, 1).first == errc::read_only);
     CHECK(g.found() == boost::system::errc::file_exists);
 
     // A later founding that fails must not let the durable state continue beside the group.
     error_code ec;
-    auto files = g.world->blocking_files();
+    auto files = g.world().blocking_files();
     files.create_directories("other", ec);
     files.open("other/snapshots", open_mode::create_new, ec);
     REQUIRE(!ec);
     CHECK(g.found("other"));
-    CHECK(g.once(*g.alone.lock(), {.client = 7, .sequence = 6}, 1).first == errc::read_only);
+    CHECK(g.once(g.alone(), {.client = 7, .sequence = 6}, 1).first == errc::read_only);
 
     // Neither must a restart. Only the operator can allow that.
     for (bool const is_allowed : {false, true}) {
         if (is_allowed)
-            g.world->blocking_files().remove("alone/moved", ec);
+            g.world().blocking_files().remove("alone/moved", ec);
         g.machines.kill("a");
         g.machines.restart("a");
         g.machines.run_for(1s);
         CHECK(g.found("other"));
-        CHECK(g.once(*g.alone.lock(), {.client = 7, .sequence = 6}, 1).first ==
+        CHECK(g.once(g.alone(), {.client = 7, .sequence = 6}, 1).first ==
               (is_allowed ? error_code() : errc::read_only));
     }
 
@@ -815,17 +769,14 @@ TEST_CASE("replicated: a durable state becomes the first member of a group", "[r
     g.machines.restart("a");
     g.machines.run_for(1s);
     // The group remembers the earlier commands, and nothing is lost.
-    CHECK(g.once(*g.members[1].lock(), {.client = 7, .sequence = 5}, 10) ==
-          std::pair(error_code(), 50L));
-    CHECK(g.once(*g.members[1].lock(), {.client = 7, .sequence = 6}, 1) ==
-          std::pair(error_code(), 51L));
+    CHECK(g.once(g.at(1), {.client = 7, .sequence = 5}, 10) == std::pair(error_code(), 50L));
+    CHECK(g.once(g.at(1), {.client = 7, .sequence = 6}, 1) == std::pair(error_code(), 51L));
     g.join(2);
     g.join(3);
     g.machines.run_for(5s);
     g.machines.crash("a");
-    CHECK(g.once(*g.members[2].lock(), {.client = 7, .sequence = 6}, 1) ==
-          std::pair(error_code(), 51L));
-    CHECK(g.members[3].lock()->state().value == 51);
+    CHECK(g.once(g.at(2), {.client = 7, .sequence = 6}, 1) == std::pair(error_code(), 51L));
+    CHECK(g.at(3).state().value == 51);
 }
 
 TEST_CASE("replicated: an interrupted founding never opens as another group", "[replicated][sim]")
@@ -835,8 +786,8 @@ TEST_CASE("replicated: an interrupted founding never opens as another group", "[
     for (auto after = 0us; !has_ended; after += 250us) {
         CAPTURE(after.count());
         grown_group g(33);
-        g.once(*g.alone.lock(), {.client = 7, .sequence = 1}, 10);
-        async_found_group(*g.world, *g.alone.lock(), g.options(1),
+        g.once(g.alone(), {.client = 7, .sequence = 1}, 10);
+        async_found_group(g.world(), g.alone(), g.options(1),
                           [&](error_code ec) { has_ended = !ec; });
         g.machines.run_for(after);
         g.machines.crash("a");
@@ -852,15 +803,15 @@ TEST_CASE("replicated: an interrupted founding never opens as another group", "[
             REQUIRE(g.machines.run_until([&] { return result.has_value(); }, 10s));
             return *result;
         };
-        std::optional<member> first(std::in_place, *g.world, g.options(1));
+        std::optional<member> first(std::in_place, g.world(), g.options(1));
         if (auto const ec = open(*first)) {
             CHECK(ec == asio::error::in_progress);
             ++refused;
             REQUIRE(!g.found());
-            REQUIRE(!open(first.emplace(*g.world, g.options(1))));
+            REQUIRE(!open(first.emplace(g.world(), g.options(1))));
         }
         CHECK(g.once(*first, {.client = 7, .sequence = 2}, 1) == std::pair(error_code(), 11L));
-        CHECK(g.once(*g.alone.lock(), {.client = 7, .sequence = 2}, 1).first == errc::read_only);
+        CHECK(g.once(g.alone(), {.client = 7, .sequence = 2}, 1).first == errc::read_only);
     }
     CHECK(refused > 5);
 }
@@ -874,10 +825,10 @@ TEST_CASE("replicated: a founded group knows its keys from its first command on"
         state.async_execute_once(std::string("key"), 10,
                                  [&](error_code ec, long v) { results.emplace_back(ec, v); });
     };
-    add(*g.alone.lock());
+    add(g.alone());
     g.machines.run_for(1s);
     REQUIRE(!g.found());
-    member first(*g.world, g.options(1));
+    member first(g.world(), g.options(1));
     first.async_open([&](error_code, replicated_report const&) { add(first); });
     g.machines.run_for(3s);
     CHECK(results == std::vector(2, std::pair(error_code(), 10L)));
@@ -904,41 +855,35 @@ struct ruled {
 
 /// Two members with the first program, and one with the second.
 template <bool Hidden>
-struct mixed_group {
-    explicit mixed_group(bool stops) : stops_when_different(stops), machines(1, network())
+struct mixed_group : simulated_group<> {
+    explicit mixed_group(bool stops) : simulated_group(1, network()), stops_when_different(stops)
     {
-        for (member_id id = 1; id <= 3; ++id)
-            listed.push_back({id, machines.address(group::name(id)).to_string() + ":7000"});
-        add<1>(1);
-        add<1>(2);
-        add<2>(3);
+        install(3, [this](simulation::world const& w, replicated_options const& o) {
+            return o.self == 3 ? start<2>(w, o) : start<1>(w, o);
+        });
         machines.run_for(3s);
     }
 
     template <int Program>
-    void add(member_id id)
+    std::shared_ptr<void> start(simulation::world const& w, replicated_options o)
     {
         using member_type = basic_replicated<ruled<Program, Hidden>, long, simulation::world>;
-        machines.add(group::name(id), [this, id](simulation::world const& w) {
-            replicated_options o{.directory = "state", .self = id, .members = listed};
-            o.stops_when_different = stops_when_different;
-            o.storage.on_event = [this, id](durable_event const& e) { events[id].push_back(e); };
-            auto m = std::make_shared<member_type>(w, std::move(o));
-            m->async_open([](error_code ec, replicated_report const&) { CHECK(!ec); });
-            status[id] = [weak = std::weak_ptr(m)] { return weak.lock()->status(); };
-            execute[id] = [weak = std::weak_ptr(m)](long by) {
-                weak.lock()->async_execute(by, [](error_code ec, long) { CHECK(!ec); });
-            };
-            return m;
-        });
+        auto const id = o.self;
+        o.stops_when_different = stops_when_different;
+        o.storage.on_event = [this, id](durable_event const& e) { events[id].push_back(e); };
+        auto m = std::make_shared<member_type>(w, std::move(o));
+        m->async_open([](error_code ec, replicated_report const&) { CHECK(!ec); });
+        status[id] = [weak = std::weak_ptr(m)] { return weak.lock()->status(); };
+        execute[id] = [weak = std::weak_ptr(m)](long by) {
+            weak.lock()->async_execute(by, [](error_code ec, long) { CHECK(!ec); });
+        };
+        return m;
     }
 
     bool stops_when_different;
-    std::vector<member_address> listed;
     std::map<member_id, std::vector<durable_event>> events;
     std::map<member_id, std::function<replicated_status()>> status;
     std::map<member_id, std::function<void(long)>> execute;
-    simulation::cluster machines;
 };
 
 } // namespace

@@ -137,39 +137,35 @@ public:
 
     explicit group(std::uint64_t seed, bool newer = true) : machines_of_clients(seed)
     {
-        for (member_id id = 1; id <= 3; ++id)
-            listed.push_back({id, machines.address(name(id)).to_string() + ":7000"});
-        for (member_id id = 1; id <= 3; ++id) {
-            has_newer[id] = newer;
-            machines.add(name(id), [this, id](world const& w) {
-                replicated_options o{.directory = "shop", .self = id, .members = listed};
-                o.patience = 5s;
-                o.storage.snapshot_every_bytes = 3000;
-                o.storage.slices.chunks_ahead = 1;
-                o.storage.on_event = [this](durable_event const& e) {
-                    if (e.kind == durable_event_kind::stopped ||
-                        e.kind == durable_event_kind::snapshot_failed ||
-                        e.kind == durable_event_kind::differs)
-                        complaints += e.detail + '\n';
-                };
-                if (tune)
-                    tune(o);
-                auto m = std::make_shared<process>(w, std::move(o), has_newer.at(id));
-                processes[id] = m;
-                m->first.async_open([this, id, w](error_code ec, replicated_report const& r) {
-                    if (!ec && on_open)
-                        on_open(w, *process_at(id));
-                    if (ec && ec != asio::error::operation_aborted)
-                        complaints += "not opened: " + r.detail + '\n';
-                });
-                if (m->orders)
-                    m->orders->async_open([](error_code, workflow_report const&) {});
-                return m;
+        has_newer = {{1, newer}, {2, newer}, {3, newer}};
+        install(3, [this](world const& w, replicated_options o) {
+            auto const id = o.self;
+            o.directory = "shop";
+            o.patience = 5s;
+            o.storage.snapshot_every_bytes = 3000;
+            o.storage.slices.chunks_ahead = 1;
+            o.storage.on_event = [this](durable_event const& e) {
+                if (e.kind == durable_event_kind::stopped ||
+                    e.kind == durable_event_kind::snapshot_failed ||
+                    e.kind == durable_event_kind::differs)
+                    complaints += e.detail + '\n';
+            };
+            if (tune)
+                tune(o);
+            auto m = std::make_shared<process>(w, std::move(o), has_newer.at(id));
+            m->first.async_open([this, id, w](error_code ec, replicated_report const& r) {
+                if (!ec && on_open)
+                    on_open(w, *process_at(id));
+                if (ec && ec != asio::error::operation_aborted)
+                    complaints += "not opened: " + r.detail + '\n';
             });
-        }
+            if (m->orders)
+                m->orders->async_open([](error_code, workflow_report const&) {});
+            return m;
+        });
         run_for(2s);
     }
-    std::shared_ptr<process> process_at(member_id id) { return processes.at(id).lock(); }
+    std::shared_ptr<process> process_at(member_id id) { return process_of<process>(id); }
 
     any_coordination& at(unsigned id) override { return *process_at(id)->locks; }
     void close(unsigned id, std::function<void(error_code)> done) override
@@ -179,22 +175,14 @@ public:
 
     std::optional<error_code> add(member_id id, long by)
     {
-        auto const ec = std::make_shared<std::optional<error_code>>();
-        process_at(id)->first.async_execute(by, [ec](error_code e, long) { *ec = e; });
-        run_until([&] { return ec->has_value(); }, 20s);
-        return *ec;
+        return error_of(process_at(id)->first.async_execute(by));
     }
     std::optional<error_code> note(member_id id, std::string const& what)
     {
-        auto const ec = std::make_shared<std::optional<error_code>>();
-        process_at(id)->notes->async_execute(what, [ec](error_code e, std::size_t) { *ec = e; });
-        run_until([&] { return ec->has_value(); }, 20s);
-        return *ec;
+        return error_of(process_at(id)->notes->async_execute(what));
     }
 
-    std::vector<member_address> listed;
     std::map<member_id, bool> has_newer;
-    std::map<member_id, std::weak_ptr<process>> processes;
     std::string complaints;
     /// From the next start of each member on.
     std::function<void(replicated_options&)> tune;
@@ -254,11 +242,8 @@ public:
     /// Waits until the backup has all that this member has applied.
     error_code reach(member_id id)
     {
-        auto const ec = std::make_shared<std::optional<error_code>>();
-        process_at(id)->copy->async_reach(process_at(id)->first.status().applied,
-                                          [ec](error_code e) { *ec = e; });
-        REQUIRE(this->run_until([&] { return ec->has_value(); }, 20s));
-        return ec->value_or(errc::timed_out);
+        return this->error_of(
+            process_at(id)->copy->async_reach(process_at(id)->first.status().applied));
     }
 
     /// All disks are lost, and one gets the backup. The members stay down, and will use a new store.

@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: BSL-1.0
 
 #include "support/catch.hpp"
+#include "support/simulated_group.hpp"
 #include "support/temporary_directory.hpp"
 #include <perdure/replicated/link/detail/process_heartbeats.hpp>
 #include <perdure/replicated/replicated.hpp>
@@ -43,41 +44,37 @@ constexpr std::size_t shards = 4;
 using shard = basic_replicated<numbers, long, simulation::world>;
 
 /// Three machines, each with a member of all groups.
-class sharded {
+class sharded : public simulated_group<> {
 public:
     /// @param budget  the bytes of each process's memory_budget; 0: none
-    explicit sharded(std::uint64_t seed, std::size_t budget = 0) : machines(seed)
+    explicit sharded(std::uint64_t seed, std::size_t budget = 0) : simulated_group(seed)
     {
-        for (member_id id = 1; id <= 3; ++id)
-            listed_.push_back({id, machines.address(name(id)).to_string() + ":7000"});
-        for (member_id id = 1; id <= 3; ++id)
-            machines.add(name(id), [this, id, budget](simulation::world const& w) {
-                auto p = std::make_shared<process>(process{w});
-                processes_[id] = p;
-                if (budget != 0)
-                    p->memory = std::make_shared<memory_budget>(budget);
-                for (std::size_t s = 0; s != shards; ++s)
-                    open(id, s);
-                return p;
-            });
+        install(3, [this, budget](simulation::world const&, replicated_options const& o) {
+            auto p = std::make_shared<process>();
+            set_process(o.self, p);
+            if (budget != 0)
+                p->memory = std::make_shared<memory_budget>(budget);
+            for (std::size_t s = 0; s != shards; ++s)
+                open(o.self, s);
+            return p;
+        });
         machines.run_for(2s);
     }
 
-    static std::string name(member_id id) { return {static_cast<char>('a' + id - 1)}; }
     std::shared_ptr<shard>& at(member_id id, std::size_t s)
     {
-        return processes_.at(id).lock()->groups[s];
+        return process_of<process>(id)->groups[s];
     }
 
     replicated_options options(member_id id, std::size_t s)
     {
         replicated_options o{.directory = std::to_string(s),
                              .self = id,
-                             .members = listed_,
+                             .members = listed,
                              .group = "shard " + std::to_string(s),
                              .patience = 5s,
-                             .connections = processes_.at(id).lock()->port};
-        o.memory = processes_.at(id).lock()->memory;
+                             .connections = process_of<process>(id)->port};
+        o.memory = process_of<process>(id)->memory;
         if (!o.memory) {
             o.storage.snapshot_every_bytes = 2000;
             o.consensus.bytes_kept = 500;
@@ -88,8 +85,8 @@ public:
         };
         return o;
     }
-    std::size_t memory(member_id id) { return processes_.at(id).lock()->memory->used(); }
-    simulation::world world_of(member_id id) { return processes_.at(id).lock()->world; }
+    std::size_t memory(member_id id) { return process_of<process>(id)->memory->used(); }
+    simulation::world world_of(member_id id) { return machines.world_of(name(id)); }
 
     void open(member_id id, std::size_t s)
     {
@@ -101,19 +98,14 @@ public:
     }
     void close(member_id id, std::size_t s)
     {
-        std::optional<error_code> closed;
-        at(id, s)->async_close([&](error_code ec) { closed = ec; });
-        REQUIRE(machines.run_until([&] { return closed.has_value(); }, 10s));
-        CHECK(!*closed);
+        CHECK(!error_of(at(id, s)->async_close()));
         at(id, s) = nullptr;
     }
     /// How many numbers the group has with this one; 0 if it failed.
     std::size_t add(member_id id, std::size_t s, long n = 0)
     {
-        std::optional<std::size_t> count;
-        at(id, s)->async_execute(n, [&](error_code ec, std::size_t c) { count = ec ? 0 : c; });
-        REQUIRE(machines.run_until([&] { return count.has_value(); }, 20s));
-        return *count;
+        auto const [ec, count] = wait_for<std::size_t>(at(id, s)->async_execute(n));
+        return ec ? 0 : count;
     }
 
     /// The leader that all these members name; 0 if there is none.
@@ -137,16 +129,10 @@ public:
 
 private:
     struct process {
-        simulation::world world;
         std::shared_ptr<shared_connections> port = std::make_shared<shared_connections>();
         std::shared_ptr<memory_budget> memory{};
         std::array<std::shared_ptr<shard>, shards> groups{};
     };
-    std::vector<member_address> listed_;
-    std::map<member_id, std::weak_ptr<process>> processes_;
-
-public:
-    simulation::cluster machines;
 };
 
 } // namespace

@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: BSL-1.0
 
 #include "support/catch.hpp"
+#include "support/simulated_group.hpp"
 #include "support/temporary_directory.hpp"
 #include <perdure/replicated/group/detail/founding_mark.hpp>
 #include <perdure/replicated/group/detail/log_share.hpp>
@@ -706,38 +707,35 @@ struct texts {
 using text_group = basic_replicated<texts, std::string, simulation::world>;
 
 /// Three machines with three groups. Each process opens them all on one log.
-class three_groups {
+class three_groups : public simulated_group<'1'> {
 public:
     explicit three_groups(std::function<void(replicated_options&)> tune = {})
         : tune_(std::move(tune))
     {
-        for (member_id id = 1; id <= 3; ++id)
-            listed_.push_back({id, machines.address(name(id)).to_string() + ":7000"});
-        for (member_id id = 1; id <= 3; ++id)
-            machines.add(name(id), [this, id](simulation::world const& w) {
-                auto& p = processes_[id] = {};
-                for (int g = 0; g != 3; ++g) {
-                    p.groups[g] = std::make_unique<text_group>(w, options(id, g));
-                    p.groups[g]->async_open([](error_code ec, auto const&) { CHECK(!ec); });
-                }
-                return std::shared_ptr<void>(nullptr, [&p](void*) { p.groups.clear(); });
-            });
+        install(3, [this](simulation::world const& w, replicated_options const& o) {
+            auto p = std::make_shared<process>();
+            set_process(o.self, p);
+            for (int g = 0; g != 3; ++g) {
+                p->groups[g] = std::make_unique<text_group>(w, options(o.self, g));
+                p->groups[g]->async_open([](error_code ec, auto const&) { CHECK(!ec); });
+            }
+            return p;
+        });
         machines.run_for(2s);
     }
 
-    static std::string name(member_id id) { return std::to_string(id); }
     simulation::disk& disk(member_id id) { return machines.disk(name(id)); }
-    text_group& at(member_id id, int g) { return *processes_.at(id).groups.at(g); }
+    text_group& at(member_id id, int g) { return *process_of<process>(id)->groups.at(g); }
 
     replicated_options options(member_id id, int g)
     {
         replicated_options o{.directory = std::to_string(g),
                              .self = id,
-                             .members = listed_,
+                             .members = listed,
                              .group = "group " + std::to_string(g),
                              .patience = 3s,
-                             .connections = processes_.at(id).port,
-                             .log = processes_.at(id).log};
+                             .connections = process_of<process>(id)->port,
+                             .log = process_of<process>(id)->log};
         o.storage.snapshot_every_bytes = 4000;
         o.storage.type = "texts";
         if (tune_)
@@ -748,26 +746,16 @@ public:
     std::pair<error_code, std::string> try_open(replicated_options const& o)
     {
         text_group extra(machines.world_of("1"), o);
-        std::optional<std::pair<error_code, std::string>> result;
-        extra.async_open(
-            [&](error_code ec, replicated_report const&) { result.emplace(ec, ec.what()); });
-        REQUIRE(machines.run_until([&] { return result.has_value(); }, 10s));
+        auto const ec = error_of(extra.async_open());
         close(extra);
-        return *result;
+        return {ec, ec.what()};
     }
-    void close(text_group& member)
-    {
-        bool is_closed = false;
-        member.async_close([&](error_code) { is_closed = true; });
-        REQUIRE(machines.run_until([&] { return is_closed; }, 10s));
-    }
+    void close(text_group& member) { error_of(member.async_close()); }
     /// How many texts the group has with this one; 0 if it failed.
     std::size_t add(member_id id, int g, std::string const& text = "text")
     {
-        std::optional<std::size_t> count;
-        at(id, g).async_execute(text, [&](error_code ec, std::size_t c) { count = ec ? 0 : c; });
-        REQUIRE(machines.run_until([&] { return count.has_value(); }, 20s));
-        return *count;
+        auto const [ec, count] = wait_for<std::size_t>(at(id, g).async_execute(text));
+        return ec ? 0 : count;
     }
 
 private:
@@ -777,11 +765,6 @@ private:
         std::map<int, std::unique_ptr<text_group>> groups{};
     };
     std::function<void(replicated_options&)> tune_;
-    std::vector<member_address> listed_;
-    std::map<member_id, process> processes_;
-
-public:
-    simulation::cluster machines{1};
 };
 
 } // namespace

@@ -5,6 +5,7 @@
 #define PERDURE_TESTS_REPLICATED_SITE_HPP
 
 #include "support/catch.hpp"
+#include "support/simulated_group.hpp"
 #include <perdure/replicated/replicated.hpp>
 #include <perdure/simulation/cluster.hpp>
 
@@ -48,44 +49,35 @@ using pending = std::shared_ptr<ending>;
 using tuning = std::function<void(replicated_options&)>;
 
 /// Members on simulated machines, whose names are their ids. Member 1 leads at first.
-struct site {
+struct site : simulated_group<'1'> {
     using member = basic_replicated<letters, std::string, simulation::world>;
 
     explicit site(member_id count, tuning t = {}, simulation::options const& o = {})
-        : tune(std::move(t)), machines(1, o)
+        : simulated_group(1, o), tune(std::move(t))
     {
-        for (member_id id = 1; id <= count; ++id)
-            listed.push_back(address(id));
-        for (member_id id = 1; id <= count; ++id)
-            install(id);
+        install(count, [this](simulation::world const& w, replicated_options given) {
+            auto const id = given.self;
+            // The machine keeps the list of members that it had at its first start.
+            given.members = lists.try_emplace(id, listed).first->second;
+            given.patience = 3s;
+            if (tune)
+                tune(given);
+            auto m = std::make_shared<member>(w, std::move(given));
+            m->async_open([this, id](error_code ec, replicated_report const&) { opened[id] = ec; });
+            return std::make_shared<std::shared_ptr<member>>(std::move(m));
+        });
         pass(2s);
         REQUIRE(!wait(hand_over(1, 1)).ec->failed());
     }
 
-    static std::string name(member_id id) { return std::to_string(id); }
-    member_address address(member_id id)
+    std::shared_ptr<member>& owned(member_id id) const
     {
-        return {id, machines.address(name(id)).to_string() + ":7000"};
-    }
-    /// The machine keeps the list of members that it has now.
-    void install(member_id id)
-    {
-        machines.add(name(id), [this, id, list = listed](simulation::world const& w) {
-            replicated_options o{.directory = "state", .self = id, .members = list, .patience = 3s};
-            if (tune)
-                tune(o);
-            auto m = std::make_shared<member>(w, std::move(o));
-            members[id] = m;
-            m->async_open([this, id](error_code ec, replicated_report const&) { opened[id] = ec; });
-            auto owner = std::make_shared<std::shared_ptr<member>>(std::move(m));
-            owners[id] = owner;
-            return owner;
-        });
+        return *process_of<std::shared_ptr<member>>(id);
     }
     member& operator[](member_id id)
     {
         REQUIRE(machines.run_until([&] { return opened.contains(id); }, 10s));
-        return *members.at(id).lock();
+        return *owned(id);
     }
     void start(member_id id)
     {
@@ -94,7 +86,7 @@ struct site {
     }
     void crash(member_id id) { machines.crash(name(id)); }
     /// Its process continues.
-    void destroy(member_id id) { owners.at(id).lock()->reset(); }
+    void destroy(member_id id) const { owned(id).reset(); }
     void wipe(member_id id)
     {
         crash(id);
@@ -102,9 +94,9 @@ struct site {
     }
     void grow(member_id id)
     {
-        listed.push_back(address(id));
-        install(id);
-        REQUIRE(!wait(add(1, address(id))).ec->failed());
+        listed.push_back(address_of(id));
+        add_machine(id);
+        REQUIRE(!wait(add(1, address_of(id))).ec->failed());
     }
     void pass(simulation::duration time) { machines.run_for(time); }
 
@@ -196,11 +188,8 @@ struct site {
     }
 
     tuning tune;
-    std::vector<member_address> listed;
-    std::map<member_id, std::weak_ptr<member>> members;
-    std::map<member_id, std::weak_ptr<std::shared_ptr<member>>> owners;
+    std::map<member_id, std::vector<member_address>> lists;
     std::map<member_id, error_code> opened;
-    simulation::cluster machines;
 };
 
 } // namespace test::operation

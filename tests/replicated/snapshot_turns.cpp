@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: BSL-1.0
 
 #include "support/catch.hpp"
+#include "support/simulated_group.hpp"
 #include "support/temporary_directory.hpp"
 #include <perdure/replicated/client.hpp>
 #include <perdure/replicated/group/detail/snapshot_turns.hpp>
@@ -64,30 +65,22 @@ struct tally {
     }
 };
 
-struct three_members {
+struct three_members : simulated_group<'1'> {
     using member = perdure::basic_replicated<tally, std::string, world>;
 
     three_members()
     {
-        for (member_id id = 1; id <= 3; ++id)
-            listed.push_back({id, machines.address(std::to_string(id)).to_string() + ":7000"});
-        for (member_id id = 1; id <= 3; ++id)
-            machines.add(std::to_string(id), [this, id](world const& w) {
-                perdure::replicated_options o{.directory = "d", .self = id, .members = listed};
-                o.storage.snapshot_every_bytes = 4 << 20;
-                o.consensus.election_timeout = 2s; // Encoding stalls a simulated disk.
-                auto m = std::make_shared<member>(w, o);
-                m->async_open([](error_code ec, auto const&) { CHECK(!ec); });
-                members[id] = m.get();
-                return m;
-            });
-        machines.add("client", [](world const&) { return std::make_shared<int>(); });
+        install(3, [](world const& w, perdure::replicated_options o) {
+            o.storage.snapshot_every_bytes = 4 << 20;
+            o.consensus.election_timeout = 2s; // Encoding stalls a simulated disk.
+            auto m = std::make_shared<member>(w, o);
+            m->async_open([](error_code ec, auto const&) { CHECK(!ec); });
+            return m;
+        });
+        add_idle_machine("client");
         machines.run_for(20s);
     }
-
-    std::vector<perdure::member_address> listed;
-    std::map<member_id, member*> members;
-    perdure::simulation::cluster machines{1};
+    member& at(member_id id) const { return *process_of<member>(id); }
 };
 
 /// The first snapshot hangs while it is encoded.
@@ -165,11 +158,11 @@ TEST_CASE("snapshot turns: clients are served meanwhile, and a paused member rep
         acknowledged.push_back(g.machines.now());
         longest_call = (std::max)(longest_call, g.machines.now() - from);
         g.machines.run_for(70ms);
-        for (auto const& [id, m] : g.members)
-            if (auto const has = static_cast<std::size_t>(m->state().count);
+        for (member_id id = 1; id <= 3; ++id)
+            if (auto const has = static_cast<std::size_t>(g.at(id).state().count);
                 has < acknowledged.size()) {
                 auto const lag = g.machines.now() - acknowledged[has];
-                CHECK(m->status().age >= lag);
+                CHECK(g.at(id).status().age >= lag);
                 longest_lag = (std::max)(longest_lag, lag);
             }
     }
@@ -188,7 +181,7 @@ TEST_CASE("snapshot turns: an idle member repeats a failed snapshot", "[replicat
         if (++attempts < 3)
             throw std::runtime_error("not yet");
     };
-    g.members[2]->async_snapshot([](error_code ec, auto const&) { CHECK(ec); });
+    g.at(2).async_snapshot([](error_code ec, auto const&) { CHECK(ec); });
     g.machines.run_for(10s);
     CHECK(attempts == 2);
     g.machines.run_for(60s);

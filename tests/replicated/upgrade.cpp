@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: BSL-1.0
 
 #include "support/catch.hpp"
+#include "support/simulated_group.hpp"
 #include <perdure/durable/versions.hpp>
 #include <perdure/replicated/group/detail/settings_negotiation.hpp>
 #include <perdure/replicated/replicated.hpp>
@@ -124,40 +125,32 @@ struct asked {
     std::function<totals const&()> state;
 };
 
-class upgraded_group {
+class upgraded_group : public simulated_group<> {
 public:
-    explicit upgraded_group(std::uint64_t seed) : machines_(seed)
+    explicit upgraded_group(std::uint64_t seed) : simulated_group(seed)
     {
-        for (member_id id = 1; id <= 3; ++id)
-            listed_.push_back({id, machines_.address(name(id)).to_string() + ":7000"});
-        for (member_id id = 1; id <= 3; ++id)
-            machines_.add(name(id), [this, id](simulation::world const& w) {
-                return programs_[id] == program::old_one
-                           ? start<old_program::state, old_program::add>(w, id)
-                           : start<new_program::state, new_program::add>(w, id);
-            });
+        install(3, [this](simulation::world const& w, replicated_options const& o) {
+            return programs_[o.self] == program::old_one
+                       ? start<old_program::state, old_program::add>(w, o)
+                       : start<new_program::state, new_program::add>(w, o);
+        });
         pass(2s);
     }
 
-    static std::string name(member_id id)
-    {
-        return std::string(1, static_cast<char>('a' + id - 1));
-    }
-
-    void install(member_id id, program p)
+    void deploy(member_id id, program p)
     {
         programs_[id] = p;
-        machines_.restart(name(id));
+        machines.restart(name(id));
     }
 
     /// Returns as soon as the member is open, before it has met the others.
     void replace_disk(member_id id, program p)
     {
-        machines_.crash(name(id));
-        machines_.wipe(name(id));
+        machines.crash(name(id));
+        machines.wipe(name(id));
         opened_ = 0;
-        install(id, p);
-        REQUIRE(machines_.run_until([&] { return opened_ == id; }, 10s));
+        deploy(id, p);
+        REQUIRE(machines.run_until([&] { return opened_ == id; }, 10s));
     }
 
     /// A command's outcome, once it has one.
@@ -166,20 +159,20 @@ public:
     outcome multiply(member_id id) { return ask(members_[id].multiply); }
 
     asked const& at(member_id id) const { return members_[id]; }
-    void pass(std::chrono::nanoseconds time) { machines_.run_for(time); }
-    simulation::cluster& machines() { return machines_; }
+    void pass(std::chrono::nanoseconds time) { machines.run_for(time); }
+
     /// Why members stopped.
     std::string stopped{};
 
 private:
     template <class State, class Add>
-    std::shared_ptr<void> start(simulation::world const& w, member_id id)
+    std::shared_ptr<void> start(simulation::world const& w, replicated_options o)
     {
         using command = typename std::conditional_t<std::is_same_v<Add, old_program::add>,
                                                     std::type_identity<old_program::command>,
                                                     std::type_identity<new_program::command>>::type;
         using member = basic_replicated<State, command, simulation::world>;
-        replicated_options o{.directory = "state", .self = id, .members = listed_};
+        auto const id = o.self;
         o.storage.snapshot_every_bytes = 3000;
         o.storage.on_event = [this, id](durable_event const& e) {
             if (e.kind == durable_event_kind::stopped || e.kind == durable_event_kind::differs)
@@ -217,11 +210,9 @@ private:
         return o;
     }
 
-    std::vector<member_address> listed_;
     std::array<program, 4> programs_{};
     member_id opened_ = 0;
     std::array<asked, 4> members_{};
-    simulation::cluster machines_;
 };
 
 } // namespace
@@ -231,12 +222,12 @@ TEST_CASE("upgrade: until all members have the new program, commands are written
 {
     upgraded_group g(1);
     auto const result = [&](upgraded_group::outcome const& o) {
-        REQUIRE(g.machines().run_until([&] { return o->has_value(); }, 10s));
+        REQUIRE(g.machines.run_until([&] { return o->has_value(); }, 10s));
         INFO(g.stopped);
         return **o;
     };
     CHECK(result(g.add(1)) == std::pair(error_code(), 1L));
-    g.install(3, program::new_one);
+    g.deploy(3, program::new_one);
     g.pass(2s);
     CHECK(g.at(3).status().members[0].older);
     CHECK_FALSE(g.at(1).status().members[2].older);
@@ -246,20 +237,20 @@ TEST_CASE("upgrade: until all members have the new program, commands are written
 
     SECTION("and one can go back")
     {
-        g.install(3, program::old_one);
+        g.deploy(3, program::old_one);
         g.pass(2s);
         CHECK(result(g.add(3)) == std::pair(error_code(), 4L));
     }
     SECTION("also by who was started when the last one was down")
     {
-        g.machines().crash("a");
-        g.install(2, program::new_one);
+        g.machines.crash("a");
+        g.deploy(2, program::new_one);
         g.pass(2s);
-        g.install(3, program::new_one);
+        g.deploy(3, program::new_one);
         g.pass(2s);
         CHECK(result(g.add(2)) == std::pair(error_code(), 4L));
         CHECK(result(g.multiply(3)).first == errc::unsupported_version);
-        g.machines().restart("a");
+        g.machines.restart("a");
         g.pass(2s);
         CHECK(result(g.add(1)) == std::pair(error_code(), 5L));
     }
@@ -274,8 +265,8 @@ TEST_CASE("upgrade: until all members have the new program, commands are written
     }
     SECTION("and then they are written as they are")
     {
-        g.install(2, program::new_one);
-        g.install(1, program::new_one);
+        g.deploy(2, program::new_one);
+        g.deploy(1, program::new_one);
         g.pass(2s);
         CHECK_FALSE(g.at(3).status().members[0].older);
         CHECK(result(g.add(3)) == std::pair(error_code(), 5L));
@@ -283,9 +274,9 @@ TEST_CASE("upgrade: until all members have the new program, commands are written
         CHECK(g.at(1).state().reasons == 8);
         // What was given to the old program still counts as it did then.
         for (member_id id = 1; id <= 3; ++id)
-            g.machines().crash(g.name(id));
+            g.machines.crash(g.name(id));
         for (member_id id = 1; id <= 3; ++id)
-            g.machines().restart(g.name(id));
+            g.machines.restart(g.name(id));
         g.pass(2s);
         CHECK(result(g.add(2)) == std::pair(error_code(), 17L));
         // A new disk learns the versions from the log, before it encodes a command.
@@ -305,10 +296,10 @@ TEST_CASE("upgrade: a member that is started again and again with too old a prog
     g.add(1); // The old program applies this one at each start, and refuses the next.
     g.pass(1s);
     for (member_id id = 1; id <= 3; ++id) {
-        g.install(id, program::new_one);
+        g.deploy(id, program::new_one);
         g.pass(2s);
     }
-    g.machines().crash("c");
+    g.machines.crash("c");
     g.pass(2s);
     for (int i = 0; i != 10; ++i) {
         g.add(1);
@@ -316,11 +307,11 @@ TEST_CASE("upgrade: a member that is started again and again with too old a prog
     }
     // Each start adds a segment to its log, until a snapshot is due.
     for (int i = 0; i != 12; ++i) {
-        g.install(3, program::old_one);
+        g.deploy(3, program::old_one);
         g.pass(2s);
     }
     CHECK(g.stopped.starts_with("c: "));
-    g.install(3, program::new_one);
+    g.deploy(3, program::new_one);
     g.pass(2s);
     CHECK(g.at(1).state().value == 21);
     CHECK(g.at(3).state().value == 21);

@@ -5,6 +5,7 @@
 #define PERDURE_TESTS_TRANSACTION_BRANCHES_HPP
 
 #include "support/catch.hpp"
+#include "support/simulated_group.hpp"
 #include "transaction/bank.hpp"
 #include <perdure/transaction/replicated_transactional.hpp>
 
@@ -44,30 +45,22 @@ struct branch {
 };
 
 template <class Money>
-struct branches {
+struct branches : simulated_group<> {
     /// Makes the branch on a machine.
     using maker = std::function<std::shared_ptr<branch<Money>>(branches&, world const&, member_id)>;
 
-    branches(std::uint64_t seed, maker const& make) : machines(seed)
+    branches(std::uint64_t seed, maker const& make) : simulated_group(seed)
     {
-        for (member_id id = 1; id <= 3; ++id)
-            machines.add(name(id), [this, id, make](world const& w) {
-                auto b = make(*this, w, id);
-                now[id] = b;
-                return b;
-            });
+        install(3, [this, make](world const& w, replicated_options const& o) {
+            return make(*this, w, o.self);
+        });
     }
-    static std::string name(member_id id) { return "machine " + std::to_string(id); }
     /// What a state that the machines keep together is told, with a port of its own.
     replicated_options group(member_id self, std::string const& directory, int port)
     {
-        replicated_options o{.directory = directory, .self = self};
-        for (member_id i = 1; i <= 3; ++i)
-            o.members.push_back(
-                {i, machines.address(name(i)).to_string() + ":" + std::to_string(port)});
-        return o;
+        return {.directory = directory, .self = self, .members = addresses(3, port)};
     }
-    std::shared_ptr<branch<Money>> at(member_id id) { return now[id].lock(); }
+    std::shared_ptr<branch<Money>> at(member_id id) { return process_of<branch<Money>>(id); }
     template <class F>
     void until(F done)
     {
@@ -85,9 +78,6 @@ struct branches {
         at(2)->b.async_change(for_b)([&](error_code ec, bool made) { filled += !ec && made; });
         until([&] { return filled == 2; });
     }
-
-    simulation::cluster machines;
-    std::map<member_id, std::weak_ptr<branch<Money>>> now;
 };
 
 } // namespace transaction_test

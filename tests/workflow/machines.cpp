@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: BSL-1.0
 
 #include "support/catch.hpp"
+#include "support/simulated_group.hpp"
 #include "workflow/shop.hpp"
 #include <perdure/simulation/cluster.hpp>
 #include <perdure/workflow/replicated_workflows.hpp>
@@ -20,43 +21,37 @@ using namespace workflow_test;
 namespace {
 
 /// Three machines that share their workflows.
-struct shops {
+struct shops : private outside, simulated_group<> {
     using member = basic_replicated_workflows<world>;
 
-    explicit shops(std::uint64_t seed = 1, std::size_t bytes_waiting_max = 0) : machines(seed)
+    explicit shops(std::uint64_t seed = 1, std::size_t bytes_waiting_max = 0)
+        : simulated_group(seed)
     {
-        out = &outside_;
-        for (member_id id = 1; id <= 3; ++id)
-            machines.add(name(id), [this, id, bytes_waiting_max](world const& w) {
-                out->here.emplace(
-                    w); // Steps run where the last one began, which makes no difference here.
-                replicated_options group{.directory = "orders", .self = id};
-                for (member_id i = 1; i <= 3; ++i)
-                    group.members.push_back({i, machines.address(name(i)).to_string() + ":7000"});
-                if (bytes_waiting_max != 0)
-                    group.consensus.bytes_waiting_max = bytes_waiting_max;
-                workflow_options o;
-                o.unique_keys = true;
-                o.wall_clock = [this] { return machines.now().count() + 1'000'000'000; };
-                auto f = std::make_shared<member>(w, std::move(group), std::move(o));
-                f->add("remember", 1, remember);
-                f->add("gather", 1, gather);
-                f->add("overflow", 1, overflow);
-                f->add("insist", 1, insist);
-                f->async_open([](error_code ec, workflow_report const& r) {
-                    INFO(r);
-                    CHECK(!ec);
-                });
-                flows[id] = f;
-                return f;
+        out = this;
+        install(3, [this, bytes_waiting_max](world const& w, replicated_options group) {
+            // Steps run where the last one began, which makes no difference here.
+            out->here.emplace(w);
+            group.directory = "orders";
+            if (bytes_waiting_max != 0)
+                group.consensus.bytes_waiting_max = bytes_waiting_max;
+            workflow_options o;
+            o.unique_keys = true;
+            o.wall_clock = [this] { return machines.now().count() + 1'000'000'000; };
+            auto f = std::make_shared<member>(w, std::move(group), std::move(o));
+            f->add("remember", 1, remember);
+            f->add("gather", 1, gather);
+            f->add("overflow", 1, overflow);
+            f->add("insist", 1, insist);
+            f->async_open([](error_code ec, workflow_report const& r) {
+                INFO(r);
+                CHECK(!ec);
             });
+            return f;
+        });
     }
     ~shops() { out = nullptr; }
 
-    static std::string name(member_id id)
-    {
-        return std::string(1, static_cast<char>('a' + id - 1));
-    }
+    std::shared_ptr<member> at(member_id id) const { return process_of<member>(id); }
 
     /// The machine that ran the first step keeps nothing that the others do not have.
     static workflow<std::string> remember(steps& run, std::string what)
@@ -102,10 +97,6 @@ struct shops {
         co_await run("call", call).retry({.attempts = 1000, .backoff = {.first = 1min}});
     }
     static void call() { throw std::runtime_error("busy"); }
-
-    outside outside_;
-    simulation::cluster machines;
-    std::map<member_id, std::weak_ptr<member>> flows;
 };
 
 } // namespace
@@ -115,7 +106,7 @@ TEST_CASE("workflow: it goes on on another machine when its own is lost", "[work
     shops s;
     s.machines.run_for(3s);
     bool begun = false;
-    s.flows[1].lock()->async_start("1", &shops::remember, std::string("a promise"))(
+    s.at(1)->async_start("1", &shops::remember, std::string("a promise"))(
         [&](error_code ec, bool b) { begun = b && !ec; });
     s.machines.run_for(2s);
     REQUIRE(begun);
@@ -130,8 +121,8 @@ TEST_CASE("workflow: it goes on on another machine when its own is lost", "[work
         s.machines.run_for(1s);
     }
     std::optional<std::string> result;
-    s.flows[2].lock()->async_signal("1", "end", std::string("kept"), ignore);
-    s.flows[3].lock()->async_result("1", [&](error_code ec, workflow_result const& r) {
+    s.at(2)->async_signal("1", "end", std::string("kept"), ignore);
+    s.at(3)->async_result("1", [&](error_code ec, workflow_result const& r) {
         CHECK(!ec);
         result = r.get<std::string>();
     });
@@ -146,7 +137,7 @@ TEST_CASE("workflow: the first one of a new group has the rules of format 2", "[
 {
     shops s;
     s.machines.run_for(100ms); // It is open, and has no leader yet.
-    auto const one = s.flows[1].lock();
+    auto const one = s.at(1);
     bool signalled = false;
     one->async_start("1", &shops::remember, std::string("a promise"))(ignore);
     one->async_signal("1", "end", std::string(), [&](error_code, bool b) { signalled = b; });
@@ -160,7 +151,7 @@ TEST_CASE("workflow: its group shows who leads, and changes its members", "[work
 {
     shops s;
     s.machines.run_for(3s);
-    auto const one = s.flows[1].lock();
+    auto const one = s.at(1);
     std::vector<error_code> ends;
     auto const wait = [&](auto operation) {
         std::move(operation)([&](error_code ec, auto...) { ends.push_back(ec); });
@@ -169,10 +160,10 @@ TEST_CASE("workflow: its group shows who leads, and changes its members", "[work
     wait(one->async_start("1", &shops::remember, std::string("a promise")));
     wait(one->async_hand_over(2));
     CHECK(one->status().leader == 2);
-    CHECK(s.flows[2].lock()->list().size() == 1);
+    CHECK(s.at(2)->list().size() == 1);
     wait(one->async_remove_member(3));
     CHECK(one->status().members.size() == 2);
-    wait(one->async_add_member(3, s.flows[3].lock()->address()));
+    wait(one->async_add_member(3, s.at(3)->address()));
     CHECK(one->status().members.size() == 3);
     wait(one->async_close());
     wait(one->async_hand_over(1));
@@ -185,9 +176,9 @@ TEST_CASE("workflow: no step runs again because too many results wait for the gr
 {
     shops s(1, 65'536);
     s.machines.run_for(3s);
-    s.flows[1].lock()->async_start("1", &shops::gather)(ignore);
+    s.at(1)->async_start("1", &shops::gather)(ignore);
     s.machines.run_for(5s);
-    CHECK(s.flows[1].lock()->counters().completed == 1);
+    CHECK(s.at(1)->counters().completed == 1);
     CHECK(out->order.size() == 20);
 }
 
@@ -196,13 +187,14 @@ TEST_CASE("workflow: the next leader continues to undo one whose result was too 
 {
     shops s;
     s.machines.run_for(3s);
-    auto const leader = s.flows[1].lock()->status().leader;
-    s.flows[leader].lock()->async_start("1", &shops::overflow)(ignore);
+    auto const leader = s.at(1)->status().leader;
+    s.at(leader)->async_start("1", &shops::overflow)(ignore);
     REQUIRE(s.machines.run_until([] { return out->order.size() == 2; }, 5s));
     s.machines.crash(shops::name(leader));
     std::string error;
-    s.flows[leader % 3 + 1].lock()->async_result(
-        "1", [&](error_code, workflow_result const& r) { error = r.error(); });
+    s.at(leader % 3 + 1)->async_result("1", [&](error_code, workflow_result const& r) {
+        error = r.error();
+    });
     s.machines.run_for(10s);
     CHECK(error == "its result is too large for the journal");
     CHECK(out->order == std::vector<std::string>{"read", "forget", "forget"});
@@ -212,20 +204,20 @@ TEST_CASE("workflow: a member that lags gives up a step", "[workflow][sim]")
 {
     shops s;
     s.machines.run_for(3s);
-    auto const leader = s.flows[1].lock()->status().leader, away = leader % 3 + 1;
+    auto const leader = s.at(1)->status().leader, away = leader % 3 + 1;
     bool const misses_step = GENERATE(false, true); // Otherwise it misses a new epoch.
     if (misses_step)
         s.machines.isolate(shops::name(away));
-    s.flows[leader].lock()->async_start("1", &shops::insist)(ignore);
+    s.at(leader)->async_start("1", &shops::insist)(ignore);
     s.machines.run_for(100ms);
     s.machines.isolate(shops::name(away));
-    s.flows[leader].lock()->async_hand_over(away % 3 + 1, [](error_code) {});
+    s.at(leader)->async_hand_over(away % 3 + 1, [](error_code) {});
     s.machines.run_for(1s);
     bool found = false;
-    s.flows[away].lock()->async_give_up("1", "call", [&](error_code, bool b) { found = b; });
+    s.at(away)->async_give_up("1", "call", [&](error_code, bool b) { found = b; });
     s.machines.run_for(10ms);
     s.machines.heal();
     s.machines.run_for(8s);
     CHECK(found);
-    CHECK(s.flows[away % 3 + 1].lock()->counters().failed == 1);
+    CHECK(s.at(away % 3 + 1)->counters().failed == 1);
 }

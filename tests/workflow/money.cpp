@@ -4,6 +4,7 @@
 // No effect and no signal is lost, however a workflow, its process or its leader ends.
 
 #include "support/catch.hpp"
+#include "support/simulated_group.hpp"
 #include "workflow/shop.hpp"
 #include <perdure/simulation/cluster.hpp>
 #include <perdure/workflow/detail/runner_election.hpp>
@@ -192,7 +193,7 @@ workflow<void> signing(steps& run, std::string name)
 }
 
 /// One machine, or a group of three. Each has a pool. The group belongs to other workflows.
-struct site {
+struct site : simulated_group<'1'> {
     using member = basic_replicated_workflows<world>;
     struct process {
         world here;
@@ -210,13 +211,13 @@ struct site {
         : size(members), formats(first_formats)
     {
         books = {};
-        for (member_id id = 1; id <= size; ++id)
-            machines.add(std::to_string(id), [this, id](world const& w) { return boot(id, w); });
+        install(size, [this](world const& w, replicated_options const& o) { return boot(w, o); });
         pass(3s);
     }
 
-    std::shared_ptr<process> boot(member_id id, world const& w)
+    std::shared_ptr<process> boot(world const& w, replicated_options group)
     {
+        auto const id = group.self;
         std::shared_ptr<process> p(new process{w, {w, {.listen = address(id, 7300)}}});
         workflow_options o{.directory = "orders", .results_kept = 4, .check_replay = true};
         o.wall_clock = [this] { return (machines.now() + 1s).count(); };
@@ -225,9 +226,7 @@ struct site {
         if (size == 1) {
             p->flows = std::make_shared<sim_workflows>(w, o);
         } else {
-            replicated_options group{.directory = "orders", .self = id};
-            for (member_id i = 1; i <= size; ++i)
-                group.members.push_back({i, address(i, 7000)});
+            group.directory = "orders";
             p->owner = std::make_unique<member>(w, group, o);
             p->flows = std::make_shared<member>(*p->owner, "orders", o);
         }
@@ -241,7 +240,6 @@ struct site {
             flows->add("signing", 1, signing);
             flows->async_open([this](error_code ec, workflow_report const&) { opened = ec; });
         }
-        processes[id] = p;
         return p;
     }
 
@@ -261,12 +259,9 @@ struct site {
         pass(1s);
     }
 
-    std::string address(member_id id, int port)
-    {
-        return machines.address(std::to_string(id)).to_string() + ':' + std::to_string(port);
-    }
-    sim_workflows& at(member_id id = 1) { return *processes[id].lock()->flows; }
-    member& owner(member_id id) { return *processes[id].lock()->owner; }
+    std::string address(member_id id, int port) { return address_of(id, port).address; }
+    sim_workflows& at(member_id id = 1) { return *process_of<process>(id)->flows; }
+    member& owner(member_id id) { return *process_of<process>(id)->owner; }
     member_id leader() { return size == 1 ? 1 : owner(1).status().leader; }
     void pass(std::chrono::nanoseconds time) { machines.run_for(time); }
     void restart(member_id id = 1)
@@ -305,9 +300,7 @@ struct site {
 
     member_id size;
     std::array<std::uint8_t, 4> formats;
-    std::array<std::weak_ptr<process>, 4> processes;
     error_code opened, error;
-    simulation::cluster machines{1};
 };
 
 struct whole_cents {
@@ -579,7 +572,7 @@ TEST_CASE("workflow: objects in one group have their own keys, and run without t
     if (GENERATE(false, true))
         s.at(leader).async_close([](error_code ec) { CHECK(!ec); });
     else
-        s.processes[leader].lock()->flows.reset();
+        s.process_of<site::process>(leader)->flows.reset();
     s.start(plan::once, 0, "1", other);
     s.done(s.owner(other).async_start("1", order, plan::once, 0));
     CHECK(!s.result(5s, "1", other).failed());

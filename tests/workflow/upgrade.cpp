@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: BSL-1.0
 
 #include "support/catch.hpp"
+#include "support/simulated_group.hpp"
 #include "support/temporary_directory.hpp"
 #include <perdure/replicated/rehearse.hpp>
 #include <perdure/replicated/replicated.hpp>
@@ -85,36 +86,32 @@ workflow<void> await_verdict(steps& run)
 }
 
 /// Three machines, of which some have the newer program.
-struct upgraded_shops {
+struct upgraded_shops : simulated_group<> {
     using member = basic_replicated_workflows<simulation::world>;
 
     upgraded_shops()
     {
-        for (member_id id = 1; id <= 3; ++id)
-            machines.add(name(id), [this, id](simulation::world const& w) {
-                replicated_options group{.directory = "orders", .self = id};
-                for (member_id i = 1; i <= 3; ++i)
-                    group.members.push_back({i, machines.address(name(i)).to_string() + ":7000"});
-                group.storage.on_event = [this](durable_event const& e) { events.push_back(e); };
-                workflow_options o;
-                o.wall_clock = [this] { return machines.now().count() + 1'000'000'000; };
-                auto p = std::make_shared<process>(w, std::move(group), std::move(o));
-                p->flows.add("verdict", newer[id] ? 2 : 1, await_verdict);
-                if (newer[id]) {
-                    p->flows.keep<books, payment, refund>("books");
-                    p->flows.add("pay back", 1, pay_back);
-                } else {
-                    p->flows.keep<books, payment_v1>("books");
-                }
-                p->flows.async_open([](error_code ec, workflow_report const&) { CHECK(!ec); });
-                processes[id] = p;
-                return p;
-            });
+        install(3, [this](simulation::world const& w, replicated_options group) {
+            auto const id = group.self;
+            group.directory = "orders";
+            group.storage.on_event = [this](durable_event const& e) { events.push_back(e); };
+            workflow_options o;
+            o.wall_clock = [this] { return machines.now().count() + 1'000'000'000; };
+            auto p = std::make_shared<process>(w, std::move(group), std::move(o));
+            p->flows.add("verdict", newer[id] ? 2 : 1, await_verdict);
+            if (newer[id]) {
+                p->flows.keep<books, payment, refund>("books");
+                p->flows.add("pay back", 1, pay_back);
+            } else {
+                p->flows.keep<books, payment_v1>("books");
+            }
+            p->flows.async_open([](error_code ec, workflow_report const&) { CHECK(!ec); });
+            return p;
+        });
         machines.run_for(2s);
     }
 
-    static std::string name(member_id id) { return {static_cast<char>('a' + id - 1)}; }
-    member& at(member_id id) { return processes[id].lock()->flows; }
+    member& at(member_id id) { return process_of<process>(id)->flows; }
     void upgrade(member_id id)
     {
         newer[id] = true;
@@ -124,10 +121,7 @@ struct upgraded_shops {
     template <class Command>
     std::pair<error_code, long> apply(member_id id, Command const& c)
     {
-        std::optional<std::pair<error_code, long>> ended;
-        at(id).async_apply<books>(c)([&](error_code ec, long v) { ended = {ec, v}; });
-        REQUIRE(machines.run_until([&] { return ended.has_value(); }, 20s));
-        return *ended;
+        return wait_for<long>(at(id).async_apply<books>(c));
     }
 
     struct tally {
@@ -143,9 +137,7 @@ struct upgraded_shops {
         basic_replicated<tally, long, simulation::world> beside;
     };
     std::array<bool, 4> newer{};
-    std::array<std::weak_ptr<process>, 4> processes;
     std::vector<durable_event> events;
-    simulation::cluster machines{1};
 };
 
 } // namespace
@@ -161,7 +153,8 @@ TEST_CASE("workflow: changes of its states are written as all members read them"
     CHECK(s.at(1).state<books>().notes.empty());
 
     // A step waits for the last member, and the one before it is not done again meanwhile.
-    s.processes[1].lock()->beside.async_hand_over(1, [](error_code ec) { CHECK(!ec); });
+    s.process_of<upgraded_shops::process>(1)->beside.async_hand_over(
+        1, [](error_code ec) { CHECK(!ec); });
     s.machines.run_for(1s);
     steps_run = 0;
     s.at(1).async_start("1", pay_back, 30)([](error_code ec, bool) { CHECK(!ec); });
