@@ -15,6 +15,7 @@
 
 // NOLINTBEGIN(clang-diagnostic-reserved-macro-identifier)
 #undef __linux__
+#undef __GLIBC__
 #undef __linux
 #undef linux
 #define __APPLE__ 1
