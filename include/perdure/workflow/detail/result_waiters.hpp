@@ -44,7 +44,7 @@ public:
     /// Until end_start(), callers wait for this id although the journals do not know it.
     void begin_start(std::string const& id) { starting_.insert(id); }
     /// Call check() afterwards.
-    void end_start(std::string const& id) { starting_.extract(id); }
+    void end_start(std::string const& id) { static_cast<void>(starting_.extract(id)); }
 
     /// The workflow may have ended, or its start may have failed with `start_error`.
     void check(workflow_journals const& journals, std::string const& id,
