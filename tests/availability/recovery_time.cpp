@@ -136,3 +136,14 @@ TEST_CASE("recovery_time: every recovery ends within an infinite time", "[availa
     CHECK(repair.longer_than(forever).value() == 0);
     CHECK(recovery_time({uniform_phase("a", 1s, 2s)}).within(forever).value() == 1);
 }
+
+TEST_CASE("recovery_time: a long time does not round a short phase away", "[availability]")
+{
+    recovery_time const plain({detection_phase(100ms, 500ms)});
+    recovery_time const random(
+        {detection_phase(1ms, 5ms), random_phase("restart", phase_type::exponential(1s))});
+    for (duration const t : {duration(days(365)), duration(1e16), (duration::max)()}) {
+        CHECK(plain.within(t) == 1);
+        CHECK_THAT(random.within(t).value(), WithinAbs(1, 1e-10));
+    }
+}

@@ -214,6 +214,34 @@ TEST_CASE("cut_sets: sums, most probable sets and probability limits", "[availab
     }
 }
 
+TEST_CASE("cut_sets: sums have only the sets within order_max", "[availability]")
+{
+    auto const seed = Catch::rngSeed();
+    for (std::size_t round = 0; round < 200; ++round) {
+        CAPTURE(seed, round);
+        random_numbers random(seed + round);
+        auto const tree = random_tree(random, 8, 2 + random.below(20), round % 2 == 0);
+        diagram const d(tree);
+        cut_set_options const options{.order_max = static_cast<std::uint32_t>(round % 5)};
+        for (auto const& sets :
+             {cut_sets::minimal(d, options), cut_sets::prime_implicants(d, options)}) {
+            double sum = 0;
+            std::vector<double> by_event(tree.events().size());
+            for (auto const& s : sets.list()) {
+                sum += s.probability;
+                for (auto const& m : s.members) {
+                    by_event[m.event] += s.probability;
+                }
+            }
+            REQUIRE_THAT(sets.sum(), WithinRel(sum, 1e-12));
+            auto const sums = sets.sums_by_event(tree.chances());
+            for (std::size_t i = 0; i < by_event.size(); ++i) {
+                REQUIRE_THAT(sums.at(i), WithinRel(by_event[i], 1e-12));
+            }
+        }
+    }
+}
+
 TEST_CASE("cut_sets: counts beyond 64 bits are exact", "[availability]")
 {
     // 40 gates of 4 events each: 4^40 = 2^80 sets.

@@ -4,8 +4,10 @@
 #include "availability/support.hpp"
 #include <perdure/availability/trend.hpp>
 
+#include <algorithm>
 #include <cmath>
 #include <string>
+#include <vector>
 
 using namespace perdure::availability;
 using namespace std::chrono_literals;
@@ -202,4 +204,13 @@ TEST_CASE("doubts are sentences", "[availability]")
                    doubt::fails_early, doubt::not_exponential}) {
         CHECK(std::string(to_text(d)).size() > 20);
     }
+}
+
+TEST_CASE("check_exponential: the end of the table raises no doubt at a low level", "[availability]")
+{
+    std::vector<duration> gaps; // The distribution's own quantiles.
+    for (int i = 0; i < 20; ++i) {
+        gaps.emplace_back(-std::log((i + 0.5) / 20));
+    }
+    CHECK(std::ranges::count(check_exponential(gaps, 0.7).doubts, doubt::not_exponential) == 0);
 }

@@ -222,24 +222,22 @@ private:
         if (spread_ == 0) {
             return random_ ? random_->within(duration(t)).value() : 1;
         }
-        return (area(t) - area(t - spread_)) / spread_;
+        // The integral of the random phases' distribution over the spread. t stays out of the
+        // difference, because a large one would round the spread away.
+        return ((std::min)(t, spread_) - (spent_until(t) - spent_until(t - spread_))) / spread_;
     }
-    /// The integral of the random phases' distribution from 0 to t: t - sum of (mean time in
-    /// phase) P(absorbed from it).
-    [[nodiscard]] double area(double t) const
+    /// The mean time in the random phases until t: sum of (mean time in phase) P(absorbed from it).
+    [[nodiscard]] double spent_until(double t) const
     {
-        if (t <= 0) {
+        if (t <= 0 || !random_) {
             return 0;
-        }
-        if (!random_) {
-            return t;
         }
         auto const a = detail::absorb(random_->rates(), random_->exits(), t);
         double spent = 0;
         for (std::size_t i = 0; i < time_in_phases_.size(); ++i) {
             spent += time_in_phases_[i] * a.gone[i];
         }
-        return (std::max)(0., t - spent);
+        return spent;
     }
 
     std::vector<recovery_phase> phases_;

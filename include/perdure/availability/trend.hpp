@@ -352,7 +352,8 @@ inline exponential_check check_exponential(std::span<duration const> gaps, doubl
     }
     if (positive.size() >= 4) {
         found.distance = test_exponential(gaps);
-        if (found.distance->p_value < 1 - level) {
+        // The table ends at 0.25, which stands for any larger value too.
+        if (found.distance->p_value < (std::min)(1 - level, 0.25)) {
             found.doubts.push_back(doubt::not_exponential);
         }
     }

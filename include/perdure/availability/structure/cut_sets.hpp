@@ -14,6 +14,7 @@
 #include <cmath>
 #include <cstddef>
 #include <cstdint>
+#include <numeric>
 #include <span>
 #include <string>
 #include <utility>
@@ -107,13 +108,18 @@ public:
     /// How many sets have 0, 1, 2, ... events.
     [[nodiscard]] std::vector<set_count> count_by_order() const
     {
-        return detail::count_by_order<set_count>(sets_, order_max_);
+        auto const ones = [](std::uint32_t) { return 1; };
+        return detail::sums_by_order<set_count>(sets_, order_max_, ones)[sets_.top];
     }
-    /// The sum of the probabilities of all sets: the rare-event approximation of the top.
+    /// The sum of the probabilities of the sets that count() counts: the rare-event approximation of the top.
     [[nodiscard]] double sum(std::span<chance const> chances) const
     {
-        return detail::sum_over_sets<double>(sets_,
-                                             detail::literal_probability{chances})[sets_.top];
+        detail::literal_probability const weight{chances};
+        if (order_max_ == any_order) {
+            return detail::sum_over_sets<double>(sets_, weight)[sets_.top];
+        }
+        auto const by_order = detail::sums_by_order<double>(sets_, order_max_, weight)[sets_.top];
+        return std::accumulate(by_order.begin(), by_order.end(), 0.);
     }
     [[nodiscard]] double sum() const { return sum(chances()); }
 
@@ -122,7 +128,9 @@ public:
      */
     [[nodiscard]] std::vector<double> sums_by_event(std::span<chance const> chances) const
     {
-        return detail::sums_by_event(sets_, detail::literal_probability{chances});
+        detail::literal_probability const weight{chances};
+        return order_max_ == any_order ? detail::sums_by_event(sets_, weight)
+                                       : detail::sums_by_event(sets_, order_max_, weight);
     }
 
     /** Calls `visit(std::span<cut_set_member const> members, double probability)` for each set within the limits.

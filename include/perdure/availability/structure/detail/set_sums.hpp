@@ -7,8 +7,10 @@
 #include <perdure/availability/structure/detail/extract_sets.hpp>
 
 #include <algorithm>
+#include <array>
 #include <cstddef>
 #include <cstdint>
+#include <numeric>
 #include <span>
 #include <utility>
 #include <vector>
@@ -32,39 +34,38 @@ std::vector<Number> sum_over_sets(set_collection const& sets, Weight&& weight)
     return sums;
 }
 
-/// The numbers of sets of 0, 1, ... events, up to order_max.
+/// Adds the product of two polynomials in the order, up to order_max.
 template <class Number>
-std::vector<Number> count_by_order(set_collection const& sets, std::uint32_t order_max)
+void add_product(std::vector<Number>& sum, std::span<Number const> a, std::span<Number const> b,
+                 std::uint32_t order_max)
 {
-    using polynomial = std::vector<Number>;
-    auto const limit = static_cast<std::size_t>(order_max) + 1;
-    std::vector<polynomial> counts(sets.nodes.size());
-    counts[1] = {1};
+    for (std::size_t j = 0; j < a.size(); ++j) {
+        for (std::size_t k = 0; a[j] != 0 && k < b.size() && j + k <= order_max; ++k) {
+            sum.resize((std::max)(sum.size(), j + k + 1));
+            sum[j + k] += a[j] * b[k];
+        }
+    }
+}
+
+/// As sum_over_sets(), apart for the sets of 0, 1, ... events, up to order_max. A collection may
+/// hold larger sets, because plain gates and products of modules are built without the limit.
+template <class Number, class Weight>
+std::vector<std::vector<Number>> sums_by_order(set_collection const& sets, std::uint32_t order_max,
+                                               Weight const& weight)
+{
+    std::vector<std::vector<Number>> sums(sets.nodes.size());
+    sums[1] = {1};
     for (std::size_t i = 2; i < sets.nodes.size(); ++i) {
         auto const& n = sets.nodes[i];
-        polynomial const& high = counts[n.high];
-        polynomial result = counts[n.low];
-        auto const add = [&](std::size_t order, Number const& number) {
-            if (order < limit) {
-                result.resize((std::max)(result.size(), order + 1));
-                result[order] += number;
-            }
-        };
+        sums[i] = sums[n.low];
         if (sets.is_event(n.member)) {
-            for (std::size_t k = 0; k < high.size(); ++k) {
-                add(k + 1, high[k]);
-            }
+            std::array<Number, 2> const event{0, weight(n.member)};
+            add_product<Number>(sums[i], event, sums[n.high], order_max);
         } else {
-            polynomial const& inner = counts[sets.root(n.member)];
-            for (std::size_t j = 0; j < inner.size(); ++j) {
-                for (std::size_t k = 0; inner[j] != 0 && k < high.size(); ++k) {
-                    add(j + k, inner[j] * high[k]);
-                }
-            }
+            add_product<Number>(sums[i], sums[sets.root(n.member)], sums[n.high], order_max);
         }
-        counts[i] = std::move(result);
     }
-    return counts[sets.top];
+    return sums;
 }
 
 /// For every event the sum over the sets it is a member of.
@@ -90,6 +91,36 @@ std::vector<double> sums_by_event(set_collection const& sets, Weight&& weight)
             auto const root = sets.root(n.member);
             above[n.high] += above[i] * sums[root];
             above[root] += above[i] * sums[n.high];
+        }
+    }
+    return result;
+}
+
+/// The same for the sets of at most order_max events.
+template <class Weight>
+std::vector<double> sums_by_event(set_collection const& sets, std::uint32_t order_max,
+                                  Weight const& weight)
+{
+    auto const sums = sums_by_order<double>(sets, order_max, weight);
+    std::vector<std::vector<double>> above(sets.nodes.size());
+    std::vector<double> result(sets.events);
+    above[sets.top] = {1};
+    for (std::size_t i = sets.nodes.size(); i-- > 2;) {
+        auto const& n = sets.nodes[i];
+        auto const add = [&](std::vector<double>& sum, std::span<double const> factor) {
+            add_product<double>(sum, above[i], factor, order_max);
+        };
+        add(above[n.low], sums[1]);
+        if (sets.is_event(n.member)) {
+            std::array const event{0., weight(n.member)};
+            add(above[n.high], event);
+            std::vector<double> with_event, whole;
+            add(with_event, event);
+            add_product<double>(whole, with_event, sums[n.high], order_max);
+            result[item_of(n.member)] += std::accumulate(whole.begin(), whole.end(), 0.);
+        } else {
+            add(above[n.high], sums[sets.root(n.member)]);
+            add(above[sets.root(n.member)], sums[n.high]);
         }
     }
     return result;
