@@ -536,3 +536,36 @@ TEST_CASE("incidents: a plural in brackets is no unit", "[availability]")
                                             tool::date_order::unknown, {.duration = "Hour(s)"});
     CHECK(named.incidents.at(0).end == named.incidents.at(0).begin + 2h);
 }
+
+TEST_CASE("incidents: a date may begin with a short year", "[availability]")
+{
+    for (std::string const rows : {"26/11/03 14:05,5\n", "26/11/21 14:05,5\n26/11/24 14:05,5\n"}) {
+        CAPTURE(rows);
+        CHECK(no_list("start,minutes\n" + rows).find("may have the year first") != std::string::npos);
+        CHECK_NOTHROW(tool::read_incidents("start,minutes\n" + rows, tool::date_order::day_first));
+    }
+    CHECK(november("start,minutes\n24/11/26 14:05,5\n").down == 5min);
+    CHECK(november("start,minutes\n26/11/25 14:05,5\n03/11/26 14:05,7\n").down == 7min);
+    CHECK(november("start,minutes\n11/26/26 14:05,5\n11/25/19 14:05,7\n").down == 5min);
+}
+
+TEST_CASE("incidents: days, hours and minutes are not taken for h:mm:ss", "[availability]")
+{
+    for (std::string const title : {"Duration (d:hh:mm)", "Downtime [Days:Hours:Minutes]"}) {
+        CHECK(no_list("start," + title + "\n2026-11-03 14:05,0:01:30\n").starts_with("line 2: '0:01:30'"));
+    }
+    CHECK(november("start,Duration (hh:mm:ss)\n2026-11-03 14:05,0:01:30\n").down == 90s);
+}
+
+TEST_CASE("incidents: the status of a maintenance window", "[availability]")
+{
+    auto const windows = [](std::string const& first, std::string const& second) {
+        return tool::read_maintenance("start,minutes,status\n2026-11-03 14:00,5," + first +
+                                      "\n2026-11-04 14:00,5," + second + "\n")
+            .incidents.size();
+    };
+    CHECK(windows("OK", "completed") == 2);
+    CHECK(message_of<tool::text_error>([&] { (void)windows("completed", "Cancelled"); })
+              .starts_with("line 3: 'Cancelled'"));
+    CHECK(message_of<tool::text_error>([&] { (void)windows("Down", "Up"); }).starts_with("line 3: 'Up'"));
+}

@@ -36,6 +36,11 @@ perdure_tool_run(curve "<polyline.*</svg>" --svg curve ${tool_availability_model
 perdure_tool_run(importance "share of the unavailability.*</svg>" --svg importance ${tool_availability_models}/data_loss.txt)
 perdure_tool_run(tree "AND.*</svg>" --svg structure ${tool_availability_models}/data_loss.txt)
 perdure_tool_run(open_psa "unavailability   0\\.074\n" ${tool_availability_models}/two_sets.xml)
+set(tool_availability_unrepaired ${CMAKE_CURRENT_BINARY_DIR}/availability_unrepaired.xml)
+file(WRITE ${tool_availability_unrepaired} [[<opsa-mef><define-gate name="top"><basic-event name="pump"/></define-gate>
+<define-basic-event name="pump"><exponential><float value="1e-5"/><system-mission-time/></exponential></define-basic-event></opsa-mef>]])
+perdure_tool_run(unrepaired "in 30 days\nminimal cut sets" ${tool_availability_unrepaired})
+perdure_tool_run(unrepaired_json "\"mean_down_hours\": null" --json ${tool_availability_unrepaired})
 perdure_tool_run(part "three_tiers, network.*unavailability   6\\.39898e-09\n" --top network ${tool_availability_models}/three_tiers.txt)
 perdure_tool_run(no_part "no formula 'lan'" --top lan ${tool_availability_models}/three_tiers.txt)
 perdure_tool_run(usage "which model\\?")

@@ -17,6 +17,7 @@
 #include <cmath>
 #include <cstddef>
 #include <cstdio>
+#include <limits>
 #include <optional>
 #include <ostream>
 #include <span>
@@ -87,6 +88,12 @@ inline answers answer(std::string title, availability::fault_tree const& tree,
     });
     try {
         a.times = long_run_of(built);
+        for (std::size_t i = 0; i < a.times->causes.size(); ++i) {
+            // Such an event of Open-PSA has its chance at the mission time, which is no long run.
+            if (a.times->causes[i] > 0 && tree.events()[i].repairs == 0) {
+                a.times->mean_up = a.times->mean_down = std::numeric_limits<double>::quiet_NaN();
+            }
+        }
     } catch (std::invalid_argument const&) {
         // a component without rates: no frequency
     }
@@ -187,7 +194,7 @@ inline void print_table(answers const& a, std::ostream& out)
     }
     out << "down             " << to_text(u.downtime(sre_calendar.year)) << " a year, "
         << to_text(u.downtime(sre_calendar.month)) << " in 30 days\n";
-    if (a.times && a.times->failures > 0) {
+    if (a.times && a.times->failures > 0 && !std::isnan(a.times->mean_down)) {
         out << "fails            every " << to_text(duration(hours(a.times->between_failures())))
             << ", for " << to_text(duration(hours(a.times->mean_down))) << " on average\n";
     }

@@ -93,6 +93,15 @@ struct column_title {
         });
     }
 
+    /// Whether it names a form such as d:hh:mm or days:hours:minutes.
+    [[nodiscard]] bool begins_with_days() const
+    {
+        auto const text = lower(written);
+        return std::ranges::any_of(word_list{"d:h", "day:h", "days:h"}, [&](std::string_view form) {
+            return text.find(form) != std::string::npos;
+        });
+    }
+
     std::string written;
     std::string name;         ///< In lower case, without brackets: "start at".
     std::string stem;         ///< Without the words that only say that it is a time: "start".

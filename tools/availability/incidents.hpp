@@ -40,9 +40,38 @@ struct incident_list {
 
 namespace detail {
 
+/// Japanese and Chinese lists write 3 November 2026 as 26/11/03. As days and years, such dates lie
+/// long ago, or spread over more years than days.
+inline void refuse_year_first(incident_table const& table)
+{
+    std::vector<int> firsts, lasts;
+    for (auto const& row : table.rows) {
+        auto const t = read_time(table.begin_of(row), date_order::unknown);
+        if (t && !t->short_year) {
+            return;
+        }
+        if (t) {
+            std::chrono::year_month_day const date(std::chrono::floor<std::chrono::days>(t->at));
+            firsts.push_back(static_cast<int>(static_cast<unsigned>(date.day())));
+            lasts.push_back(static_cast<int>(date.year()) - 2000);
+        }
+    }
+    if (firsts.empty()) {
+        return;
+    }
+    auto const first = std::ranges::minmax(firsts), last = std::ranges::minmax(lasts);
+    if (first.min >= 20 && (last.min < 20 || first.max - first.min < last.max - last.min)) {
+        throw text_error(table.rows.front().line,
+                         "dates such as " + in_quotes(table.begin_of(table.rows.front())) +
+                             " may have the year first; write years with four digits, or say "
+                             "--dates dmy if the day is first");
+    }
+}
+
 /// The order that the whole list agrees on; unknown if each date shows its own.
 inline date_order order_of(incident_table const& table)
 {
+    refuse_year_first(table);
     struct example {
         std::size_t line = 0;
         std::string text{};
@@ -205,6 +234,11 @@ private:
         if (auto const end = table_.end_of(row); !end.empty()) {
             x.end = time_of(end, row.line, x.begin);
         } else if (!length.empty()) {
+            if (length.find(':') != std::string_view::npos &&
+                columns_.titles[columns_.duration].begins_with_days()) {
+                throw text_error(x.line, place(row, columns_.duration) +
+                                             " is no h:mm:ss; write 1 d 2 h 30 min, or add the end");
+            }
             x.end = x.begin + read_length(length, columns_.unit, x.line);
         }
         if (x.end && *x.end < x.begin) {
@@ -396,6 +430,27 @@ private:
     bool has_odd_length_ = false;
 };
 
+inline incident_list read_list(incident_table const& table, row_selection const& selection,
+                               date_order order, bool trusts)
+{
+    refuse_swallowed_rows(table);
+    refuse_split_numbers(table);
+    auto const* const surplus = check_surplus_cells(table);
+    order = order == date_order::unknown ? order_of(table) : order;
+    auto list = incident_reader(table, selection, order, trusts).read();
+    if (surplus != nullptr) {
+        list.unused.push_back("cells without a title, first in line " +
+                              std::to_string(surplus->line));
+    }
+    for (auto const& row : table.above) {
+        if (table.looks_like_incident(row)) {
+            list.unused.push_back("line " + std::to_string(row.line) +
+                                  ", which is above the titles");
+        }
+    }
+    return list;
+}
+
 } // namespace detail
 
 /** Reads incidents from separated values, as spreadsheets and incident trackers export them.
@@ -410,25 +465,15 @@ inline incident_list read_incidents(std::string_view text, date_order order = da
                                     column_names const& names = {},
                                     std::vector<row_filter> const& filters = {})
 {
-    using namespace detail;
-    auto const table = find_table(text, names);
-    refuse_swallowed_rows(table);
-    refuse_split_numbers(table);
-    auto const* const surplus = check_surplus_cells(table);
-    order = order == date_order::unknown ? order_of(table) : order;
-    row_selection const selection(table, filters);
-    auto list = incident_reader(table, selection, order, names.has_end()).read();
-    if (surplus != nullptr) {
-        list.unused.push_back("cells without a title, first in line " +
-                              std::to_string(surplus->line));
-    }
-    for (auto const& row : table.above) {
-        if (table.looks_like_incident(row)) {
-            list.unused.push_back("line " + std::to_string(row.line) +
-                                  ", which is above the titles");
-        }
-    }
-    return list;
+    auto const table = detail::find_table(text, names);
+    return detail::read_list(table, {table, filters}, order, names.has_end());
+}
+
+/// Reads a list whose rows are all maintenance windows. @throws text_error if one may be none
+inline incident_list read_maintenance(std::string_view text, date_order order = date_order::unknown)
+{
+    auto const table = detail::find_table(text, {});
+    return detail::read_list(table, detail::row_selection::of_windows(table), order, false);
 }
 
 /** Adds the rows of another list as maintenance windows.

@@ -206,7 +206,7 @@ std::vector<std::string> judge_period(options const& o, std::ostream& out)
     for (auto const& file : o.maintenance_files) {
         try {
             tool::add_maintenance(
-                list, tool::read_incidents(tool::read_input(file, o.encoding).text, o.dates));
+                list, tool::read_maintenance(tool::read_input(file, o.encoding).text, o.dates));
         } catch (std::exception const& e) {
             throw std::invalid_argument(file + ": " + e.what());
         }

@@ -98,6 +98,24 @@ public:
         find_status();
     }
 
+    /// Selects all rows. @throws text_error for one that would hide downtime although it is no window
+    static row_selection of_windows(incident_table const& table)
+    {
+        row_selection all(table, {});
+        for (auto const& row : table.rows)
+            for (std::size_t c = 0; c != table.columns.titles.size(); ++c) {
+                auto const cell = row.cell(c);
+                if (is_one_of(cell, {"cancelled", "canceled", "postponed", "rejected", "abgesagt"}) ||
+                    (all.is_log_ && c == all.status_ && !says_down(cell)))
+                    throw text_error(row.line, in_quotes(cell) + " in the column " +
+                                                   in_quotes(all.title(c)) +
+                                                   " may be no maintenance window; remove such "
+                                                   "rows, or that column");
+            }
+        all.status_ = incident_columns::none;
+        return all;
+    }
+
     /// @throws text_error if the row's status may or may not mean downtime
     [[nodiscard]] row_kind kind_of(table_row const& row) const
     {

@@ -33,6 +33,7 @@ struct written_time {
     bool only_day_first = false;   ///< it can only be read with the day first
     bool only_month_first = false; ///< it can only be read with the month first
     bool dotted = false;           ///< only its dots suggest that the day is first
+    bool short_year = false;       ///< it is like 26/11/03, which may have the year first too
 };
 
 namespace detail {
@@ -259,6 +260,7 @@ inline std::optional<written_time> scan_day(time_scanner& in, date_order order)
     auto const& year_digits = part[year_first ? 0 : 2];
     if (year_digits.size() == 2 && (separator != '-' || named >= 0)) {
         year += 2000;
+        t.short_year = separator == '/' && named < 0 && !t.only_month_first;
     } else if (year_digits.size() != 4) {
         return {};
     }
