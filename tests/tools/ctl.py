@@ -120,6 +120,7 @@ def operate(group):
     eventually(f"{at} snapshot", 0, "member 3 has taken a snapshot")
     until(lambda: all(member.get("snapshot") for member in members(group.at(3)).values()))
     eventually(f"{at} backup copy", 3, "set replicated_options::remote_backup")
+    assert not pathlib.Path("copy").exists(), "the place is locked before the member has a snapshot"
     expect("restore copy restored", 1, "no backup of a group")
     eventually(f"{at} hand-over 2", 0, "member 2 leads")
     eventually(f"{at} hand-over", 0, " leads")

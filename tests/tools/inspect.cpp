@@ -162,8 +162,8 @@ void times()
     for (std::string const when :
          {"2026-12-22T15:04:00Z", "2026-12-22T15:04:00.999Z", "2026-12-22T16:04+01:00",
           "'2026-12-22 15:04'", "'2026-12-22 10:04:00 -0500'", "'22 Dec 2026 3:04 PM'",
-          "20261222T150400Z", "' 1797951840 '", "1797951840", "1797951840.25", "1797951840000",
-          "1797951840000000", "1797951840000000000"})
+          "20261222T150400Z", "20261222150400", "202612221504", "' 1797951840 '", "1797951840",
+          "1797951840.25", "1797951840000", "1797951840000000", "1797951840000000000"})
         check(last("dated", when, "TZ=UTC") == "240", when + " is understood", {});
     // Without a zone it is the time of this machine.
     check(last("dated", "'2026-12-22 10:04'", "TZ=EST5EDT,M3.2.0,M11.1.0") == "240", "a local time",
@@ -181,6 +181,11 @@ void times()
     check(last("clean", "0").starts_with("64"), "0 is a time, and not none", {});
     check(last("clean", "2026-12-22T15:04:00Z").starts_with("64"), "a log with another clock", {});
 
+    auto r = expect("restore dated late --time 2027-01-01T00:00Z", 0);
+    check(r.says("ends before --time"), "a time after the end is reported", r);
+    r = expect("restore dated exact --time 2026-12-22T15:06:40Z", 0);
+    check(!r.says("ends before --time"), "the last record's time is not after the end", r);
+
     // After a crash the end of a log is read another way; its times count all the same.
     make_log("crashed", 50, false, false, begin, 1000);
     check(last("crashed", "1797951649") == "49", "the last record after a crash has its own time",
@@ -196,6 +201,21 @@ void times()
           "a durable state without a clock is refused", {});
     check(!fs::exists(root / "as-of") && !fs::exists(root / "as-of.unfinished"), "nothing is left",
           {});
+}
+
+/// A copy is built in OUT.unfinished, and first removes what a crash has left there.
+void source_in_draft()
+{
+    make_state("kept.unfinished", 40);
+    auto const before = contents(root / "kept.unfinished");
+    for (std::string const command :
+         {"backup kept.unfinished kept", "restore ./kept.unfinished/ kept --position 35",
+          "convert kept.unfinished/log kept"}) {
+        auto const r = expect(command, 64);
+        check(fs::exists(root / "kept.unfinished") && contents(root / "kept.unfinished") == before,
+              "a copy leaves its source alone", r);
+    }
+    expect("backup kept.unfinished other-name", 0);
 }
 
 void copies()
@@ -521,7 +541,7 @@ void unknown()
     for (std::string const command :
          {"verify", "stat", "dump", "tail", "repair", "repair --apply"}) {
         auto const r = expect(command + " secret", 3);
-        check(r.says("key") || command == "stat", "the reason is said", r);
+        check(r.says("key"), "the reason is said", r);
     }
     expect("backup secret secret-backup", 3);
     check(contents(root / "secret") == before && !fs::exists(root / "secret.copy1"),
@@ -710,6 +730,7 @@ int main(int argc, char** argv)
     options();
     times();
     copies();
+    source_in_draft();
     states();
     cut_of_state();
     missing_parts();

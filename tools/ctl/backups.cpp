@@ -4,13 +4,13 @@
 #include "backups.hpp"
 
 #include "../inspect/asked_time.hpp"
+#include "../inspect/backup_end.hpp"
 #include "../inspect/log_keys.hpp"
 #include <perdure/snapshot/directory_backend.hpp>
 #include <perdure/snapshot/object_backend.hpp>
 #include <perdure/snapshot/s3.hpp>
 #include <perdure/standby/detail/backup_manifest.hpp>
 #include <perdure/standby/detail/backup_names.hpp>
-#include <perdure/standby/detail/backup_reading.hpp>
 #include <perdure/standby/restore_backup.hpp>
 #include <perdure/world/posix_files.hpp>
 
@@ -121,11 +121,14 @@ public:
 
     std::string run(backup_source& source)
     {
+        // The member may need minutes. If the tool is stopped meanwhile, it must leave no lock in S3.
+        auto const list = source.begin();
         backend_.open(ec_);
+        if (ec_ == errc::locked)
+            check(ec_, place_, "another backup uses it, or was interrupted; name a new place");
         auto const left = ec_ ? object_list() : backend_.list(ec_);
         check(ec_, place_, check_place);
         require_free(place_, left);
-        auto const list = source.begin();
         backup_manifest manifest;
         manifest.state = perdure::detail::manifest_format::decode(list.manifest, ec_);
         check(ec_, "the member's manifest", "use the perdure-ctl of its release");
@@ -321,24 +324,9 @@ private:
                (is_one_off ? "" : ", of history " + std::to_string(done.history));
     }
 
-    /// Describes the loss of a history's newest objects, if its manifest proves that. Otherwise empty.
     std::string lost_end(perdure::restored_backup const& done)
     {
-        error_code ec;
-        perdure::detail::backup_storage_of<Backend&> storage(backend_);
-        auto const objects = names::by_history(storage.list(ec))[done.history];
-        storage.select(done.history);
-        auto const manifest = perdure::detail::backup_reading::read_manifest(storage, objects, ec)
-                                  .value_or(backup_manifest());
-        // The manifest names a snapshot after its records are stored, unless it closes a gap.
-        perdure::position next = 0;
-        for (auto const& [name, facts] : manifest.facts)
-            if (!facts.closes_gap)
-                next = (std::max)(next, facts.complete);
-        if (next <= done.records.last + 1 || !ends_before(done.history, next - 1))
-            return {};
-        return arguments_.backup + " has lost its newest objects, because it once had entry " +
-               std::to_string(next - 1) + "; look for a complete copy";
+        return inspect::lost_end(backend_, to_.packing, done, arguments_.backup);
     }
 
     /// Whether the running backup has given up this point, and all before it.
@@ -346,15 +334,6 @@ private:
     {
         return std::ranges::none_of(
             ranges(), [&](auto const& r) { return r.history == to.history && r.first <= to.last; });
-    }
-
-    /// Whether a history has nothing from this position on. False if that cannot be found out.
-    bool ends_before(std::uint32_t history, perdure::position at)
-    {
-        error_code ec;
-        auto const all = perdure::list_backup(backend_, ec, to_.packing);
-        return !ec && std::ranges::none_of(
-                          all, [&](auto const& r) { return r.history == history && r.last >= at; });
     }
 
     /// Restores the wanted state, and then older ones until it has read all objects of its history.
@@ -451,10 +430,9 @@ private:
             std::cerr << "entry " << done.first_late
                       << " is restored although its time is after --time, because a clock went "
                          "back; use --position to leave it out\n";
-        // An idle backup writes nothing, so it looks like one that has stopped.
         if (to.unix_ms != perdure::restore_point().unix_ms && done.unix_ms < to.unix_ms &&
-            ends_before(done.history, done.records.last + 1))
-            std::cerr << "the backup ends before --time; any commands after its end are missing\n";
+            inspect::ends_before(backend_, to.packing, done.history, done.records.last + 1))
+            std::cerr << inspect::ends_before_time << '\n';
         return done;
     }
 

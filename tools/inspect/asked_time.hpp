@@ -71,6 +71,9 @@ inline std::optional<asked_time> read_asked_time(std::string_view text)
     auto const* const end = text.data() + text.size();
     auto const [after, failure] = std::from_chars(text.data(), end, n);
     std::string_view const rest(after, static_cast<std::size_t>(end - after));
+    // As a Unix time, 20261222150405 would lie centuries ahead. Those of our time have 13, 16 or 19 digits.
+    if (rest.empty() && text.starts_with("20") && text.size() >= 12 && text.size() % 3 != 1)
+        return read_asked_time(std::string(text).insert(8, 1, 'T'));
     if (failure == std::errc{} && (rest.empty() || is_fraction(rest))) {
         // The size shows the unit: seconds, milli-, micro- or nanoseconds. Numbers too small for
         // any of these come from another clock.

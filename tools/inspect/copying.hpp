@@ -8,8 +8,10 @@
 #include "log_writer.hpp"
 #include "places.hpp"
 
+#include <iostream>
 #include <optional>
 #include <string>
+#include <vector>
 
 namespace inspect {
 
@@ -27,6 +29,7 @@ struct copy_range {
 
 struct copied_log {
     perdure::recovered_log source;
+    std::vector<perdure::position_range> gaps; ///< Of the source, unless that is a shared log.
     std::uint64_t records = 0;
     perdure::position_range positions;
     std::optional<log_extent> entries; ///< In the copy, if it is a group member's log.
@@ -43,6 +46,7 @@ inline position last_written_by(asked_time const& to, log_directory& source,
 {
     std::optional<std::uint64_t> limit;
     position last = 0, unknown = 0;
+    std::uint64_t last_ms = 0;
     std::uint64_t later = 0; // When the next one was written.
     ec =
         read_log(
@@ -61,6 +65,7 @@ inline position last_written_by(asked_time const& to, log_directory& source,
                     return;
                 }
                 last = p;
+                last_ms = ms;
                 unknown = 0;
             },
             [](perdure::position_range) {})
@@ -77,6 +82,8 @@ inline position last_written_by(asked_time const& to, log_directory& source,
     if (last == 0)
         throw bad_usage{"no record of " + source.path() + " is as old as --time, which is " +
                         time_text(to.unix_ms) + "; the first one is of " + time_text(later)};
+    if (later == 0 && last_ms < limit)
+        std::cerr << "perdure-inspect: the log ends before --time, at " << time_text(last_ms) << '\n';
     return last;
 }
 
@@ -103,7 +110,7 @@ inline copied_log copy_log(places const& from, std::string const& to, copy_range
             return c;
         auto source = from.open_log();
         // Judged first, so that the copy has the log's identity and begins where the log does.
-        c.source = judge_log(source, mode);
+        c.source = judge_log(source, mode, &c.gaps);
         c.error = c.source.error;
         if (!c.error) {
             log_writer::options o;

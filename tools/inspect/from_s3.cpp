@@ -4,6 +4,7 @@
 #include "from_s3.hpp"
 
 #include "arguments.hpp"
+#include "backup_end.hpp"
 #include "log_keys.hpp"
 #include <perdure/snapshot/object_backend.hpp>
 #include <perdure/snapshot/s3.hpp>
@@ -46,7 +47,7 @@ std::vector<std::string> prefixes_of(std::string const& name)
 } // namespace
 
 perdure::error_code restore_from_s3(arguments const& a, std::uint64_t last, output& out,
-                                    std::vector<std::string>& damaged)
+                                    std::vector<std::string>& losses)
 {
     namespace errors = boost::system::errc;
     auto const& url = a.paths[0];
@@ -91,7 +92,20 @@ perdure::error_code restore_from_s3(arguments const& a, std::uint64_t last, outp
     ec = {};
     auto const done = perdure::restore_backup(from, a.paths[1], to,
                                               (std::uint64_t{random()} << 32) + random(), ec);
-    damaged = done.damaged;
+    for (auto const& name : done.damaged)
+        losses.push_back(name + " is damaged and was left out");
+    if (ec == perdure::errc::no_snapshot)
+        std::cerr << "perdure-inspect: 'perdure-ctl times' lists what the backup can restore; to go "
+                     "back before an earlier restore, name that history with --history\n";
+    if (!ec && done.records.last < last &&
+        ends_before(from, to.packing, done.history, done.records.last + 1)) {
+        if (auto const loss = lost_end(from, to.packing, done, url); !loss.empty())
+            losses.push_back(loss);
+        if (a.time && done.unix_ms < to.unix_ms)
+            std::cerr << "perdure-inspect: " << ends_before_time << '\n';
+        else if (a.numbers.contains("--position"))
+            std::cerr << "perdure-inspect: the backup ends at " << done.records.last << '\n';
+    }
     for (auto const& name : done.unreadable)
         std::cerr << "perdure-inspect: " << name << " could not be read\n";
     if (!ec && done.next_is_undated)

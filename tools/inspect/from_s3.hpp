@@ -18,12 +18,12 @@ namespace inspect {
  *
  *  A slash at the end of the prefix may be left out if there is no other backup that is called so.
  *
- *  @param last     no record after this one
- *  @param damaged  gets the names of the objects that were left out
+ *  @param last    no record after this one
+ *  @param losses  gets a message for each damaged object that was left out, and for a lost end
  *  @throws bad_usage if the URL does not say which backup; std::invalid_argument if the variables do not say which server
  */
 perdure::error_code restore_from_s3(arguments const& a, std::uint64_t last, output& out,
-                                    std::vector<std::string>& damaged);
+                                    std::vector<std::string>& losses);
 
 } // namespace inspect
 

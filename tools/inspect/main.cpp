@@ -63,11 +63,11 @@ public:
                 throw bad_usage{c + " works on directories; restore makes one of a backup in S3"};
             if (args_.mode)
                 throw bad_usage{"--mode is for logs on disk, not for a backup in S3"};
-            std::vector<std::string> damaged;
-            ec = restore_from_s3(args_, last_wanted(), out_, damaged);
-            for (auto const& name : damaged)
-                std::cerr << "perdure-inspect: " << name << " is damaged and was left out\n";
-            return ec ? failed(args_.paths[0], ec) : damaged.empty() ? clean : corruption;
+            std::vector<std::string> losses;
+            ec = restore_from_s3(args_, last_wanted(), out_, losses);
+            for (auto const& loss : losses)
+                std::cerr << "perdure-inspect: " << loss << '\n';
+            return ec ? failed(args_.paths[0], ec) : losses.empty() ? clean : corruption;
         }
         if (!find(args_.paths[0], args_.second_directory, at_))
             return input_output;
@@ -432,6 +432,8 @@ private:
                               {"last", log.last},
                               {"bytes", bytes},
                               {"id", id_text(log.log)}});
+            if (log.error)
+                failed(*at_.log, log.error);
             result = worse(code_of(log), check_end(log));
         }
         if (at_.snapshots) {
@@ -534,8 +536,12 @@ private:
                      : at_.log ? draft_layout::log
                                : draft_layout::snapshots);
         target.check(ec);
-        if (!ec && target.root() != args_.paths[1])
+        if (!ec && target.root() != args_.paths[1]) {
+            if (at_.lies_in(target.root()))
+                throw bad_usage{"the copy is built in " + target.root() +
+                                ", which holds its source; give the copy another name"};
             std::filesystem::remove_all(target.root());
+        }
         if (!ec)
             target.begin(ec);
         if (ec) {
@@ -622,7 +628,7 @@ private:
         // The copy is true to its source, but cannot open if the source could not.
         result = worse(result, check_parts(c.source));
         if (is_state && at_.log && args_.command == "backup" && result <= torn_tail)
-            result = worse(result, check_remaining_loss());
+            result = worse(result, check_gaps(c.source, c.gaps));
         target.publish(ec);
         if (state_directory const made(args_.paths[1]);
             !ec && is_state && !(at_.log && at_.snapshots))

@@ -55,6 +55,19 @@ struct places {
 
     log_directory open_log() const { return log_directory(*log, second); }
 
+    /// Whether one of its parts is in this directory, or below it.
+    bool lies_in(std::string const& directory) const
+    {
+        auto const real = [](std::string const& path) {
+            return std::filesystem::weakly_canonical(std::filesystem::absolute(path)).string() + '/';
+        };
+        for (auto const& part : {log.value_or(""), snapshots.value_or(""), second,
+                                 state ? state->root() : std::string()})
+            if (!part.empty() && real(part).starts_with(real(directory)))
+                return true;
+        return false;
+    }
+
     /// Whether the state's manifest proves that the log has lost its newest segments. The manifest
     /// is read first, so this also holds for a log in use.
     bool lacks_end(perdure::recovered_log const& found) const
