@@ -291,6 +291,7 @@ TEST_CASE("open_psa: common cause groups", "[availability]")
           std::string::npos);
     CHECK(message(model("phi-factor", factor("9", ".2"))).find("a factor of a level from 1 to 3") !=
           std::string::npos);
+    CHECK(message(model("beta-factor", "")).find("a <factor> is expected") != std::string::npos);
     CHECK(message(model("phi-factor", factor("1", ".2"))).find("add up to") != std::string::npos);
 }
 

@@ -86,6 +86,9 @@ def members(at):
 
 def wrong_usage():
     expect("--help", 0, "Exit codes")
+    if os.path.exists("/dev/full"):
+        with open("/dev/full", "wb") as full:
+            assert subprocess.run([TOOL, "--help"], stdout=full, check=False).returncode == 3
     expect("", 64, "name a command")
     expect("status", 64, "--at")
     expect("stats", 64, "no command 'stats'")

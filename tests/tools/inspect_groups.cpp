@@ -51,6 +51,10 @@ void leave_shared_log()
     std::ofstream(root / "member1/damaged-tail") << "the member's note";
     r = expect("backup member1 noted --shared-log shared1", 0);
     check(fs::exists(root / "noted/damaged-tail"), "the copy has the member's note", r);
+    // A crash has left such a copy unfinished.
+    fs::create_directories(root / "again/log" / perdure::wal_format::lock_name);
+    fs::copy(root / "noted/damaged-tail", root / "again");
+    expect("backup member1 again --shared-log shared1", 0);
     fs::remove(root / "member1/damaged-tail");
 
     r = expect("backup member1 own --shared-log shared1", 0);

@@ -416,5 +416,10 @@ exit_code run(std::vector<std::string> const& words)
 
 int main(int argc, char** argv)
 {
-    return static_cast<int>(ctl::run({argv + 1, argv + argc}));
+    auto code = ctl::run({argv + 1, argv + argc});
+    if (!std::cout.flush() && code == ctl::exit_code::yes) {
+        std::cerr << "perdure-ctl: the command succeeded, but its output cannot be written\n";
+        code = ctl::exit_code::error;
+    }
+    return static_cast<int>(code);
 }

@@ -161,8 +161,8 @@ private:
         if (name.ends_with(".new"))
             name.remove_suffix(4);
         return name == state_directory::manifest_name || name == state_directory::commands_name ||
-               name == "epochs" || name == "log" || name == "LOCK" || name.starts_with("wal-") ||
-               name.starts_with("snapshot-");
+               name == "epochs" || name == "damaged-tail" || name == "log" || name == "LOCK" ||
+               name.starts_with("wal-") || name.starts_with("snapshot-");
     }
 
     void remove_files(error_code& ec)

@@ -374,6 +374,9 @@ private:
             // A beta factor concerns all members, whichever level it names.
             factors[(model == "beta-factor" ? n : level) - 1] = evaluator_.value(content, d);
         };
+        if (!d.element.child("factor") && !d.element.child("factors").child("factor")) {
+            document_.refuse(d.element, "a <factor> is expected");
+        }
         for (auto const factor : d.element.children("factor")) {
             read(factor);
         }
