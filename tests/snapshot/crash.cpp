@@ -247,14 +247,15 @@ TEST_CASE("snapshots: loads that end in a power cut put a good snapshot aside on
     d = after_power_cut(d);
     CHECK(crash_while_loading(d) == 2);
     d = after_power_cut(d);
-    CHECK(crash_while_loading(d) == 1); // 2 was put aside
+    CHECK(crash_while_loading(d) == 1);
     d = after_power_cut(d);
     {
         // It went well at last: the mark is gone for good.
         catalogue<disk_files> c({disk_files(d), "s"}, {});
         auto const f = load(c);
         CHECK(f.value == 1);
-        CHECK(f.report.aside_before == 1);
+        CHECK(f.report.aside_before == 0); // Only a load that ends well gives up the newer one.
+        CHECK(f.report.passed.at(0).put_aside);
     }
     d = after_power_cut(d);
     for (int i = 0; i < 3; ++i) {

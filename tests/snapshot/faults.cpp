@@ -275,3 +275,52 @@ TEST_CASE("snapshot: a catalogue stops before it removes a snapshot that nothing
     error_code ec;
     CHECK(d.open().ids(ec) == std::vector<std::uint64_t>{1, 2});
 }
+
+TEST_CASE("snapshots: after two interrupted loads, the newest stays unless an older one replaces it",
+          "[snapshot][core]")
+{
+    disk const d;
+    {
+        auto c = d.open();
+        REQUIRE(!save(c, 1));
+        REQUIRE(!save(c, 2));
+    }
+    for (auto const* const mark : {".attempt-1", ".attempt-2"})
+        test::write_file(d.directory / "s/snapshot-00000000000000000002" + mark, {});
+    auto c = d.open();
+    error_code ec, header_of_older, bytes_of_older, bytes_of_newer;
+    auto const load_one = [&] {
+        perdure::snapshot_report report;
+        return c.load_newest_of(
+            [&](perdure::snapshot_header const& h) {
+                return h.id == 1 ? header_of_older : error_code();
+            },
+            [&](perdure::snapshot_content const& content, error_code& e) {
+                e = content.info().id == 1 ? bytes_of_older : bytes_of_newer;
+            },
+            report, ec);
+    };
+    SECTION("the type rejects the older one")
+    {
+        bytes_of_older = errc::cannot_decode;
+        CHECK(load_one().id == 2);
+    }
+    SECTION("the older one has a version that the program has given up")
+    {
+        bytes_of_older = errc::unsupported_version;
+        CHECK(load_one().id == 2);
+    }
+    SECTION("the older one has another codec")
+    {
+        header_of_older = errc::wrong_type;
+        CHECK(load_one().id == 2);
+    }
+    SECTION("neither loads")
+    {
+        header_of_older = errc::wrong_type;
+        bytes_of_newer = errc::cannot_decode;
+        CHECK(load_one().id == 0);
+        CHECK(ec == errc::wrong_type);
+    }
+    CHECK(c.ids(ec) == std::vector<std::uint64_t>{1, 2});
+}

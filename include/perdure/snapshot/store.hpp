@@ -236,7 +236,7 @@ public:
     /** Loads the newest snapshot that is good, on the calling thread.
      *
      *  A snapshot that is damaged in two reads is put aside, and the next older one is
-     *  tried; so is one with `load_attempts` interrupted loads, if an older one is intact. One whose bytes the
+     *  tried; so is one with `load_attempts` interrupted loads, if an older one loads. One whose bytes the
      *  type rejects is passed over and stays where it is. `report` says which. After a fallback the log is needed from the older position.
      *
      *  The value is a fresh object: a failure leaves nothing half loaded.

@@ -27,7 +27,7 @@ namespace perdure::detail {
  * proves nothing, because a supervisor or a power cut may have ended the process.
  *
  * Invariants:
- *   1. A suspected snapshot is tried before the load gives up.
+ *   1. A suspected snapshot is tried before the load gives up, and stays unless an older one loads.
  *   2. With a log, load() changes nothing but marks, and only damaged snapshots are put aside.
  */
 template <snapshot_backend Backend>
@@ -72,8 +72,12 @@ public:
         // If nothing could be read, the store itself may be failing. But a store that fails does
         // not return a snapshot's first bytes and then a wrong checksum, twice.
         bool const trusted = loaded_ != 0 || log_start_;
+        // Without a log, the program continues from the older state, so a suspected snapshot must
+        // not come back.
+        bool const replaces = loaded_ != 0 && !log_start_;
         for (auto& [id, v] : verdicts_)
-            if (id > loaded_ && v.damaged && (trusted || v.wrong_checksum))
+            if (id > loaded_ &&
+                (v.damaged ? trusted || v.wrong_checksum : replaces && v.passed.crashed_before))
                 put_aside(v.passed);
         // The marks of older snapshots count interruptions that were not their fault.
         for (auto& [id, state] : all_.ids)
@@ -93,9 +97,19 @@ private:
     template <class Read, class Refusal, class Decode>
     snapshot_info try_each(Read read, Refusal& refusal, Decode& decode, error_code& ec)
     {
+        // An error rules out all older snapshots, but a newer, suspected one still gets its turn.
+        error_code postponed;
+        std::uint64_t oldest = 0;
+        auto const postpones = [&](std::uint64_t id) {
+            if (!ec || !has_newer_suspect(id))
+                return false;
+            postponed = std::exchange(ec, {});
+            oldest = id;
+            return true;
+        };
         for (auto const id : order()) {
             if (auto const at = verdicts_.find(id);
-                at != verdicts_.end() && !at->second.passed.crashed_before)
+                id < oldest || (at != verdicts_.end() && !at->second.passed.crashed_before))
                 continue;
             auto const content = (store_->*read)(id, ec);
             if (is_damage(ec)) {
@@ -104,6 +118,8 @@ private:
             }
             if (!ec)
                 ec = refusal_of(content.header(), refusal);
+            if (postpones(id))
+                continue;
             // Another program or a later attempt may read it, so an older one would lose data.
             if (ec || !confirm_damage(ec))
                 return {};
@@ -121,6 +137,8 @@ private:
                 pass(id, std::exchange(ec, {}), false);
                 continue;
             }
+            if (postpones(id))
+                continue;
             if (ec)
                 return {};
             loaded_ = id;
@@ -130,6 +148,10 @@ private:
         }
         if (!confirm_damage(ec))
             return {};
+        if (postponed) {
+            ec = postponed;
+            return {};
+        }
         // The whole disk may be failing for a while. But a log from position 1 needs no snapshot.
         if (read_error_ && log_start_.value_or(0) != 1)
             ec = read_error_;
@@ -209,15 +231,9 @@ private:
     void begin_decoding(std::uint64_t id)
     {
         verdicts_.erase(id);
-        for (auto at = all_.ids.upper_bound(id); at != all_.ids.end(); ++at) {
-            if (!is_suspected(at->first) || verdicts_.contains(at->first))
-                continue;
-            auto& passed = pass(at->first, errc::cannot_decode, true);
-            // Without a log, the program continues from the older state, so the newer one must not
-            // come back. The last snapshot that can be tried is never put aside.
-            if (!log_start_ && !is_suspected(id))
-                put_aside(passed);
-        }
+        for (auto at = all_.ids.upper_bound(id); at != all_.ids.end(); ++at)
+            if (is_suspected(at->first) && !verdicts_.contains(at->first))
+                pass(at->first, errc::cannot_decode, true);
         auto const limit = store_->options.load_attempts;
         if (all_.ids[id].marks.size() > limit) // All have had their turn: marks must not pile up.
             for (auto& [other, state] : all_.ids)
@@ -228,10 +244,10 @@ private:
         store_->mark(id, all_.ids[id].marks);
     }
 
-    passed_over& pass(std::uint64_t id, error_code reason, bool crashed)
+    void pass(std::uint64_t id, error_code reason, bool crashed)
     {
         store_->unusable.insert(id);
-        return (verdicts_[id] = {{id, reason, false, crashed}}).passed;
+        verdicts_[id] = {{id, reason, false, crashed}};
     }
 
     void put_aside(passed_over& snapshot)
