@@ -324,3 +324,19 @@ TEST_CASE("snapshots: after two interrupted loads, the newest stays unless an ol
     }
     CHECK(c.ids(ec) == std::vector<std::uint64_t>{1, 2});
 }
+
+TEST_CASE("snapshots: a store removes only its own temporary files", "[snapshot][core]")
+{
+    temporary_directory const dir;
+    std::vector<std::string> const foreign{".tmp-", ".tmp--x", ".tmp-12", ".tmp-1a-x", ".tmp-notes"};
+    for (auto const& name : foreign)
+        test::write_file(dir / name, {});
+    test::write_file(dir / ".tmp-12-snapshot-00000000000000000001.snap", {});
+    perdure::directory_backend backend(perdure::posix_files<>(), dir.path());
+    error_code ec;
+    backend.open(ec);
+    REQUIRE(!ec);
+    auto names = test::names_in(dir.path());
+    std::erase(names, "LOCK");
+    CHECK(names == foreign);
+}

@@ -192,6 +192,14 @@ private:
     // For an owner that guards the directory itself. Call it before open().
     friend void skip_lock(directory_backend& b) { b.locks_ = false; }
 
+    // Whether create() makes such names. Other programs' temporary files may have the same prefix.
+    static bool is_upload(std::string_view name)
+    {
+        auto const end = name.find_first_not_of("0123456789", temporary_prefix.size());
+        return name.starts_with(temporary_prefix) && end != temporary_prefix.size() &&
+               end != std::string_view::npos && name[end] == '-';
+    }
+
     // Makes the directory, takes its lock and cleans it, once.
     void take(error_code& ec)
     {
@@ -213,7 +221,7 @@ private:
             return;
         // With the lock held, no upload can be under way.
         for (auto const& entry : files_.list(directory_, ec))
-            if (!entry.is_directory && entry.name.starts_with(temporary_prefix)) {
+            if (!entry.is_directory && is_upload(entry.name)) {
                 error_code ignored; // It only takes space.
                 files_.remove(directory_ + '/' + entry.name, ignored);
             }
