@@ -213,6 +213,10 @@ struct client {
     int credit = 0;
     void serialize(auto& archive, unsigned) { archive& credit; }
 };
+struct counter { // Its move may throw.
+    std::deque<client> waiting;
+    void serialize(auto& archive, unsigned) { archive& waiting; }
+};
 struct chain_link {
     chain_link* before = nullptr;
     void serialize(auto& archive, unsigned) { archive& before; }
@@ -301,6 +305,24 @@ TEST_CASE("snapshot slices: raw pointers name the loaded elements, or are refuse
     std::deque<chain_link> stable;
     load_all(bytes, stable);
     CHECK(stable[1].before == &stable[0]);
+}
+
+TEST_CASE("snapshot slices: a raw pointer names an object that an element of a vector owns",
+          "[snapshot][core]")
+{
+    using perdure::sequence_slices;
+    std::vector<counter> const counters(20, counter{{client{7}}});
+    std::vector<client const*> pointers;
+    pointers.reserve(counters.size());
+    for (auto const& c : counters)
+        pointers.push_back(&c.waiting.front());
+    std::vector<counter> loaded_counters;
+    std::vector<client const*> loaded;
+    load_all(save_slices(perdure::slices_in_turn(sequence_slices(counters), sequence_slices(pointers)),
+                         [](perdure::portable_oarchive&) {}),
+             loaded_counters, loaded);
+    for (std::size_t i = 0; i != counters.size(); ++i)
+        CHECK(loaded.at(i) == &loaded_counters.at(i).waiting.at(0));
 }
 
 TEST_CASE("snapshot slices: what the generators write is read back, of any size", "[snapshot][asio]")

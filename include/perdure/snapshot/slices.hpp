@@ -145,6 +145,26 @@ void forget_slices(Container& elements, std::size_t earlier)
     } // With unique keys, later slices replace the elements, or the replay removes them.
 }
 
+template <class Container>
+void make_room(Container&)
+{
+}
+
+/// A vector that grows by itself copies its elements if their move may throw, as that of a deque
+/// does. Raw pointers to the objects that they own would then dangle.
+template <class T, class A>
+    requires(!std::is_nothrow_move_constructible_v<T>)
+void make_room(std::vector<T, A>& elements)
+{
+    if (elements.size() != elements.capacity())
+        return;
+    std::vector<T, A> larger(elements.get_allocator());
+    larger.reserve(2 * elements.size() + 1);
+    for (auto& e : elements)
+        larger.push_back(std::move(e));
+    elements.swap(larger);
+}
+
 /// Recognises a deque's first element. Its address alone does not, because a queue reuses its memory.
 struct front_mark {
     void const* address = nullptr;
@@ -469,6 +489,7 @@ void load_slices_of(portable_iarchive& ar, Container& elements)
             } else if constexpr (detail::may_be_named<value_type> && requires { elements.back(); }) {
                 for (; n != 0; --n) {
                     void const* const before = elements.empty() ? nullptr : std::addressof(elements.front());
+                    detail::make_room(elements);
                     elements.push_back(value_type{});
                     if (void const* const now = std::addressof(elements.front()); before != nullptr && now != before)
                         relocate_parts(ar, before, now, (elements.size() - 1) * sizeof(value_type), first_part);
