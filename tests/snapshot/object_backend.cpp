@@ -201,6 +201,29 @@ TEST_CASE("object back end: an owner that was replaced does not come back by loo
     CHECK(load(second, ec) == 5);
 }
 
+TEST_CASE("object back end: an owner that takes its storage back publishes no earlier upload",
+          "[snapshot][core]")
+{
+    auto const store = std::make_shared<object_store>();
+    backend first(local_client(store), {.part_bytes = 1000, .take_over = true});
+    error_code ec;
+    first.open(ec);
+    auto upload = first.create("a", ec);
+    std::vector<std::byte> const content(2500);
+    std::span<std::byte const> const part = content;
+    upload.append({&part, 1}, ec);
+    REQUIRE(!ec);
+
+    backend(local_client(store), {.take_over = true}).open(ec); // It removes the parts.
+    first.list(ec);
+    REQUIRE(ec == errc::locked);
+    first.open(ec);
+    REQUIRE(!ec);
+    upload.commit(ec);
+    CHECK(ec == errc::locked);
+    CHECK(first.list(ec).empty());
+}
+
 TEST_CASE("object back end: parts that others left are never taken for its own", "[snapshot][core]")
 {
     auto const store = std::make_shared<object_store>();

@@ -286,6 +286,7 @@ public:
         owner = owner_id_;
         reserved_id = 0;
         abandoned_.clear();
+        uploading.clear(); // They are pending, so their parts go.
         update([&](object_catalogue& c, error_code&) { leftovers_ = c.pending; }, ec);
         if (ec) {
             owner = 0;

@@ -81,6 +81,10 @@ public:
                     refused = make_error_code(boost::system::errc::file_exists);
                     return;
                 }
+                if (std::ranges::count(storage_->uploading, id_) == 0) {
+                    refused = errc::locked; // Another owner has had the storage meanwhile.
+                    return;
+                }
                 commit_requested_ = true;
                 std::erase_if(c.pending, [&](auto const& u) { return u.id == id_; });
                 c.add({name_, id_, size_, storage_->part_size(), false});
