@@ -6,6 +6,8 @@
 
 #include <algorithm>
 #include <array>
+#include <cstring>
+#include <new>
 #include <string>
 #include <vector>
 
@@ -111,6 +113,21 @@ TEST_CASE("xxh3_128 gives xxHash's published answers", "[bytes][hash]")
     other = itself;
     other.update(buffer.data() + row.size / 2, row.size - row.size / 2);
     CHECK((other.digest_128() == expected));
+}
+
+TEST_CASE("xxh3_stream: what its memory held before does not matter", "[bytes][hash]")
+{
+    auto const buffer = sanity_buffer();
+    // The remains of an earlier stream with this seed, whose secret has been overwritten.
+    XXH3_state_t remains{};
+    remains.seed = prime64;
+    alignas(perdure::xxh3_stream) unsigned char memory[sizeof(perdure::xxh3_stream)];
+    static_assert(sizeof memory == sizeof remains);
+    std::memcpy(memory, &remains, sizeof remains);
+    void* const volatile place = memory; // Otherwise the compiler may drop the copy.
+    auto* const stream = new (place) perdure::xxh3_stream(prime64);
+    stream->update(buffer.data(), 2367);
+    CHECK(stream->digest_64() == 0xD2DB3415B942B42A);
 }
 
 TEST_CASE("xxh64 gives xxHash's published answers", "[bytes][hash]")

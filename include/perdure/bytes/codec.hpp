@@ -73,7 +73,7 @@ public:
     /// Reads `bytes` from the front; they must outlive the reader.
     explicit byte_reader(std::span<std::byte const> bytes) noexcept : rest_(bytes) {}
 
-    /// The next integer, little-endian; 0 and failed() from here on if fewer bytes remain.
+    /// The next integer, little-endian; if fewer bytes remain, it is 0 and the reader fails.
     std::uint8_t u8() noexcept { return integer<std::uint8_t>(); }
     /// As u8().
     std::uint16_t u16() noexcept { return integer<std::uint16_t>(); }

@@ -73,7 +73,11 @@ inline std::uint64_t xxh64(void const* data, std::size_t size, std::uint64_t see
 class xxh3_stream {
 public:
     /// An empty input.
-    explicit xxh3_stream(std::uint64_t seed = 0) noexcept { reset(seed); }
+    explicit xxh3_stream(std::uint64_t seed = 0) noexcept
+    {
+        XXH3_INITSTATE(&state_); // A reset reads the previous seed, and keeps the secret if it is the same.
+        reset(seed);
+    }
     xxh3_stream(xxh3_stream const& other) noexcept { XXH3_copyState(&state_, &other.state_); }
     xxh3_stream& operator=(xxh3_stream const& other) noexcept
     {
