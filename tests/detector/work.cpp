@@ -207,3 +207,27 @@ TEST_CASE("work: a node that restarts and sends no progress has no status", "[de
     CHECK(n.beat(0, 0).starts_with("node 3 is idle"));
     CHECK(n.monitor.status(3));
 }
+
+TEST_CASE("work: a replaced process that still runs does not hide its successor", "[detector][core]")
+{
+    work_monitor work;
+    std::vector<work_status> changes;
+    std::uint64_t slot = 0;
+    auto const hear = [&](boot_id boot, std::optional<work_progress> progress) {
+        heartbeat const h{.boot = boot, .sequence = slot, .interval = 1s, .progress = progress};
+        if (auto const e = work.hear(h, time_point(std::chrono::seconds(slot))))
+            changes.push_back(e->status);
+    };
+    auto const replaced = GENERATE(std::optional(work_progress{7, 0}), std::optional<work_progress>());
+    for (; slot != 20; ++slot) {
+        hear(2, work_progress{3, 5});
+        hear(1, replaced);
+    }
+    CHECK(changes == std::vector{work_status::working, work_status::hung});
+    CHECK(work.status(0).value().status == work_status::hung);
+
+    // A later start has a smaller boot id if the node's clock was set back.
+    for (; slot != 25; ++slot)
+        hear(1, work_progress{7, 0});
+    CHECK(work.status(0).value().status == work_status::idle);
+}

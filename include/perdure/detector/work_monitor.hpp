@@ -76,6 +76,8 @@ struct work_event {
  *  It needs no timer, because the detector reports nodes that fall silent. Only heartbeats advance
  *  its time, so a pause of the listener does not count against a node.
  *
+ *  If two processes have the same node id, it follows the one with the greater boot id while its heartbeats arrive.
+ *
  *  @par Complexity     O(log n) a heartbeat.
  *  @par Determinism    equal inputs give equal outputs.
  *  @par Thread safety  Distinct objects: safe. Shared objects: unsafe.
@@ -95,19 +97,25 @@ public:
     /// carries no progress.
     std::optional<work_event> hear(heartbeat const& h, time_point now)
     {
-        if (!h.progress) {
-            if (auto const at = nodes_.find(h.node); at != nodes_.end())
-                at->second.is_outdated |= h.boot != at->second.boot;
+        if (!h.progress && !nodes_.contains(h.node))
             return std::nullopt;
-        }
         auto const [at, is_new] = nodes_.try_emplace(h.node);
         auto& n = at->second;
+        // A smaller boot id is a later start only if the clock was set back. Then the greater one is silent.
+        if (h.boot < n.heard.boot && now < n.heard.until)
+            return std::nullopt;
+        n.heard = {h.boot, now + 4 * h.interval};
+        if (!h.progress) {
+            n.is_outdated |= h.boot != n.boot;
+            return std::nullopt;
+        }
         auto const& p = *h.progress;
         if (h.boot == n.boot && h.sequence < n.sequence)
             return std::nullopt; // A newer heartbeat has overtaken it.
         auto const before = n.last.status;
         if (is_new || h.boot != n.boot || p.done < n.last.progress.done)
-            n = {.boot = h.boot,
+            n = {.heard = n.heard,
+                 .boot = h.boot,
                  .moved = now,
                  .moved_in = h.sequence,
                  .last = {.node = h.node, .progress = p}};
@@ -152,7 +160,12 @@ public:
     void forget(node_id node) { nodes_.erase(node); }
 
 private:
+    struct heard_boot {
+        boot_id boot = 0;
+        time_point until{}; ///< After this, it counts as silent.
+    };
     struct node {
+        heard_boot heard{}; ///< Of the latest heartbeat that counted, with or without progress.
         boot_id boot = 0;
         std::uint64_t sequence = 0;
         time_point moved{};         ///< The last time that work was completed, or none was pending.
