@@ -171,6 +171,29 @@ TEST_CASE("chen, two_window, bertier: an untimely arrival is not learned", "[det
     check(bertier(o));
 }
 
+TEST_CASE("chen, two_window, bertier: first heartbeats that have waited do not delay detection",
+          "[detector][core]")
+{
+    // The observer reads at 60 s, and its socket may have dropped the newer heartbeats. A monitor
+    // that can lose no peer has no timer, so it does not notice its stall.
+    auto const waiting = GENERATE(as<std::uint64_t>(), 1, 20, 60);
+    bool const is_noticed = GENERATE(true, false);
+    CAPTURE(waiting, is_noticed);
+    auto const check = [&](auto e) {
+        auto unstalled = e;
+        for (std::uint64_t i = 0; i != waiting; ++i)
+            hear(e, i, 60000, 1s, !is_noticed);
+        for (std::uint64_t i = 60; i != 65; ++i) {
+            hear(e, i, static_cast<double>(i) * 1000 + 10, 1s);
+            hear(unstalled, i, static_cast<double>(i) * 1000 + 10, 1s);
+        }
+        CHECK(ms(*e.deadline()) == ms(*unstalled.deadline()));
+    };
+    check(chen({}));
+    check(two_window({}));
+    check(bertier({}));
+}
+
 TEST_CASE("chen, two_window, bertier: a promised interval counts, and its change starts anew",
           "[detector][core]")
 {

@@ -52,7 +52,7 @@ public:
     void handle_heartbeat(heartbeat_arrival const& arrival)
     {
         auto const interval = arrival.interval.count() > 0 ? arrival.interval : options_.interval;
-        if (history_.empty() || interval != interval_) {
+        if (interval != interval_ || history_.needs_restart(arrival.sequence, arrival.at, interval)) {
             history_.restart(arrival.sequence, arrival.at);
             delay_ = variation_ = 0;
         } else if (arrival.timely) {

@@ -35,7 +35,8 @@ struct chen_options {
  *                   observer is not learned, and counts as just sent if it has used up the
  *                   margin; a change of the promised interval restarts the history, and so do
  *                   eight heartbeats that come in pace and yet too late, because then the
- *                   sender's machine has slept or the path is another.
+ *                   sender's machine has slept or the path is another. A first arrival is
+ *                   forgotten if the next one shows that it has waited.
  *  @par Units       level() is 1 at the deadline and falls by 1 per interval before it, down to 0.
  *  @par Complexity  O(1); memory grows to 8 bytes * window.
  *  @par Models      `estimator`; see there for the expressions.
@@ -59,7 +60,7 @@ public:
     void handle_heartbeat(heartbeat_arrival const& arrival)
     {
         auto const interval = arrival.interval.count() > 0 ? arrival.interval : options_.interval;
-        if (history_.empty() || interval != interval_)
+        if (interval != interval_ || history_.needs_restart(arrival.sequence, arrival.at, interval))
             history_.restart(arrival.sequence, arrival.at);
         else if (arrival.timely)
             history_.push(arrival.sequence, arrival.at, interval);

@@ -57,7 +57,7 @@ public:
     {
         auto const interval = arrival.interval.count() > 0 ? arrival.interval : options_.interval;
         for (auto* history : {&short_, &long_}) {
-            if (history->empty() || interval != interval_)
+            if (interval != interval_ || history->needs_restart(arrival.sequence, arrival.at, interval))
                 history->restart(arrival.sequence, arrival.at);
             else if (arrival.timely)
                 history->push(arrival.sequence, arrival.at, interval);

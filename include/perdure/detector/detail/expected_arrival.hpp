@@ -36,6 +36,15 @@ public:
     bool empty() const { return offsets_.empty(); }
     std::size_t size() const { return offsets_.size(); }
 
+    /* Whether this arrival must replace the history. That is so if there is none, or if its only
+     * arrival was much later for its slot than this one. It has then waited, as for a stalled
+     * observer, and would delay detection until it leaves the window.
+     */
+    bool needs_restart(std::uint64_t sequence, time_point arrived, std::chrono::nanoseconds interval) const
+    {
+        return empty() || (size() == 1 && sum_ == 0 && arrived + interval / 2 < at(sequence, interval));
+    }
+
     // Asks for the memory that the next push() needs.
     void prefetch() const { fetch_ahead(offsets_.data() + oldest_); }
 
