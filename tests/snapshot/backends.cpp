@@ -185,3 +185,47 @@ TEST_CASE("snapshots: with any back end, whichever call fails, what was acknowle
                 CHECK(save(c, 9));
             }
 }
+
+namespace {
+
+/// Cannot write while `is_read_only` is set.
+struct remounted_files : perdure::posix_files<> {
+    bool const* is_read_only = nullptr;
+
+    void create_directories(std::string const& path, error_code& ec)
+    {
+        if (*is_read_only)
+            ec = make_error_code(boost::system::errc::read_only_file_system);
+        else
+            posix_files::create_directories(path, ec);
+    }
+};
+
+} // namespace
+
+TEST_CASE("directory_backend: a store that opened without its lock saves above another's snapshots",
+          "[snapshot]")
+{
+    temporary_directory const place;
+    auto const save = [](auto& store) {
+        error_code ec;
+        auto writer = store.begin(1, 1, 1, ec);
+        return writer ? store.publish(*writer, ec).id : 0;
+    };
+    bool is_read_only = true;
+    remounted_files files;
+    files.is_read_only = &is_read_only;
+    perdure::snapshot_catalogue late(perdure::directory_backend(files, place.path()), {});
+    error_code ec;
+    late.open(ec);
+    REQUIRE(!ec);
+    {
+        perdure::snapshot_catalogue other(perdure::directory_backend(perdure::posix_files<>(), place.path()), {});
+        for (std::uint64_t id = 1; id <= 5; ++id)
+            REQUIRE(save(other) == id);
+    }
+    is_read_only = false;
+    CHECK(!late.begin(1, 1, 1, ec));
+    CHECK(ec == perdure::errc::locked);
+    CHECK(save(late) == 6);
+}

@@ -113,6 +113,8 @@ public:
         if (options().incremental.enabled)
             return begin_incremental(std::move(h), ec);
         auto upload = store_.backend.create(name_of(h.id), ec);
+        if (error_code ignored; ec == errc::locked)
+            store_.scan(ignored); // The next id must be above those of the other process.
         if (ec)
             return std::nullopt;
         ++store_.next_id;

@@ -94,7 +94,8 @@ public:
     /** Makes the back end ready and takes its lock. The directory stays this one when the working directory changes.
      *
      *  Where nothing may be written, or a full disk has no room for the lock, it is ready for reading: what changes something
-     *  tries to take the lock again, and gives the error if it cannot.
+     *  tries to take the lock again, and gives the error if it cannot. It gives `locked` if another process has added an object since
+     *  the last list(), because the caller's view is then outdated.
      */
     void open(error_code& ec)
     {
@@ -118,9 +119,11 @@ public:
     std::vector<stored_object> list(error_code& ec)
     {
         std::vector<stored_object> objects;
-        for (auto& entry : files_.list(directory_, ec)) {
-            if (entry.is_directory || entry.name == "LOCK" ||
-                entry.name.starts_with(temporary_prefix))
+        auto entries = files_.list(directory_, ec);
+        if (!ec && locks_ && !taken_)
+            listed_without_lock_ = names_of(entries);
+        for (auto& entry : entries) {
+            if (!is_object(entry))
                 continue;
             bool const aside = entry.name.ends_with(aside_suffix);
             if (aside)
@@ -192,6 +195,24 @@ private:
     // For an owner that guards the directory itself. Call it before open().
     friend void skip_lock(directory_backend& b) { b.locks_ = false; }
 
+    static bool is_object(auto const& entry)
+    {
+        return !entry.is_directory && entry.name != "LOCK" && !entry.name.starts_with(temporary_prefix);
+    }
+    // Each name stands between two slashes.
+    static std::string names_of(auto const& entries)
+    {
+        std::string names = "/";
+        for (auto const& entry : entries)
+            (names += entry.name) += '/';
+        return names;
+    }
+    bool is_unlisted(auto const& entry) const
+    {
+        return !listed_without_lock_.empty() && is_object(entry) &&
+               listed_without_lock_.find('/' + entry.name + '/') == std::string::npos;
+    }
+
     // Whether create() makes such names. Other programs' temporary files may have the same prefix.
     static bool is_upload(std::string_view name)
     {
@@ -220,19 +241,24 @@ private:
         if (ec)
             return;
         // With the lock held, no upload can be under way.
-        for (auto const& entry : files_.list(directory_, ec))
-            if (!entry.is_directory && is_upload(entry.name)) {
-                error_code ignored; // It only takes space.
+        for (auto const& entry : files_.list(directory_, ec)) {
+            error_code ignored; // A leftover only takes space.
+            if (!entry.is_directory && is_upload(entry.name))
                 files_.remove(directory_ + '/' + entry.name, ignored);
-            }
-        taken_ = !ec;
-        if (!ec)
-            lock_ = std::move(lock);
+            if (is_unlisted(entry))
+                ec = errc::locked;
+        }
+        if (ec)
+            return;
+        taken_ = true;
+        lock_ = std::move(lock);
+        listed_without_lock_.clear();
     }
 
     Files files_;
     std::string directory_;
     file lock_;
+    std::string listed_without_lock_; // as names_of() returns them; empty if there was no such list
     bool locks_ = true;
     bool taken_ = false; // the directory may be changed
     bool opened_ = false;
