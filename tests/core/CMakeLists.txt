@@ -1,5 +1,6 @@
 perdure_test(error.cpp PARTS core LABELS core)
 perdure_test(fifo.cpp PARTS core LABELS core)
 perdure_test(id_map.cpp PARTS core LABELS core)
+perdure_test(recent_hashes.cpp PARTS core LABELS core)
 perdure_test(shared_function.cpp PARTS core LABELS core)
 perdure_test(record_source.cpp PARTS bytes LABELS core)

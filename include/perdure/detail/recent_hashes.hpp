@@ -60,11 +60,17 @@ public:
     /// Fills an empty generation. The hashes may have any order.
     void load(std::size_t generation, std::string_view bytes)
     {
-        auto& all = generation != 0 ? old_ : bytes.size() / 8 < batch ? newest_ : young_;
+        auto& all = generation == 0 ? young_ : old_;
         all.resize(bytes.size() / 8);
         for (std::size_t i = 0; i != 8 * all.size(); ++i)
             all[i / 8] |= std::uint64_t{static_cast<unsigned char>(bytes[i])} << 8 * (i % 8);
         std::sort(all.begin(), all.end());
+        // As in the saved object, young_ has whole batches. Else members would forget at different times.
+        if (generation == 0) {
+            auto const rest = young_.end() - static_cast<std::ptrdiff_t>(young_.size() % batch);
+            newest_.assign(rest, young_.end());
+            young_.erase(rest, young_.end());
+        }
     }
 
 private:
