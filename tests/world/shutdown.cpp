@@ -22,6 +22,7 @@
 #include <sstream>
 #include <stdexcept>
 #include <string>
+#include <system_error>
 #include <vector>
 
 namespace asio = boost::asio;
@@ -173,10 +174,11 @@ TEST_CASE("shutdown: what fails is reported, and what follows is done", "[world]
             .then("failing", completing(make_error_code(perdure::errc::log_failed), 7))
             .then("throwing as it begins", [](auto&&) { throw std::runtime_error("not now"); })
             .then("throwing later", asio::co_spawn(w.get_executor(), throwing(), asio::deferred))
+            .then("failing with the standard's code", completing(std::make_error_code(std::errc::io_error)))
             .then("completing with a result and no error", completing(7))
             .then("closing", [&] { seen.push_back("closed"); });
     });
-    CHECK(outcomes(*s.report) == std::vector{failed, failed, failed, failed, done, done});
+    CHECK(outcomes(*s.report) == std::vector{failed, failed, failed, failed, failed, done, done});
     CHECK(s.report->steps[0].why == "no such peer");
     CHECK(s.report->steps[1].why == make_error_code(perdure::errc::log_failed).message());
     CHECK(s.report->steps[2].why == "not now");

@@ -19,6 +19,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <system_error>
 #include <type_traits>
 #include <utility>
 
@@ -39,6 +40,10 @@ protected:
 inline std::optional<std::string> failure_of(error_code const& ec)
 {
     return ec ? std::optional(ec.message()) : std::nullopt;
+}
+inline std::optional<std::string> failure_of(std::error_code const& ec)
+{
+    return failure_of(error_code(ec));
 }
 inline std::optional<std::string> failure_of(std::exception_ptr const& e)
 {
