@@ -12,6 +12,7 @@
  */
 
 #include <perdure/snapshot/file.hpp>
+#include <perdure/world/posix_files.hpp>
 
 #include <boost/serialization/map.hpp>
 #include <boost/serialization/string.hpp>
@@ -24,8 +25,9 @@
 #include <fstream>
 #include <iostream>
 #include <map>
+#include <span>
+#include <stdexcept>
 #include <string>
-#include <unistd.h>
 
 namespace fs = std::filesystem;
 
@@ -80,18 +82,26 @@ void count(progress& p, std::string const& text)
 /// Returns false if another attempt has already published its result.
 bool publish(fs::path const& own, fs::path const& result, progress const& p)
 {
-    {
-        std::ofstream out(own, std::ios::binary);
-        for (auto const& [word, n] : p.words)
-            out << word << ' ' << n << '\n';
-        if (!out.flush())
-            throw std::runtime_error("cannot write " + own.string());
-    }
-    // Unlike rename, link never replaces.
-    bool const first = ::link(own.c_str(), result.c_str()) == 0;
-    if (!first && !fs::exists(result))
-        throw std::runtime_error("cannot publish " + result.string());
-    fs::remove(own);
+    std::string text;
+    for (auto const& [word, n] : p.words)
+        text += word + ' ' + std::to_string(n) + '\n';
+
+    perdure::posix_files<> files;
+    perdure::error_code ec, ignored;
+    files.remove(own, ignored); // An attempt with the same number may have left it.
+    auto file = files.open(own, perdure::open_mode::create_new, ec);
+    if (!ec)
+        file.write_at(0, std::as_bytes(std::span(text)), ec);
+    if (!ec) // No later attempt replaces the result, so a power cut must not leave a part of it.
+        file.sync(perdure::sync_mode::all, ec);
+    if (!ec)
+        files.rename(own, result, perdure::rename_mode::no_replace, ec);
+    files.remove(own, ignored);
+    bool const first = !ec;
+    if (first || fs::exists(result))
+        files.sync_directory(result.parent_path(), ec);
+    if (ec)
+        throw std::runtime_error("cannot publish " + result.string() + ": " + ec.message());
     return first;
 }
 
@@ -118,6 +128,9 @@ void run(fs::path const& input, fs::path const& shared)
         if (blocks % blocks_a_checkpoint == 0)
             perdure::save(checkpoints / name, p);
     }
+    if (!in.eof()) // An error ends the loop too.
+        throw std::runtime_error("cannot read " + input.string() + " from byte " +
+                                 std::to_string(p.offset));
     count(p, "\n"); // The last word ends with the file.
     bool const first = publish(shared / ("." + name), shared / ("part-" + task), p);
     std::cout << "task " << task << ", attempt " << attempt << ": counted from byte " << from
