@@ -5,6 +5,7 @@
 
 #include "examples/3_advanced/hdfs/webhdfs.hpp"
 
+#include "examples/3_advanced/hdfs/hdfs_backend.hpp"
 #include "support/catch.hpp"
 #include "support/scripted_http_server.hpp"
 
@@ -83,4 +84,23 @@ TEST_CASE("webhdfs: names are escaped in paths and in the query", "[snapshot][as
     CHECK(namenode.requests().front().starts_with(
         "PUT /webhdfs/v1/my%20snapshots/50%25?user.name=perdure&op=RENAME&renameoptions=NONE"
         "&destination=/a%26b%3Dc%23%C3%A4 HTTP/1.1\r\n"));
+}
+
+TEST_CASE("webhdfs: a slow opener's empty directory does not hide the snapshots",
+          "[snapshot][asio]")
+{
+    // While the slow one paused, another owner made held-1, filled it, and renamed it to free-1.
+    auto const done = answer("200 OK", R"({"boolean":true})");
+    auto const both = answer("200 OK", R"({"FileStatuses":{"FileStatus":[
+        {"pathSuffix":"free-1","length":0},{"pathSuffix":"held-1","length":0}]}})");
+    auto const empty = answer("200 OK", R"({"FileStatuses":{"FileStatus":[]}})");
+    test::scripted_http_server namenode({empty, done, done, both, both, done});
+    error_code ec;
+    hdfs::backend(server_at(namenode), "/a").open(ec);
+    REQUIRE(ec == perdure::errc::locked);
+
+    hdfs::backend(server_at(namenode), "/a", true).open(ec);
+    CHECK(namenode.requests().at(5).starts_with(
+        "PUT /webhdfs/v1/a/free-1?user.name=perdure&op=RENAME&renameoptions=NONE"
+        "&destination=/a/held-2 "));
 }

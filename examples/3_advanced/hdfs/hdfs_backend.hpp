@@ -47,7 +47,8 @@ public:
             place p{0, f.name.starts_with("free-")};
             auto const digits = f.name.substr(f.name.find('-') + 1);
             std::from_chars(digits.data(), digits.data() + digits.size(), p.number);
-            if (p.number >= last.number)
+            // Only a real owner makes free-7. A held-7 beside it is the leftover of a slow opener.
+            if (p.number > last.number || (p.number == last.number && p.is_free))
                 last = p;
         }
         return last;
@@ -69,7 +70,7 @@ public:
         auto const mine = before.number + 1;
         if (!ec && !server.move(from, held(mine), ec) && !ec)
             ec = perdure::errc::locked; // Somebody else was quicker,
-        if (ec || newest(ec).number != mine) {
+        if (auto const now = ec ? place() : newest(ec); now.number != mine || now.is_free) {
             ec = ec ? ec : perdure::errc::locked; // or much quicker, and this is an empty one.
             return;
         }

@@ -5,7 +5,7 @@
  *
  *     snapshots_in_hdfs NAMENODE PORT DIRECTORY [--check]
  *
- * Saves and reports a snapshot every second until it is killed. With --check, it tests in a
+ * Saves and reports a snapshot every 200 ms until it is killed. With --check, it tests in a
  * separate directory whether the back end meets the requirements of perdure::snapshot_backend.
  */
 
