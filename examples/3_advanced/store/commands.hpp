@@ -6,6 +6,9 @@
 
 #include "redis.hpp"
 #include "shard.hpp"
+#include <perdure/error.hpp>
+
+#include <boost/asio/error.hpp>
 
 #include <algorithm>
 #include <cstddef>
@@ -121,7 +124,7 @@ inline bool is_of_one_key(redis::request const& w)
 {
     if (w.size() == 3 && w[0] == "WATCHED")
         return true;
-    auto const all = w.empty() ? planned() : plan_for(w);
+    auto const all = w.empty() || upper(w[0]) == "SHARD" ? planned() : plan_for(w);
     auto const* const p = std::get_if<plan>(&all);
     return p && p->to == plan::target::keys && p->parts.size() == 1;
 }
@@ -159,7 +162,7 @@ inline planned plan_for(redis::request w)
                 (f.name != "PREPARE" ||
                  std::ranges::all_of(redis::unpack(inner, 2), is_of_one_key)))
                 return plan{f.changes, plan::target::shard, plan::joining::only, {inner}, shard};
-        auto next = plan_for(std::move(inner));
+        auto next = upper(inner[0]) == "SHARD" ? planned() : plan_for(std::move(inner));
         auto* const p = std::get_if<plan>(&next);
         if (!p || p->parts.size() != 1 || p->to > plan::target::shards)
             return redis::error("ERR a shard takes single commands");
@@ -189,9 +192,26 @@ inline planned plan_for(redis::request w)
     return detail::greet(name, w);
 }
 
-/// Joins the replies to the parts. If one is an error, that is the reply.
-inline std::string join(plan::joining how, std::vector<std::string> const& replies)
+/// Returns the reply to a request that ended with this error. Only a few errors prove that it had no effect.
+inline std::string error_of(perdure::error_code ec)
 {
+    using perdure::errc;
+    if (ec == errc::unavailable || ec == errc::overloaded || ec == errc::too_large ||
+        ec == errc::closed || ec == errc::unsupported_version ||
+        ec == boost::asio::error::invalid_argument)
+        return redis::error("CLUSTERDOWN nothing was changed: " + ec.message());
+    return redis::error("UNKNOWN it may have taken effect, or may still");
+}
+
+/// Joins the replies to the parts. If one is an error, that is the reply, unless others may have changed their keys.
+inline std::string join(plan::joining how, std::vector<std::string> const& replies, bool changes)
+{
+    auto const is_refusal = [](std::string const& r) {
+        return r.starts_with('-') && !r.starts_with("-UNKNOWN");
+    };
+    if (changes && std::ranges::any_of(replies, is_refusal) &&
+        !std::ranges::all_of(replies, is_refusal))
+        return error_of(perdure::errc::timed_out);
     std::int64_t sum = 0;
     std::string all = redis::array(replies.size());
     for (auto const& r : replies) {
@@ -221,6 +241,8 @@ public:
         for (std::size_t i = 0; p && i != p->parts.size(); ++i)
             for (auto const& word : p->parts[i])
                 size_ += word.size() + 100;
+        if (!p)
+            size_ += std::get<std::string>(next).size() + 100;
         if (size_ > size_max)
             refused = redis::error("ERR the transaction is too large");
         wrong_ = wrong_ || !refused.empty();
@@ -249,7 +271,7 @@ public:
         for (auto const& next : queued_)
             if (auto const* const p = std::get_if<plan>(&next)) {
                 auto const end = at + static_cast<std::ptrdiff_t>(p->parts.size());
-                all += join(p->join, {at, end});
+                all += join(p->join, {at, end}, p->changes);
                 at = end;
             } else
                 all += std::get<std::string>(next);

@@ -12,7 +12,6 @@
 #include <boost/asio/awaitable.hpp>
 #include <boost/asio/buffer.hpp>
 #include <boost/asio/co_spawn.hpp>
-#include <boost/asio/detached.hpp>
 #include <boost/asio/ip/tcp.hpp>
 #include <boost/asio/steady_timer.hpp>
 #include <boost/asio/use_awaitable.hpp>
@@ -41,18 +40,22 @@ public:
     connection(asio::ip::tcp::socket socket, node& n)
         : socket_(std::move(socket)), progress_(socket_.get_executor()), node_(n)
     {
-        socket_.set_option(asio::ip::tcp::no_delay(true));
+        boost::system::error_code ignored; // The client may be gone already.
+        socket_.set_option(asio::ip::tcp::no_delay(true), ignored);
     }
 
-    void start()
+    /// Calls `ended(std::exception_ptr)` when the connection has ended.
+    void start(auto ended)
     {
         asio::co_spawn(
             socket_.get_executor(), [self = shared_from_this()] { return self->read(); },
-            asio::detached);
+            std::move(ended));
     }
 
 private:
     static constexpr std::size_t under_way_max = 1024, watched_max = 4096;
+    /// Bytes of replies that may wait for their client. Many clients read only after they have sent a whole pipeline.
+    static constexpr std::size_t unread_max = std::size_t(256) << 20;
 
     struct pending {
         plan::joining join = plan::joining::only;
@@ -88,6 +91,8 @@ private:
 
     asio::awaitable<void> take(redis::request words)
     {
+        while (pending_.size() >= under_way_max || output_.size() > unread_max)
+            co_await some_progress();
         auto next = plan_for(std::move(words));
         auto* const asked = std::get_if<plan>(&next);
         if (asked && asked->to == plan::target::client)
@@ -97,8 +102,7 @@ private:
         if (!asked)
             co_return answer(std::get<std::string>(std::move(next)));
         auto& p = *asked;
-        while (!pending_.empty() &&
-               (pending_.back()->changes != p.changes || pending_.size() >= under_way_max))
+        while (!pending_.empty() && pending_.back()->changes != p.changes)
             co_await some_progress();
         bool const everywhere = p.to == plan::target::shards;
         auto const parts = everywhere ? node_.shards() : p.parts.size();
@@ -189,18 +193,19 @@ private:
 
     void write()
     {
-        if (writing_)
-            return;
-        output_.clear();
-        for (; !pending_.empty() && pending_.front()->missing == 0; pending_.pop_front())
-            output_ += join(pending_.front()->join, pending_.front()->replies);
+        for (; !pending_.empty() && pending_.front()->missing == 0; pending_.pop_front()) {
+            auto const& first = *pending_.front();
+            output_ += join(first.join, first.replies, first.changes);
+        }
         progress_.cancel();
-        if (output_.empty())
+        if (writing_ || output_.empty())
             return;
         writing_ = true;
-        asio::async_write(socket_, asio::buffer(output_),
+        sending_ = std::exchange(output_, {});
+        asio::async_write(socket_, asio::buffer(sending_),
                           [self = shared_from_this()](boost::system::error_code, std::size_t) {
                               self->writing_ = false;
+                              std::string().swap(self->sending_); // It may be large.
                               self->write();
                           });
     }
@@ -215,7 +220,7 @@ private:
     asio::steady_timer progress_; ///< Cancelled when something was answered.
     node& node_;
     std::deque<std::shared_ptr<pending>> pending_; ///< In the order of the requests.
-    std::string output_;
+    std::string output_, sending_;
     bool writing_ = false;
     bool quits_ = false; ///< Requests after QUIT are dropped.
     std::optional<multi> multi_;

@@ -31,6 +31,15 @@ namespace web {
 
 namespace asio = boost::asio;
 
+/// The n-th part of the file descriptors that this process may have, and at most 10 000.
+inline int share_of_descriptors(::rlim_t n)
+{
+    ::rlimit descriptors{};
+    if (::getrlimit(RLIMIT_NOFILE, &descriptors) != 0)
+        return 100;
+    return static_cast<int>(std::clamp<::rlim_t>(descriptors.rlim_cur / n, 1, 10'000));
+}
+
 struct request {
     std::string method, target;
 };
@@ -44,7 +53,7 @@ struct response {
 /** As much of HTTP/1.1 as the status page needs, on the service's own loop: a request line and headers of at most 8 KiB
  *  within five seconds, no body, one request a connection.
  *
- *  Connections take half of the descriptors that the process may have, at most: the log needs some to go on. More clients
+ *  Connections take an eighth of the descriptors that the process may have, at most: the log needs some to go on. More clients
  *  wait in the system's queue until one has been answered.
  */
 class http_endpoint {
@@ -59,9 +68,6 @@ public:
             acceptor_.set_option(asio::ip::v6_only(false)); // Where it listens to all addresses, IPv4 is among them.
         acceptor_.bind(at);
         acceptor_.listen();
-        ::rlimit descriptors{};
-        if (::getrlimit(RLIMIT_NOFILE, &descriptors) == 0)
-            connections_max_ = static_cast<int>(std::clamp<::rlim_t>(descriptors.rlim_cur / 2, 1, 10'000));
     }
 
     asio::ip::tcp::endpoint endpoint() const { return acceptor_.local_endpoint(); }
@@ -133,7 +139,7 @@ private:
     asio::ip::tcp::acceptor acceptor_;
     asio::steady_timer room_;
     handler handle_;
-    int under_way_ = 0, connections_max_ = 100;
+    int under_way_ = 0, connections_max_ = share_of_descriptors(8);
 };
 
 } // namespace web

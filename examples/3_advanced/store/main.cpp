@@ -48,14 +48,22 @@ asio::awaitable<void> serve(store::node& node, std::size_t self)
     auto const executor = co_await asio::this_coro::executor;
     tcp::acceptor acceptor(executor,
                            {tcp::v4(), static_cast<std::uint16_t>(store::ports::redis(self))});
-    for (;;) {
+    int const clients_max = web::share_of_descriptors(2); // The log and the groups need some too.
+    for (int clients = 0;;) {
         auto [ec, socket] = co_await acceptor.async_accept(asio::as_tuple(asio::use_awaitable));
         if (ec) { // No descriptors, say.
             asio::steady_timer pause(executor, std::chrono::milliseconds(100));
             co_await pause.async_wait(asio::use_awaitable);
             continue;
         }
-        std::make_shared<store::connection>(std::move(socket), node)->start();
+        if (clients == clients_max) {
+            auto const refusal = store::redis::error("ERR max number of clients reached");
+            socket.write_some(asio::buffer(refusal), ec); // A new socket has room for it.
+            continue;
+        }
+        ++clients;
+        std::make_shared<store::connection>(std::move(socket), node)
+            ->start([&clients](std::exception_ptr const&) { --clients; });
     }
 }
 

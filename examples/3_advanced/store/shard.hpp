@@ -19,7 +19,7 @@
 
 // The test also builds the previous version, and upgrades from it.
 #ifndef STORE_VERSION
-#define STORE_VERSION 2
+#define STORE_VERSION 3
 #endif
 
 namespace store {
@@ -60,7 +60,8 @@ public:
         std::string if_committed{};
     };
 
-    /// Version 2 knows EXPIREAT and PEXPIREAT. A group applies its changes as version 1 did until all its members have version 2.
+    /// Version 2 knows EXPIREAT and PEXPIREAT, and in version 3 FLUSHALL waits for transactions. A group applies its changes as the
+    /// older version did until all its members have the newer one.
     static constexpr int apply_version = STORE_VERSION;
 
     /// Applies a change, and returns its reply.
@@ -83,6 +84,8 @@ public:
             std::erase_if(ending_, [&](auto const& e) { return is_free(e.second); });
             for (auto& [key, h] : held_)
                 h.waiting.emplace_back(++last_waiting_, redis::request{"DEL", key});
+            if (version_ >= 3 && !held_.empty()) // Until then, reads would still find these keys.
+                return later + std::to_string(last_waiting_) + "*\r\n";
             return redis::ok;
         }
         if (auto const h = held_.find(w[1]); h != held_.end()) {
@@ -105,7 +108,10 @@ public:
             return {redis::bulk(keys)};
         }
         if (name == "LATE") {
-            auto const at = late_.find(std::strtoull(w[1].c_str(), nullptr, 10));
+            auto const number = std::strtoull(w[1].c_str(), nullptr, 10);
+            if (w[1].ends_with('*'))
+                return {waits_up_to(number) ? later + w[1] + "\r\n" : redis::ok};
+            auto const at = late_.find(number);
             return {at != late_.end() ? at->second : later + w[1] + "\r\n"};
         }
         auto const h = held_.find(w[1]);
@@ -129,7 +135,7 @@ public:
     }
 
     /// Begins the reply to a change that waits for a transaction. A number follows, with which LATE
-    /// fetches the real reply.
+    /// fetches the real reply. With a star, the number stands for all changes up to it.
     inline static std::string const later = "-LATER ";
     /// The reply to PREPARE if another transaction holds one of the keys.
     inline static std::string const held =
@@ -204,6 +210,12 @@ private:
             promised_[w[1]] = std::move(p);
         }
         return redis::bulk(replies);
+    }
+    bool waits_up_to(std::uint64_t number) const
+    {
+        return std::ranges::any_of(held_, [number](auto const& h) {
+            return !h.second.waiting.empty() && h.second.waiting.front().first <= number;
+        });
     }
     void make(promise const& p)
     {

@@ -4,6 +4,7 @@
 #ifndef STORE_TRANSACTIONS_HPP
 #define STORE_TRANSACTIONS_HPP
 
+#include "commands.hpp"
 #include "redis.hpp"
 #include "shard.hpp"
 #include <perdure/replicated/options.hpp>
@@ -36,15 +37,6 @@
 namespace store {
 
 namespace asio = boost::asio;
-
-/// Returns the reply to a request that ended with this error.
-inline std::string error_of(perdure::error_code ec)
-{
-    if (ec == perdure::errc::timed_out || ec == perdure::errc::result_forgotten ||
-        ec == asio::error::operation_aborted)
-        return redis::error("UNKNOWN it may have taken effect, or may still");
-    return redis::error("CLUSTERDOWN nothing was changed: " + ec.message());
-}
 
 /// Asks a shard, wherever it is.
 using ask_function =
@@ -208,8 +200,8 @@ private:
         auto const [ec, result] = co_await decided_.async_commit(id, std::move(todo))(
             asio::as_tuple(asio::use_awaitable));
         got = *promised;
-        if (ec)
-            co_return error_of(ec);
+        if (ec) // After other errors it may have committed, so it must not run again with a new id.
+            co_return error_of(ec == perdure::errc::closed ? ec : perdure::errc::timed_out);
         if (result)
             co_return "";
         for (auto const& [s, reply] : got)
