@@ -55,6 +55,16 @@ void log_failure(perdure::workflow_event const& e)
         log_event(e);
 }
 
+perdure::retry_options bank_options()
+{
+    // Each attempt has a connection, and the log needs some of the usual 1 024 file descriptors.
+    return {.deadline = 5s,
+            .attempt_longest = 1s,
+            .idempotent = true,
+            .running_max = 100,
+            .waiting_max = 100'000};
+}
+
 class service {
 public:
     service(asio::io_context& io, perdure::replicated_options const& group, std::string const& http,
@@ -64,7 +74,7 @@ public:
           flows_(shop_, "orders", {.on_event = log_failure}),
           locks_(shop_, "locks"),
           backup_(make_backup(io, shop_)),
-          bank_{bank_address, {io, {.deadline = 5s, .attempt_longest = 1s, .idempotent = true}}},
+          bank_{bank_address, {io, bank_options()}},
           nodes_(io, heartbeats_for(group)),
           systemd_(io.get_executor()),
           http_(io.get_executor(), http, [this](request r) { return answer(std::move(r)); }),

@@ -8,11 +8,13 @@ import contextlib
 import email.utils
 import http.client
 import pathlib
+import select
 import signal
 import socket
 import sys
 import tempfile
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 from books import EXAMPLE, HOST, Shop, ask, cleaned_up, wait_until
 
@@ -167,6 +169,28 @@ def check_outdated_members(shop: Shop, program: str) -> None:
     shop.end(1, signal.SIGKILL)
 
 
+def check_silent_bank(shop: Shop, program: str) -> None:
+    """Calls to a bank that hangs must not take the descriptors that the log needs."""
+    shop.members = [4]
+    shop.start(4, program)
+    assert shop.call("POST", "/stock/pen/300", "pens")[0] == 200
+    with socket.create_server((HOST, 9000), backlog=1024) as bank, ThreadPoolExecutor(50) as customers, contextlib.ExitStack() as calls:
+        orders = customers.map(lambda i: shop.call("POST", "/orders/pen/1", f"pen-{i}")[0], range(300))
+        ended, accepted = select.poll(), 0
+
+        def has_given_up() -> bool:
+            nonlocal accepted
+            while select.select([bank], [], [], 0)[0]:
+                ended.register(calls.enter_context(bank.accept()[0]), select.POLLRDHUP)
+                accepted += 1
+                assert accepted - len(ended.poll(0)) <= 100, "more than 100 connections to the bank are open"
+            return accepted != 0 and 'perdure_retry_breaker_open{name="bank"} 1' in ask(4, "GET", "/metrics")[1]
+
+        wait_until("the breaker opens", has_given_up)
+        assert set(orders) == {202}
+    shop.end(4, signal.SIGKILL)
+
+
 def check_wrong_settings(shop: Shop, program: str) -> None:
     for name, value, message in [("ORDERS_JOINS", "12x", "ORDERS_JOINS is '12x'"), ("ORDERS_JOINS", "9" * 20, "from 1 to"),
                                  ("ORDERS_HISTORY", "0", "ORDERS_HISTORY is '0'"), ("ORDERS_TLS", f"{shop.work}/none", "/none/"),
@@ -203,6 +227,7 @@ def main(program: str) -> None:
         check_many_orders(shop)
         check_systemd(shop)
         check_outdated_members(shop, program)
+        check_silent_bank(shop, program)
         check_wrong_settings(shop, program)
         check_probes_without_majority(shop, program)
 
