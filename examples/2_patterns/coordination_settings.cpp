@@ -8,7 +8,9 @@
 #include <boost/asio/co_spawn.hpp>
 #include <boost/asio/io_context.hpp>
 
+#include <cstdint>
 #include <iostream>
+#include <string>
 
 //[ settings
 boost::asio::awaitable<void> follow(perdure::coordination& shared, std::string_view prefix)
@@ -36,8 +38,11 @@ boost::asio::awaitable<void> run(boost::asio::io_context& io)
     // Two processes may change a setting concurrently. The one that read an older value tries
     // again.
     co_await shared.async_set("settings/limit", "100");
-    auto const limit = co_await shared.async_get("settings/limit");
-    co_await shared.async_compare_and_swap("settings/limit", limit.revision, "200");
+    for (std::uint64_t changed = 0; changed == 0;) {
+        auto const limit = co_await shared.async_get("settings/limit");
+        auto const doubled = std::to_string(2 * std::stoi(limit.value));
+        changed = co_await shared.async_compare_and_swap("settings/limit", limit.revision, doubled);
+    }
     co_await shared.async_set("settings/colour", "green");
     co_await follow(shared, "settings/");
     co_await shared.async_close();

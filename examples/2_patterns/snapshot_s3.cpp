@@ -11,6 +11,7 @@
 
 #include <boost/asio/io_context.hpp>
 #include <boost/serialization/map.hpp>
+#include <boost/system/system_error.hpp>
 
 #include <exception>
 #include <iostream>
@@ -33,9 +34,8 @@ try {
     state["Ada"] += 100;
     store.async_save(state, [&](perdure::error_code ec, perdure::snapshot_info const& info) {
         if (ec)
-            std::cout << "not saved: " << ec.message() << '\n';
-        else
-            std::cout << "Ada has " << state["Ada"] << ", saved as " << info << '\n';
+            throw boost::system::system_error(ec, "not saved");
+        std::cout << "Ada has " << state["Ada"] << ", saved as " << info << '\n';
     });
     io.run();
 } catch (std::exception const& e) {

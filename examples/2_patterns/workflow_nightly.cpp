@@ -7,7 +7,7 @@
  *
  *   night 1: 10 old files are gone
  *   the program is started again
- *   night 2: 10 old files are gone
+ *   night 2: the disk is away
  *   night 3: 10 old files are gone
  */
 
@@ -21,6 +21,7 @@
 #include <exception>
 #include <filesystem>
 #include <iostream>
+#include <stdexcept>
 
 namespace asio = boost::asio;
 using namespace std::chrono_literals;
@@ -30,6 +31,10 @@ constexpr auto at = day / 8;                    // At three o'clock, UTC.
 
 int remove_old_files(int night)
 {
+    if (night == 2) {
+        std::cout << "night 2: the disk is away" << std::endl;
+        throw std::runtime_error("the disk is away");
+    }
     std::cout << "night " << night << ": 10 old files are gone" << std::endl;
     return 10;
 }
@@ -38,7 +43,11 @@ perdure::workflow<void> clean_up(perdure::steps& run, int night)
 {
     auto const today = run.now() % day;
     co_await run.sleep(at - today + (today < at ? 0ns : day));
-    co_await run("remove old files", remove_old_files, night);
+    try {
+        co_await run("remove old files", remove_old_files, night);
+    } catch (perdure::step_failed const&) {
+        // An exception would end the workflow, and with it all later nights.
+    }
     if (night != 3) // A service would continue forever.
         co_await run.again(clean_up, night + 1);
 }
