@@ -554,6 +554,36 @@ TEST_CASE("follower: a read that waits behind a cut finds the log as the cut lef
     }
 }
 
+TEST_CASE("follower: a cancellation ends its wait after any turn of the loop", "[wal][asio]")
+{
+    bool const is_woken = GENERATE(false, true);
+    for (int turns = 0; turns != 8; ++turns) {
+        CAPTURE(is_woken, turns);
+        fixture f;
+        f.open();
+        f.append(3);
+        f.run();
+        basic_log_follower follower(*f.log, position{4}, "replica");
+        asio::cancellation_signal signal;
+        error_code result = asio::error::would_block;
+        follower.async_next(
+            asio::bind_cancellation_slot(signal.slot(), [&](error_code ec) { result = ec; }));
+        if (is_woken) { // The seal of a cut wakes the follower, and brings no record.
+            f.run_a_while();
+            f.log->async_truncate(3, [](error_code) {});
+        }
+        f.io.restart();
+        for (int i = 0; i != turns; ++i)
+            f.io.run_one_for(std::chrono::milliseconds(10));
+        signal.emit(asio::cancellation_type::total);
+        f.run_until([&] { return result != asio::error::would_block; });
+        auto const after_signal = result;
+        f.log.reset(); // A wait that is left ends here.
+        f.run();
+        REQUIRE(after_signal == asio::error::operation_aborted);
+    }
+}
+
 TEST_CASE("follower: cancellation loses nothing, and destroying it ends its wait", "[wal][asio]")
 {
     fixture f;

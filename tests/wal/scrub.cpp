@@ -89,6 +89,26 @@ TEST_CASE("scrub: every changed byte of a cold segment is found, and where", "[w
     CHECK(pass(log, files, 3000) == clean);
 }
 
+TEST_CASE("scrub: a pass ends although the log grows faster than it reads", "[wal][core]")
+{
+    memory_files files(std::make_shared<memory_files::disk>());
+    test_log log(files);
+    log.open();
+    auto const fill_segment = [&] { log.append({std::string(7000, 'x')}); };
+    for (int i = 0; i != 4; ++i)
+        fill_segment();
+    detail::directory_source<memory_files> source(files, std::string("log"));
+    scrub_pass p;
+    for (int pieces = 0; pieces != 30 && p.begin(log.chain); ++pieces) {
+        error_code ec;
+        p.read(source, 1 << 20, ec);
+        REQUIRE(!ec);
+        fill_segment();
+    }
+    CHECK(!p.begin(log.chain));
+    CHECK(p.report().segments == 3);
+}
+
 static void stop_after(asio::io_context& io, asio::cancellation_signal& stop, int turns)
 {
     if (turns == 0)
@@ -196,4 +216,28 @@ TEST_CASE("scrub: a pass reports unreadable and missing segments, and continues"
     CHECK(report.damages == expected);
     CHECK(pass_with(ENOMEM) == boost::system::errc::not_enough_memory);
     CHECK(report.damages.empty());
+}
+
+TEST_CASE("scrub: a cancellation ends a pass after any turn of the loop", "[wal][asio]")
+{
+    temporary_directory const directory;
+    faulty_log f(directory, 16384);
+    f.log.open();
+    for (int i = 0; i != 3; ++i)
+        f.appended(std::string(7000, 'x'));
+    basic_log_scrubber<faulty_world> scrubber(f.log, {1'000'000'000'000});
+    // Each of the four reads takes at least two turns.
+    for (int turns = 0; turns != 6; ++turns) {
+        CAPTURE(turns);
+        asio::cancellation_signal stop;
+        error_code result;
+        scrubber.async_pass(asio::bind_cancellation_slot(
+            stop.slot(), [&](error_code ec, scrub_report const&) { result = ec; }));
+        f.io.restart();
+        for (int i = 0; i != turns; ++i)
+            f.io.run_one();
+        stop.emit(asio::cancellation_type::total);
+        f.run();
+        CHECK(result == asio::error::operation_aborted);
+    }
 }

@@ -76,7 +76,7 @@ public:
      *                                   the log; see cut_at() and resume_at(). closed or log_failed,
      *                                   once everything durable was read. acknowledged_data_lost, or
      *                                   the system's: the follower can be asked again.
-     *  @par Per-operation cancellation  terminal, partial, total: while it waits for appends.
+     *  @par Per-operation cancellation  terminal, partial, total: the wait ends, unless a read has found records.
      *                                   Nothing is lost: the next call reads the same records.
      *  @par Executor                    the handler's associated executor, else get_executor().
      *  Precondition: no other call is under way.
@@ -185,7 +185,7 @@ private:
         // Begin, or more may be readable.
         void operator()(error_code ec = {})
         {
-            ec = this->unless_stopped(ec);
+            ec = this->unless_cancelled(ec);
             if (ec)
                 return this->finish(ec);
             if (!me->refresh())
@@ -213,6 +213,8 @@ private:
                 me->reader = log_reader({}, me->read_from, me->view.packing());
                 return (*this)(error_code());
             }
+            if (!found) // Records win over a cancellation, because the reader has moved past them.
+                ec = this->unless_cancelled(ec);
             if (ec || found)
                 return this->finish(ec);
             auto const view = me->view;

@@ -44,7 +44,7 @@ struct scrub_options {
  *      auto report = co_await scrubber.async_pass();
  *      if (!report.damages.empty()) ...   // fetch report.suspect() from another copy
  *
- *  A pass looks at every segment but the one in use. It repairs nothing: the log goes on, and a replay
+ *  A pass reads the segments before the one that was in use when it began. It repairs nothing: the log goes on, and a replay
  *  of the damaged records will say acknowledged_data_lost. Reads go through the system's cache: what is
  *  cached there is verified in the cache, not on the disk, so let a pass take longer than pages stay.
  *
@@ -90,8 +90,6 @@ public:
                     BOOST_ASSERT(!me->busy && "one pass at a time");
                     me->busy = true;
                     me->pass = scrub_pass();
-                    me->cancelled = false;
-                    hear_cancellation(me, handler);
                     auto ex = basic_wal<World>::executor_of(handler, *me->log);
                     auto const pump = me->log->executor();
                     asio::post(pump,
@@ -111,7 +109,6 @@ private:
         scrub_pass pass;
         bool busy = false;
         bool stopped = false;
-        bool cancelled = false;
 
         core(std::shared_ptr<detail::log_engine> of, scrub_options o)
             : log(std::move(of)), options(o), timer(view.world())
@@ -127,17 +124,6 @@ private:
         }
     };
 
-    // A job that has begun cannot be cancelled, so the step after it looks.
-    template <class Handler>
-    static void hear_cancellation(std::shared_ptr<core> const& me, Handler const& handler)
-    {
-        if (auto slot = asio::get_associated_cancellation_slot(handler); slot.is_connected())
-            slot.assign([weak = std::weak_ptr(me)](asio::cancellation_type) {
-                if (auto const self = weak.lock())
-                    self->cancelled = true;
-            });
-    }
-
     // Reads a piece, waits as long as it may take, and begins anew.
     template <class Handler>
     struct step : detail::log_operation<core, Handler> {
@@ -145,14 +131,11 @@ private:
 
         void operator()(error_code ec = {})
         {
-            ec = this->unless_stopped(ec);
-            if (!ec && me->cancelled)
-                ec = asio::error::operation_aborted;
+            ec = this->unless_cancelled(ec);
             if (!ec && !me->log->is_open())
                 ec = errc::closed;
             if (ec || !me->pass.begin(me->view.chain()))
                 return finish(ec);
-            hear_cancellation(me, this->handler);
             auto& world = me->view.world();
             // This step owns the pass, and outlives the job.
             auto job = [pass = &me->pass, directory = me->view.directories()](
@@ -161,10 +144,7 @@ private:
                 return pass->read(source, chunk, read_ec);
             };
             auto const pump = me->log->executor();
-            world.async_file_job(std::move(job),
-                                 asio::bind_cancellation_slot(
-                                     asio::cancellation_slot(),
-                                     asio::bind_executor(pump, std::move(*this))));
+            world.async_file_job(std::move(job), asio::bind_executor(pump, std::move(*this)));
         }
         // So many bytes were read.
         void operator()(error_code ec, std::size_t n)
@@ -174,8 +154,7 @@ private:
             if (ec && ec != asio::error::operation_aborted && me->log->is_open() &&
                 (me->pass.give_up(me->view.chain()) || me->pass.report_unreadable(ec)))
                 ec = {};
-            if (!ec && me->cancelled)
-                ec = asio::error::operation_aborted;
+            ec = this->unless_cancelled(ec);
             if (ec)
                 return finish(ec);
             auto& timer = me->timer;

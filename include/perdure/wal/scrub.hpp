@@ -71,13 +71,16 @@ inline std::string to_string(scrub_report const& r)
 class scrub_pass {
 public:
     /// Whether there is something to read. The last segment of `chain` is the one in use.
+    /// The pass ends before the segment that was in use at the first call, because the log may grow faster than it is read.
     bool begin(std::vector<chain_segment> const& chain)
     {
+        if (end_ == 0 && !chain.empty())
+            end_ = chain.back().header.sequence;
         if (scanner_ && !find(chain, segment_.header.sequence))
             scanner_.reset(); // It was trimmed.
         if (scanner_)
             return true;
-        for (std::size_t i = 0; i + 1 < chain.size(); ++i)
+        for (std::size_t i = 0; i + 1 < chain.size() && chain[i].header.sequence < end_; ++i)
             if (chain[i].header.sequence > done_) {
                 segment_ = chain[i];
                 scanner_.emplace(segment_.header);
@@ -209,6 +212,7 @@ private:
     std::optional<segment_scanner> scanner_; ///< Of the segment that is being read.
     bool header_read_ = false;
     std::uint64_t done_ = 0;
+    std::uint64_t end_ = 0; ///< The sequence before which the pass ends. 0 until begin().
     std::vector<std::byte> buffer_;
     std::size_t buffered_ = 0;
     std::size_t wanted_ = 0;

@@ -13,16 +13,41 @@
 #include <boost/asio/append.hpp>
 #include <boost/asio/associated_allocator.hpp>
 #include <boost/asio/associated_cancellation_slot.hpp>
+#include <boost/asio/cancellation_signal.hpp>
+#include <boost/asio/cancellation_type.hpp>
 #include <boost/asio/dispatch.hpp>
 #include <boost/asio/error.hpp>
 
+#include <atomic>
 #include <memory>
 #include <utility>
 
 namespace perdure::detail {
 
+/// Passes a caller's cancellation on to the current step of an operation, and remembers it. A running
+/// job cannot be cancelled, and no step listens between two steps.
+struct cancellation_relay {
+    asio::cancellation_signal to_step;
+    std::atomic<bool> is_cancelled = false;
+
+    /// Null if the slot is not connected.
+    static std::shared_ptr<cancellation_relay> listen(auto slot)
+    {
+        if (!slot.is_connected())
+            return nullptr;
+        auto relay = std::make_shared<cancellation_relay>();
+        slot.assign([weak = std::weak_ptr(relay)](asio::cancellation_type type) {
+            if (auto const self = weak.lock(); self && type != asio::cancellation_type::none) {
+                self->is_cancelled = true;
+                self->to_step.emit(type);
+            }
+        });
+        return relay;
+    }
+};
+
 /** An operation of somebody who reads a log beside it, in several steps: each runs on the log's executor, with
- *  the handler's allocator and cancellation slot, and the handler on its own.
+ *  the handler's allocator, and the handler on its own.
  *
  *  `Core` is what the operation works on: it has `log`, `busy` while an operation is under way, and `stopped`.
  */
@@ -31,6 +56,8 @@ struct log_operation {
     std::shared_ptr<Core> me;
     Handler handler;
     asio::any_io_executor executor; ///< The handler's.
+    std::shared_ptr<cancellation_relay> relay =
+        cancellation_relay::listen(asio::get_associated_cancellation_slot(handler));
 
     using executor_type = asio::any_io_executor;
     executor_type get_executor() const noexcept { return me->log->executor(); }
@@ -39,10 +66,10 @@ struct log_operation {
     {
         return asio::get_associated_allocator(handler);
     }
-    using cancellation_slot_type = asio::associated_cancellation_slot_t<Handler>;
+    using cancellation_slot_type = asio::cancellation_slot;
     cancellation_slot_type get_cancellation_slot() const noexcept
     {
-        return asio::get_associated_cancellation_slot(handler);
+        return relay ? relay->to_step.slot() : asio::cancellation_slot();
     }
 
 protected:
@@ -50,6 +77,13 @@ protected:
     error_code unless_stopped(error_code const& ec) const
     {
         return me->stopped ? error_code(asio::error::operation_aborted) : ec;
+    }
+
+    /// `ec`, unless the owner has gone or the caller has cancelled.
+    error_code unless_cancelled(error_code const& ec) const
+    {
+        return relay && relay->is_cancelled ? error_code(asio::error::operation_aborted)
+                                            : unless_stopped(ec);
     }
 
     template <class... Results>
