@@ -129,6 +129,8 @@ TEST_CASE("wal: a thread appends and waits, without the loop", "[wal][asio]")
     CHECK(f.log.append_group(three) == 203);
     CHECK(f.log.append(std::vector<std::byte>(33 * 1024), durability::disk, ec) == 0);
     CHECK(ec == errc::record_too_large);
+    CHECK(f.log.append_group({}, durability::disk, ec) == 0);
+    CHECK(ec == boost::system::errc::invalid_argument);
     for (position p : {201u, 202u, 203u})
         expected[p] = "three";
     CHECK(read_all(f.log) == expected);

@@ -139,3 +139,29 @@ TEST_CASE("reading: backward continues after a failed read", "[wal][core]")
     CHECK(!ec);
     CHECK((read == contents(all.rbegin(), all.rend())));
 }
+
+TEST_CASE("reading: a reader that has met damage reads those bytes again", "[wal][core]")
+{
+    auto disk = std::make_shared<memory_files::disk>();
+    memory_files files(disk);
+    test_log log(files);
+    log.open();
+    for (auto const* const text : {"one", "two", "three"})
+        log.append({text});
+    auto& bytes = disk->files.at("log/" + wal_format::segment_name(1))->content;
+    auto const two = as_text(std::span(bytes)).find("two");
+    detail::directory_source<memory_files> source(files, std::string("log"));
+    auto const records_of = [&](auto reader) {
+        std::string read;
+        error_code ec;
+        for (bool const is_damaged : {true, false}) {
+            bytes.at(two) ^= std::byte{1};
+            while (reader.advance(source, ec))
+                reader.visit([&](position, std::span<std::byte const> b) { read += as_text(b); });
+            CHECK(ec == (is_damaged ? error_code(errc::acknowledged_data_lost) : error_code()));
+        }
+        return read;
+    };
+    CHECK(records_of(log_reader(log.chain, 1)) == "onetwothree");
+    CHECK(records_of(backward_reader(log.chain, 3, 1)) == "threetwoone");
+}

@@ -117,6 +117,7 @@ private:
     bool fail(wal_damage d, error_code& ec)
     {
         if (groups_.empty()) {
+            window_size_ = 0; // The next call reads again, because the fault may have been in this read.
             damage_ = d;
             ec = errc::acknowledged_data_lost;
         }

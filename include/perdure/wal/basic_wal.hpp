@@ -209,7 +209,7 @@ public:
 
     /** Appends several records that are recovered all together or not at all.
      *
-     *  As async_append; the position is that of the last one. Precondition: there is one.
+     *  As async_append; the position is that of the last one. A group without a record fails with invalid_argument.
      */
     template <asio::completion_token_for<append_signature> Token = asio::deferred_t>
     [[nodiscard]] auto async_append_group(std::span<std::span<std::byte const> const> records,

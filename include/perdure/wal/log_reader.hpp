@@ -165,6 +165,7 @@ private:
 
     bool fail(wal_damage d, error_code& ec)
     {
+        buffered_ = 0; // The next call reads again, because the fault may have been in this read.
         damage_ = d;
         ec = errc::acknowledged_data_lost;
         return false;

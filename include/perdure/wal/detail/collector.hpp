@@ -13,8 +13,10 @@
 #include <perdure/wal/detail/completions.hpp>
 #include <perdure/wal/detail/log_engine.hpp>
 #include <perdure/wal/group_builder.hpp>
+#include <perdure/world/detail/explained.hpp>
 
 #include <boost/asio/error.hpp>
+#include <boost/system/errc.hpp>
 
 #include <atomic>
 #include <deque> // Released programs may count on it.
@@ -90,6 +92,11 @@ public:
     /// The same; `ec` says why they are not taken.
     duty append(record_list records, log_waiter& waiter, completion_batch& at_once, error_code& ec)
     {
+        if (records.empty()) {
+            ec = explained(make_error_code(boost::system::errc::invalid_argument),
+                           "an append to a log has no record; give at least one");
+            return duty::none;
+        }
         std::size_t size = 0;
         bool too_large = false;
         for (auto const r : records) {
