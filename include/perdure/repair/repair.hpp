@@ -158,6 +158,8 @@ inline std::vector<std::byte> answer_repair(repair_copy& copy, std::span<std::by
  *      while (auto const question = mend.next()) {
  *          auto const answer = co_await ask(*question);            // there: answer_repair(theirs, question, ec)
  *          mend.take(answer, [&](repair_item const& i) { ... }, ec);   // keep it
+ *          if (ec)
+ *              break;                                              // otherwise next() repeats the question
  *          co_await wait(mend.pause());
  *      }
  *

@@ -23,12 +23,16 @@ namespace perdure {
 /** A log that nobody has open, damaged or not, as a copy for repair. Its keys are positions.
  *
  *      closed_log_copy mine(files, {.directory = "a"}, salt), theirs(files, {.directory = "b", .read_only = true}, salt);
+ *      error_code ec, not_kept;
  *      mine.open(ec);
- *      theirs.open(ec);
+ *      if (!ec)
+ *          theirs.open(ec);
  *      repair mend(mine);
- *      while (auto const question = mend.next())
- *          mend.take(answer_repair(theirs, *question, ec), [&](repair_item const& i) { mine.keep(i); }, ec);
- *      mine.finish(ec);
+ *      for (auto question = mend.next(); question && !ec && !not_kept; question = mend.next())
+ *          if (auto const answer = answer_repair(theirs, *question, ec); !ec)
+ *              mend.take(answer, [&](repair_item const& i) { if (!not_kept) mine.keep(i, not_kept); }, ec);
+ *      if (!ec && !not_kept)
+ *          mine.finish(ec); // It gives up the records that are still missing.
  *
  *  Fetched records are stored in a separate log in the subdirectory `found`, one MiB at a time. So
  *  a repair that restarts after a crash requests only the rest. The log itself is unchanged until
