@@ -384,3 +384,41 @@ TEST_CASE("history: a standby of another log deposes no primary", "[standby][sim
     CHECK(m.at(1)->failed == errc::wrong_log);
     CHECK(!m.execute(0, 1));
 }
+
+TEST_CASE("history: a promotion that has failed deposes no primary later", "[standby][sim]")
+{
+    two_copies m;
+    // The promotion writes the file `epochs`, and fails at the manifest.
+    simulation::disk_files files(m.cluster.disk("b"));
+    error_code ec;
+    files.create_directories("state/manifest.new", ec);
+    REQUIRE(!ec);
+    std::optional<error_code> promoted;
+    m.promote(1, [&](error_code failed) { promoted = failed; });
+    REQUIRE(m.wait([&] { return promoted.has_value(); }));
+    REQUIRE(*promoted);
+    m.cluster.disk("b").remove_directory("state/manifest.new", {}, ec);
+    REQUIRE(!ec);
+    REQUIRE(!m.execute(0, 2));
+
+    m.restart(1);
+    CHECK(m.at(1)->copy->status().last_epoch.number == 1);
+    CHECK(m.execute(0, 3) == error_code());
+    CHECK(m.values(1) == commands{1, 2, 3});
+}
+
+TEST_CASE("history: async_reach ends when the standby stops following for good", "[standby][sim]")
+{
+    std::optional<error_code> before, after;
+    two_copies m;
+    m.at(1)->copy->async_reach(2, [&](error_code ec) { before = ec; });
+    m.cluster.crash("a");
+    m.cluster.wipe("a");
+    m.cluster.restart("a");
+    REQUIRE(m.wait([&] { return m.at(1)->copy->status().cause == errc::wrong_log; }));
+    m.cluster.run_for(1s);
+    CHECK((before == error_code(errc::wrong_log)));
+    m.at(1)->copy->async_reach(2, [&](error_code ec) { after = ec; });
+    m.cluster.run_for(1s);
+    CHECK((after == error_code(errc::wrong_log)));
+}

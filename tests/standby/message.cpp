@@ -141,3 +141,24 @@ TEST_CASE("standby message: records that do not fill their bytes are none", "[st
     CHECK(!for_each_record({.count = 0xffffffff, .bytes = bytes}, see)); // Within a moment.
     CHECK(seen == "one");
 }
+
+TEST_CASE("standby message: each group of records fits into one append", "[standby][core]")
+{
+    constexpr std::size_t bytes_max = 4096;
+    for (std::size_t second = 1990; second != 2100; ++second) {
+        CAPTURE(second);
+        std::vector<std::byte> bytes;
+        for (auto const size : {std::size_t{2001}, second})
+            byte_writer(bytes).sized_bytes(std::vector<std::byte>(size));
+        std::size_t count = 0;
+        auto const append = [&](std::vector<std::span<std::byte const>> const& group) {
+            std::size_t framed = 0;
+            for (auto const r : group)
+                framed += wal_format::frame_bytes + wal_format::padded(r.size());
+            REQUIRE(framed <= bytes_max);
+            count += group.size();
+        };
+        REQUIRE(for_each_group({.count = 2, .bytes = bytes}, 0, bytes_max, append));
+        REQUIRE(count == 2);
+    }
+}

@@ -23,7 +23,8 @@ namespace {
 struct lead {
     using traffic = detail::primary_effects::traffic;
 
-    lead()
+    explicit lead(std::chrono::nanoseconds refuse_after = 0s)
+        : core({{2}, standbys::one, refuse_after, 100ms, 1000, 1000})
     {
         REQUIRE(!core.begin_opening());
         epoch_history epochs;
@@ -55,7 +56,7 @@ struct lead {
     }
 
     time_point now{1h};
-    detail::primary_core core{{{2}, standbys::one, 0s, 100ms, 1000, 1000}};
+    detail::primary_core core;
 };
 
 } // namespace
@@ -101,6 +102,22 @@ TEST_CASE("primary core: once it is deposed, all open records fail", "[standby][
     CHECK(late.commits.at(0).ec == errc::deposed);
     CHECK(late.messages.empty());
     CHECK(p.core.refusal(p.now, true) == errc::deposed);
+}
+
+TEST_CASE("primary core: a standby is away from its last progress on, even in a new session",
+          "[standby][core]")
+{
+    lead p(10s);
+    p.hear(standby_format::follow{5, 11, 1});
+    p.now += 1min;
+    p.hear(standby_format::progress{5, 10, 10, 1});
+    p.now += 9s;
+    p.hear(standby_format::hello{7, {7, 8}, 10, {}});
+    CHECK(!p.core.refusal(p.now, true));
+    p.now += 1s;
+    CHECK(p.core.refusal(p.now, true) == errc::standby_away);
+    p.hear(standby_format::follow{7, 11, 1});
+    CHECK(!p.core.refusal(p.now, true));
 }
 
 TEST_CASE("primary core: it reads the disk for a lagging standby, until that is silent",

@@ -208,3 +208,26 @@ TEST_CASE("standby core: it waits out a lack of file descriptors", "[standby][co
     s.now += 1s;
     CHECK(s.greets());
 }
+
+TEST_CASE("standby core: records that miss their place after a full disk do not stop it",
+          "[standby][core]")
+{
+    // The log has refused record 11. The state reports that late if it still applies earlier ones.
+    bool const is_cause_late = GENERATE(false, true);
+    spare s;
+    s.follow();
+    std::vector<std::byte> const empty_record(4);
+    for (position const at : {11U, 12U})
+        s.hear(standby_format::records{0, at, 0, 12, 1, empty_record});
+    REQUIRE(s.next<effect::append>());
+    if (is_cause_late)
+        s.follower().on_appended(s.session, 12, errc::position_out_of_range, 0);
+    s.follower().on_appended(s.session, 11, errc::no_space, 0);
+    if (!is_cause_late)
+        s.follower().on_appended(s.session, 12, errc::position_out_of_range, 0);
+    CHECK(s.core.status(s.now).cause == errc::no_space);
+    s.now += 1s;
+    CHECK(s.greets());
+    REQUIRE(!s.core.promote(0, 77));
+    CHECK(s.next<effect::store_own_epoch>());
+}

@@ -117,7 +117,8 @@ public:
      *                                   changing it; try again later. stale_epoch: the lease is
      *                                   older than a promotion that is known here. closed: it is
      *                                   not open, or was promoted. The disk's errors. After an
-     *                                   error it follows as before.
+     *                                   error it follows as before. The disk may keep the epoch
+     *                                   until the primary has answered again.
      *  @par Per-operation cancellation  terminal, partial, total: the wait ends; it may be
      *                                   promoted.
      */
@@ -146,6 +147,7 @@ public:
      *
      *  @par Completion signature        void(error_code)
      *  @par Errors                      closed. stale_epoch: the copy was promoted without the command.
+     *                                   The error that has stopped this standby before it got the command.
      *  @par Per-operation cancellation  terminal, partial, total: the wait ends.
      */
     template <asio::completion_token_for<void(error_code)> Token = asio::deferred_t>

@@ -238,7 +238,7 @@ bool for_each_group(records const& m, position last, std::size_t bytes_max, F&& 
     bool const whole = for_each_record(m, [&](std::span<std::byte const> r) {
         if (at++ <= last)
             return; // It came before.
-        if (size + r.size() > bytes_max && !group.empty()) {
+        if (size + r.size() + frame_bytes > bytes_max && !group.empty()) {
             f(std::exchange(group, {}));
             size = 0;
         }

@@ -130,8 +130,8 @@ public:
         if (limit.count() == 0 || settings_.wait_for == standbys::none || now - opened_at_ < limit)
             return {};
         std::size_t present = 0;
-        for (auto const& [id, s] : standbys_)
-            present += s.following && now - s.heard < limit;
+        for (auto const& [id, at] : followed_at_)
+            present += now - at < limit;
         auto const needed = settings_.wait_for == standbys::one ? 1 : settings_.members.size();
         return present >= needed ? error_code() : error_code(errc::standby_away);
     }
@@ -440,13 +440,13 @@ private:
         effects_.repairs.push_back({{from, s.session}, {m.bytes.begin(), m.bytes.end()}});
     }
 
-    void take(member_id, standby& s, standby_format::follow const& m, time_point now)
+    void take(member_id from, standby& s, standby_format::follow const& m, time_point now)
     {
         if (s.following || m.from > last_ + 1)
             return;
         s.following = true;
         s.next = m.from;
-        hear(s, m.asked, now);
+        hear(from, s, m.asked, now);
     }
 
     void take(member_id from, standby& s, standby_format::progress const& m, time_point now)
@@ -458,7 +458,7 @@ private:
             s.in_flight_bytes -= s.in_flight.front().second;
         s.match = (std::min)(m.last, last_);
         count_.on_disk(from, s.match);
-        hear(s, m.asked, now);
+        hear(from, s, m.asked, now);
     }
 
     /// Silence changes nothing: it is no consent, and a lost machine must not weaken the sessions.
@@ -470,9 +470,9 @@ private:
             std::ranges::all_of(reads_tombstones_, [](auto const& s) { return s.second; });
     }
 
-    void hear(standby& s, std::int64_t asked, time_point now) const
+    void hear(member_id from, standby& s, std::int64_t asked, time_point now)
     {
-        s.heard = now;
+        followed_at_[from] = s.heard = now;
         s.asked = asked;
         s.known = last_;
     }
@@ -581,6 +581,7 @@ private:
     record_cache cache_;
     copy_count count_;
     std::map<member_id, standby> standbys_;
+    std::map<member_id, time_point> followed_at_; ///< When each last followed, in any session.
     primary_effects effects_, reported_;
 };
 

@@ -98,7 +98,9 @@ public:
     {
         BOOST_ASSERT(role_ == role::storing_epoch);
         role_ = role::standby;
-        if (!ec)
+        if (ec)
+            follower_.doubt_epochs();
+        else
             follower_.on_promoted(std::move(stored));
         follower_.advance(now);
         if (!stopped_by_)

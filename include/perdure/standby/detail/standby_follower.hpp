@@ -95,6 +95,8 @@ public:
         note(ec, std::move(detail));
     }
     void on_promoted(epoch_history stored) { epochs_ = std::move(stored); }
+    /// A failed write may have left other epochs on the disk, so they are stored before the next record.
+    void doubt_epochs() noexcept { doubts_epochs_ = true; }
 
     std::vector<standby_effect::any> step()
     {
@@ -230,6 +232,7 @@ public:
 
     void on_epochs_stored(error_code ec)
     {
+        doubts_epochs_ = ec.failed();
         if (!ec)
             epochs_ = welcome_.epochs;
         if (!end_job())
@@ -249,6 +252,8 @@ public:
             state_->last = logged;
         else if (broken_by_)
             return; // The first failure is the cause of this one.
+        else if (ec == errc::position_out_of_range && (appends_ != 0 || session != session_.id()))
+            return; // An earlier append has failed, and reports the cause itself.
         else if (ec != errc::no_space)
             broken_by_ = ec;
         if (!follows())
@@ -482,7 +487,7 @@ private:
             rejoin(is_state_open_);
         else if (!is_state_open_ || last() + 1 < m.first)
             begin_copy();
-        else if (epochs_ != m.epochs)
+        else if (epochs_ != m.epochs || doubts_epochs_)
             start_job(standby_effect::store_epochs{m.epochs, guards_});
         else
             follow(last());
@@ -598,6 +603,7 @@ private:
     damage damage_ = damage::none;
     error_code opening_error_, broken_by_;
     epoch_history epochs_;
+    bool doubts_epochs_ = false; ///< The disk may have other epochs.
 
     standby_session session_;
     bool is_hello_queued_ = false;

@@ -91,11 +91,9 @@ public:
     void reach(position at, waiting<> who) override
     {
         if (!core_.is_active())
-            who->complete_all(errc::closed);
-        else if (has_reached(at))
-            who->complete_all({});
-        else
-            reaching_.emplace(at, std::move(who));
+            return who->complete_all(errc::closed);
+        reaching_.emplace(at, std::move(who));
+        complete_reached();
     }
 
     state_news news() override
@@ -550,6 +548,9 @@ private:
     {
         while (!reaching_.empty() && has_reached(reaching_.begin()->first))
             reaching_.extract(reaching_.begin()).mapped()->complete_all({});
+        if (auto const ec = core_.life().failure(); ec && !core_.is_promoted())
+            for (auto const& [at, who] : std::exchange(reaching_, {}))
+                who->complete_all(ec);
     }
 
     void perform(standby_effect::complete_opening e)
