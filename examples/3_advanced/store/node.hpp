@@ -205,7 +205,8 @@ public:
         know_settings();
         for (auto const& [key, r] : remotes_)
             r->look();
-        if (hosts_.empty())
+        // Revisions start at 1, and each of the first nodes takes one. A partial list would misplace the shards.
+        if (hosts_.empty() || shared_.state().revision() <= first_hosts_.size())
             return begin();
         std::vector<member_id> nodes;
         nodes.reserve(hosts_.size());
