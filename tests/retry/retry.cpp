@@ -50,6 +50,7 @@ struct service {
     std::vector<reply> replies{{}};
     std::vector<std::chrono::nanoseconds> begun{}, ended{}; ///< Of attempts.
     std::string said{};
+    std::shared_ptr<void> kept{}; ///< See never_ends.
 
     retry_options options(retry_options o = {})
     {
@@ -70,6 +71,13 @@ asio::awaitable<int> ask(service* s, int number)
     if (ec || r.ec)
         throw boost::system::system_error(ec ? ec : r.ec);
     co_return number;
+}
+
+/// An operation that ignores cancellation, and whose handler the service keeps.
+auto never_ends(service* s)
+{
+    return asio::async_initiate<asio::deferred_t const, void(error_code)>(
+        [s](auto h) { s->kept = std::make_shared<decltype(h)>(std::move(h)); }, asio::deferred);
 }
 
 struct result {
@@ -250,6 +258,23 @@ TEST_CASE("retry: a service that is ill is left in peace", "[retry][sim]")
     CHECK(bank.status().breaker == circuit_breaker::state::closed);
 }
 
+TEST_CASE("retry: an open breaker refuses a call before it waits for a limit", "[retry][sim]")
+{
+    service s;
+    bool const limits_rate = GENERATE(false, true);
+    sim_retry bank(*s.here, {.attempts = 1,
+                             .attempt_longest = 1s,
+                             .breaker = {.calls = 1, .open_first = 1min},
+                             .running_max = limits_rate ? 0U : 1U,
+                             .per_second = limits_rate ? 0.1 : 0});
+    bank.async_call(never_ends, &s)([](error_code) {}); // It keeps its place.
+    s.machines.run_for(2s);
+    REQUIRE(bank.status().breaker == circuit_breaker::state::open);
+    auto const r = call(s, bank);
+    s.machines.run_for(1ms);
+    CHECK(r->ec == errc::circuit_open);
+}
+
 TEST_CASE("retry: a half-failing service answers what it can, with default options", "[retry][sim]")
 {
     service s;
@@ -314,6 +339,14 @@ TEST_CASE("retry: R24 R25 R26 a second attempt beside a slow one", "[retry][sim]
         s.machines.run_for(1s);
         CHECK(r->ec == error_code());
         CHECK(r->at - begin == 3ms);
+    }
+    SECTION("an overloaded service still gets its pause")
+    {
+        s.replies = {{2ms, errc::overloaded}, {1ms}};
+        auto const r = call(s, bank);
+        s.machines.run_for(2s);
+        CHECK(r->ec == error_code());
+        CHECK(s.begun.at(1) > s.ended.at(0));
     }
     SECTION("an error that is final ends both")
     {
@@ -815,6 +848,19 @@ TEST_CASE("retry: an operation may drop its handler, which owns the cancellation
         asio::bind_cancellation_slot(slot, [owner = std::move(owner)](error_code) {}));
     CHECK(connected);
     CHECK(retry.status().running == 0);
+}
+
+TEST_CASE("retry: a waiting call gets the place of a dropped handler", "[retry][sim]")
+{
+    service s;
+    sim_retry bank(*s.here, {.running_max = 1, .waiting_max = 1});
+    bank.async_call(never_ends, &s)([](error_code) {});
+    auto const r = call(s, bank);
+    s.machines.run_for(1s);
+    REQUIRE(bank.status().waiting == 1);
+    s.kept.reset();
+    s.machines.run_for(1s);
+    CHECK(r->ec == error_code());
 }
 
 TEST_CASE("retry: timeouts that end together open the breaker only if the service is down",

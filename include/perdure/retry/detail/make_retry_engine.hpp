@@ -95,6 +95,11 @@ public:
     void lost(retry_attempt& a) noexcept override
     {
         --running_;
+        if (attached() && !waiting_.empty()) // Later, because a destructor has called this.
+            run_on(executor_, [self = this->shared_from_this()] {
+                self->next_in_queue();
+                self->set_timer();
+            });
         auto* const c = std::exchange(a.call, nullptr);
         if (!c)
             return;
@@ -145,10 +150,16 @@ private:
         return options_.running_max == 0 || running_ < options_.running_max;
     }
 
+    /// Whether the breaker refuses all calls now. They must then not wait for a limit first.
+    bool is_cut_off() const
+    {
+        return breaker_.now_is() == circuit_breaker::state::open && now_ < breaker_.until();
+    }
+
     /// `again`: the call had an attempt before.
     void queue(retry_call& c, bool again)
     {
-        if (has_capacity())
+        if (has_capacity() || is_cut_off())
             return start(c, again);
         if (!again && waiting_.size() >= options_.waiting_max)
             return refuse(c, kind::too_much_under_way, errc::overloaded, again);
@@ -172,7 +183,7 @@ private:
         // The attempt would be cancelled at once, and would count against the service.
         if (now_ >= c.options.deadline)
             return refuse(c, kind::no_time, errc::timed_out, posted);
-        if (options_.per_second != 0) {
+        if (options_.per_second != 0 && !is_cut_off()) {
             auto const wait = rate_.wait(now_);
             if (wait > options_.wait_longest || after(now_, wait) >= c.options.deadline)
                 return refuse(c, kind::too_much_under_way, errc::overloaded, posted);
@@ -287,10 +298,12 @@ private:
             return give_up(c, kind::not_idempotent);
         if (c.made >= options_.attempts)
             return give_up(c, kind::attempts_used);
-        // A call that was waiting for its hedge gets the second attempt without backoff.
-        auto const wait = c.hedges ? std::exchange(c.asked, {})
-                                   : backoff(options_.backoff, means, c.made + 1, world_.entropy(),
-                                             std::exchange(c.asked, {}));
+        // A call that was waiting for its hedge needs no backoff, unless the service is overloaded.
+        auto const asked = std::exchange(c.asked, {});
+        auto const wait =
+            c.hedges && means != verdict::overload
+                ? asked
+                : backoff(options_.backoff, means, c.made + 1, world_.entropy(), asked);
         if (wait >= c.options.deadline - now_)
             return give_up(c, kind::no_time);
         if (!budget_.take(means, now_))
