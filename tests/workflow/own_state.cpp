@@ -328,3 +328,50 @@ TEST_CASE("workflow: an undo whose command cannot be saved parks only its workfl
     s.crash();
     CHECK(s.report.parked.at(0).parked == "an undo cannot begin: a bad amount");
 }
+
+namespace {
+
+struct counting_till {
+    long changes = 0;
+    checked_amount apply(long const& result) { return ++changes, checked_amount{result}; }
+    void serialize(auto& archive, unsigned) { archive& changes; }
+};
+
+workflow<long> count_change(steps& run, long result)
+{
+    co_return (co_await run.apply<counting_till>(result)).cents;
+}
+
+void add_counting_till(sim_workflows& f)
+{
+    f.add("count", 1, count_change);
+    f.keep<counting_till, long>("till");
+}
+
+} // namespace
+
+TEST_CASE("workflow: a change whose result cannot be saved parks only its workflow",
+          "[workflow][sim]")
+{
+    shop s(add_counting_till);
+    s.now()->async_start("1", count_change, 0)(ignore);
+    s.now()->async_start("2", count_change, 5)(ignore);
+    CHECK(s.result("2").get<long>() == 5);
+    s.crash();
+    CHECK(s.report.parked.at(0).parked ==
+          "'change till' has taken effect, but its result cannot be saved: a bad amount");
+    CHECK(s.now()->state<counting_till>().changes == 2);
+}
+
+TEST_CASE("workflow: a call whose result cannot be saved or loaded has taken effect",
+          "[workflow][sim]")
+{
+    long const result = GENERATE(0L, -1L);
+    shop s(add_counting_till);
+    error_code why;
+    s.now()->async_apply<counting_till>(result)([&](error_code ec, checked_amount) { why = ec; });
+    s.machines.run_for(1s);
+    CHECK(why == errc::result_forgotten);
+    s.crash();
+    CHECK(s.now()->state<counting_till>().changes == 1);
+}

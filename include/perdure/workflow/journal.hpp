@@ -93,7 +93,7 @@ struct workflow_applied {
     /// For a signal: its place in that journal, from 1. 0 if an earlier round has had it.
     std::uint32_t place = 0;
     error_code refusal{}; ///< For a change: a strong `apply` threw, so it had no effect.
-    std::string reason{}; ///< The text of that exception.
+    std::string reason{}; ///< The text of that exception, or why a change has no result.
 };
 
 /// How a workflow ended.

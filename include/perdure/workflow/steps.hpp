@@ -540,8 +540,10 @@ private:
             if (auto const& e = entry(s.place); !e.failed) {
                 value = detail::read_archive<T>(e.result, e.type);
                 if (!value) {
-                    diverged_ =
-                        "the result of '" + *s.name + "' has another type than when it was written";
+                    diverged_ = s.is_change && !e.error.empty()
+                                    ? "'" + *s.name + "' has taken effect, but " + e.error
+                                    : "the result of '" + *s.name +
+                                          "' has another type than when it was written";
                     return false;
                 }
             }

@@ -13,6 +13,7 @@
 #include <perdure/workflow/result.hpp>
 #include <perdure/workflow/workflow.hpp>
 #include <perdure/world/detail/ask.hpp>
+#include <perdure/world/detail/explained.hpp>
 #include <perdure/world/detail/owned_engine.hpp>
 #include <perdure/world/detail/world_edge.hpp>
 
@@ -22,6 +23,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <tuple>
 #include <type_traits>
@@ -174,7 +176,8 @@ public:
      *  @returns  a deferred operation
      *  @par Completion signature        void(error_code, R), or void(error_code): R is the result
      *                                   of `State::apply`
-     *  @par Errors                      as basic_durable::async_execute
+     *  @par Errors                      as basic_durable::async_execute. result_forgotten: it took
+     *                                   effect, but its result cannot be saved or loaded.
      *  @par Per-operation cancellation  terminal, partial, total: the wait ends with
      *                                   `operation_aborted`, and the change may still take effect.
      */
@@ -184,14 +187,19 @@ public:
         using result = typename detail::change_result<State, Command>::type;
         auto submit = [change = detail::change_of<State>(engine_.shared()->home(), c)](
                           engine& e, auto const& waiting) {
-            e.change(
-                change, [waiting](error_code ec, [[maybe_unused]] std::vector<std::byte> const& r) {
-                    if constexpr (std::is_void_v<result>)
-                        waiting->complete_all(ec);
-                    else
-                        waiting->complete_all(
-                            ec, ec ? result() : detail::from_archive<result>(r, "what came of it"));
-                });
+            e.change(change, [waiting](error_code ec,
+                                       [[maybe_unused]] std::vector<std::byte> const& r) {
+                if constexpr (std::is_void_v<result>) {
+                    waiting->complete_all(ec);
+                } else {
+                    auto value = ec ? std::nullopt : detail::read_archive<result>(r);
+                    if (!ec && !value)
+                        ec = detail::explained(errc::result_forgotten,
+                                               "async_apply: the change has taken effect, but the "
+                                               "type of its result cannot save or load that value");
+                    waiting->complete_all(ec, value ? std::move(*value) : result());
+                }
+            });
         };
         if constexpr (std::is_void_v<result>)
             return detail::ask<>(engine_, std::move(submit), asio::deferred);

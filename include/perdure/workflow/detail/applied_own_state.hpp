@@ -10,6 +10,7 @@
 
 #include <cstdint>
 #include <exception>
+#include <new>
 #include <optional>
 #include <utility>
 
@@ -44,7 +45,14 @@ public:
         if (ec)
             return {.refusal = ec, .reason = text_of(state_.thrown())};
         digest = command->plain().digest();
-        return {.taken = 1, .result = type.result(*command)};
+        try {
+            return {.taken = 1, .result = type.result(*command)};
+        } catch (std::bad_alloc const&) { // Other members may have the result.
+            throw;
+        } catch (...) { // The change is complete, and every replay would throw again.
+            return {.taken = 1,
+                    .reason = "its result cannot be saved: " + text_of(std::current_exception())};
+        }
     }
 
     void save(portable_oarchive& ar) const

@@ -93,6 +93,7 @@ public:
             auto step = c;
             step.what = workflow_command::kind::add;
             step.entry.result = done.result;
+            step.entry.error = done.reason;
             journals.apply(step);
         }
         return done;
