@@ -48,6 +48,7 @@ struct elsewhere {
     int made = 0, given_up = 0;
     bool agrees = true;         ///< Else an operator has decided otherwise.
     bool has_one_place = false; ///< It refuses while it holds a promise.
+    bool decides_alone = false;
 };
 
 /// How a process talks to it.
@@ -63,6 +64,7 @@ private:
         if (comes)
             asio::post(world_.get_executor(), [=] { f({}, results...); });
     }
+    bool decides_alone() const override { return there_.decides_alone; }
     void prepare(std::string const& key, std::vector<std::any>,
                  std::function<void(error_code, vote)> voted) override
     {

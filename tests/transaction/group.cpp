@@ -204,3 +204,38 @@ TEST_CASE("transaction group: a contradiction that is found in the background is
     }
     CHECK(reported == heard.size());
 }
+
+TEST_CASE("transaction group: a member that opens late as restored leaves no new try in doubt",
+          "[transaction][sim]")
+{
+    using money = basic_replicated_transactions<world>;
+    branches<money> all(1, [](auto& c, world const& w, member_id id) {
+        return std::make_shared<branch<money>>(
+            w, c.group(id, "a", 7000), c.group(id, "b", 7001), c.group(id, "money", 7002),
+            transaction_options{.silence_max = 2s, .restored = true});
+    });
+    all.until_open();
+    all.machines.crash(all.name(3));
+    all.machines.restart(all.name(3));
+    all.until_open();
+    all.fill(10, 10);
+    all.machines.run_for(1s);
+
+    auto const first = all.at(1);
+    int committed = 0;
+    auto const transfer = [&](char const* id) {
+        first->money.async_commit(id, first->a.change(-1), first->b.change(1))(
+            [&](error_code, transaction_result const& r) { committed += r.committed; });
+    };
+    transfer("1");
+    transfer("2");
+    all.machines.run_for(1s);
+    CHECK(committed == 2);
+    transfer("3");
+    all.until([&] { return !first->a.in_doubt().empty(); });
+    all.machines.crash(all.name(1));
+    all.machines.run_for(15s);
+    CHECK(all.at(2)->a.in_doubt().empty());
+    CHECK(all.at(2)->b.in_doubt().empty());
+    CHECK(all.at(2)->a.state().cents + all.at(2)->b.state().cents == 20);
+}

@@ -231,6 +231,40 @@ TEST_CASE("transaction: a metric shows that the coordinator waits for disk space
     CHECK_THAT(metrics(), Catch::Contains("perdure_state_disk_full{name=\"other\"} 0\n"));
 }
 
+TEST_CASE("transaction: changes of one participant do not pile up at a full coordinator",
+          "[transaction][sim]")
+{
+    simulation::options small;
+    small.disk.capacity = 20'000'000;
+    bank city(small);
+    city.there.decides_alone = true;
+    auto& far = city.now()->far;
+    transaction_options o{.directory = "other"};
+    o.storage.log.segment_bytes = 65536;
+    basic_transactions<world> money(*city.here, o);
+    money.add("far", far);
+    money.async_open([](error_code ec, transaction_report const&) { CHECK(!ec); });
+    city.machines.run_for(1s);
+
+    auto& disk = city.machines.disk("bank");
+    disk.put("others", std::vector<std::byte>(small.disk.capacity - disk.taken()));
+    int committed = 0;
+    std::function<void()> next = [&] {
+        money.async_commit(std::to_string(committed), transaction_part(far, {}))(
+            [&](error_code ec, transaction_result const& r) {
+                if (!ec && r && ++committed != 13'000)
+                    next();
+            });
+    };
+    next();
+    city.machines.run_for(1s);
+    CHECK(committed >= 10'000);
+    CHECK(money.counters().running <= 10'001);
+    error_code ec;
+    simulation::disk_files(disk).remove("others", ec);
+    city.until([&] { return committed == 13'000 && city.there.made == 13'000; });
+}
+
 TEST_CASE("transaction: G1 and G2 who refuses or is silent stops it everywhere",
           "[transaction][sim]")
 {

@@ -91,11 +91,15 @@ struct decision_notes {
     {
         return log.coordinators_.contains(commit_log::restored_note());
     }
-    static bool precedes_restore(commit_log const& log, std::string_view key)
+    static bool precedes_restore(commit_log const& log, std::uint64_t life)
     {
         auto const note = log.coordinators_.find(commit_log::restored_note());
         return note != log.coordinators_.end() &&
-               log.birth(key).first <= (std::max)(note->second.life, note->second.fence);
+               life <= (std::max)(note->second.life, note->second.fence);
+    }
+    static bool precedes_restore(commit_log const& log, std::string_view key)
+    {
+        return precedes_restore(log, log.birth(key).first);
     }
 
     /// As commit_log::key, with the evidence that is_lost() needs.

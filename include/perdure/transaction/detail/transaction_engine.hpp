@@ -93,7 +93,11 @@ public:
     {
         if (!life_.is(phase::open))
             return who->complete_all(errc::closed, {});
-        commits_->commit(std::move(id), std::move(parts), who);
+        if (!commits_->needs_new_life())
+            return commits_->commit(std::move(id), std::move(parts), who);
+        held_.push_back({std::move(id), std::move(parts), who});
+        if (held_.size() == 1)
+            begin_new_life();
     }
 
     void settle(waiting<transaction_report> const& who)
@@ -164,6 +168,18 @@ public:
     transaction_counters counters() const noexcept { return commits_->counters(); }
 
 private:
+    struct held_call {
+        std::string id;
+        std::vector<transaction_part> parts;
+        waiting<transaction_result> who;
+    };
+
+    decision_notes::start draw_start(std::uint64_t life)
+    {
+        // Eight digits keep keys short enough for PostgreSQL.
+        return {life, world_.entropy() % 100'000'000};
+    }
+
     void begin()
     {
         if (must_note_restore_)
@@ -176,8 +192,7 @@ private:
     }
     void record_start(std::uint64_t life)
     {
-        // Eight digits keep keys short enough for PostgreSQL.
-        decision_notes::start const s{life, world_.entropy() % 100'000'000};
+        auto const s = draw_start(life);
         write_while_opening(decision_notes::started(log_->decisions(), s, name_),
                             [this, s](std::uint64_t) {
                                 life_.opened();
@@ -200,6 +215,36 @@ private:
                 return self->give_up_opening(ec);
             next(a.life);
         });
+    }
+
+    /// After an error, the next call tries again.
+    void begin_new_life()
+    {
+        log_->write({commit_command::kind::begin, name_, {}, 0},
+                    [self = shared_from_this()](error_code ec, commit_answer const& a) {
+                        if (ec || !self->life_.is(phase::open))
+                            return self->release_held(ec);
+                        self->record_new_life(self->draw_start(a.life));
+                    });
+    }
+    void record_new_life(decision_notes::start s)
+    {
+        log_->write(decision_notes::started(log_->decisions(), s, name_),
+                    [self = shared_from_this(), s](error_code ec, commit_answer const&) {
+                        if (!ec)
+                            self->commits_->set_life(s);
+                        self->release_held(ec);
+                    });
+    }
+    void release_held(error_code ec)
+    {
+        if (ec == errc::result_forgotten) // That would say that the transaction has taken effect.
+            ec = {};
+        for (auto& c : std::exchange(held_, {}))
+            if (ec)
+                c.who->complete_all(ec, {});
+            else
+                commit(std::move(c.id), std::move(c.parts), c.who);
     }
 
     void give_up_opening(error_code why)
@@ -232,6 +277,7 @@ private:
     bool must_note_restore_;
     std::shared_ptr<participant_links> participants_;
     std::shared_ptr<two_phase_commit> commits_;
+    std::vector<held_call> held_; // They wait for a new life.
     waiting<transaction_report> opener_;
     waiter_queue<void(error_code)> closers_;
     durable_report opened_{};

@@ -84,6 +84,14 @@ public:
         settler_->start(log);
     }
 
+    /// Whether another member has declared a restore since this life began. Members that find its
+    /// tries then take them for lost.
+    bool needs_new_life() const
+    {
+        return decision_notes::precedes_restore(decisions(), start_.life);
+    }
+    void set_life(decision_notes::start s) noexcept { start_ = s; }
+
     void stop(error_code why)
     {
         log_ = nullptr;
@@ -161,6 +169,10 @@ public:
     }
 
 private:
+    /// Beyond this, callers of one-phase commits wait for the log too, so that tries do not pile up
+    /// while its disk is full or stalls.
+    static constexpr std::size_t early_answers_max = 10'000;
+
     struct call {
         std::vector<transaction_part> parts;
         waiting<transaction_result> who;
@@ -476,7 +488,8 @@ private:
         BOOST_ASSERT(t->votes.unanimous());
         if (commit_log::is_single(t->key)) { // The change is made. The rest only remembers the id.
             t->result.committed = true;
-            t->who->complete_all({}, t->result);
+            if (running_.size() <= early_answers_max)
+                t->who->complete_all({}, t->result);
         }
         if (!t->votes.prepared().empty())
             return write(t, {commit_command::kind::commit, t->key, t->votes.prepared(), t->began});
