@@ -81,23 +81,60 @@ struct open_file {
     typename Files::file file;
 };
 
-/// Opens the newest snapshot of a directory, and all packs, because it may need any of them.
+/// Opens the packs that a snapshot needs, and then the snapshot as the last file. A missing pack
+/// gives `truncated`.
+template <class Files>
+std::vector<open_file<Files>> open_snapshot(Files& files, std::string const& directory,
+                                            std::uint64_t id, error_code& ec)
+{
+    auto const open = [&](snapshot_file f) {
+        auto file = files.open(directory + '/' + name_of(f), open_mode::read, ec);
+        f.size = ec ? 0 : file.size(ec);
+        return open_file<Files>{f, std::move(file)};
+    };
+    auto snapshot = open({id});
+    auto const frame = ec ? snapshot_frame() : read_frame(snapshot.file, snapshot.of.size, ec);
+    std::vector<open_file<Files>> all;
+    for (auto const& c : frame.chunks) {
+        auto const has_chunk = [&](auto const& f) { return f.of.id == c.pack; };
+        if (ec || c.pack == 0 || std::any_of(all.rbegin(), all.rend(), has_chunk))
+            continue;
+        all.push_back(open({c.pack, true}));
+        if (ec == boost::system::errc::no_such_file_or_directory)
+            ec = errc::truncated;
+    }
+    all.push_back(std::move(snapshot));
+    return all;
+}
+
+/// The same for the newest snapshot of a directory. Empty if there is none.
 template <class Files>
 std::vector<open_file<Files>> open_newest(Files& files, std::string const& directory,
                                           error_code& ec)
 {
-    std::vector<open_file<Files>> all;
-    for (auto const& f : snapshots_in(files, directory)) {
+    std::uint64_t newest = 0;
+    for (auto const& f : snapshots_in(files, directory))
         if (!f.pack)
-            std::erase_if(all, [](auto const& o) { return !o.of.pack; });
-        all.push_back({f, files.open(directory + '/' + name_of(f), open_mode::read, ec)});
-        if (ec)
-            break;
-    }
-    return all;
+            newest = (std::max)(newest, f.id);
+    if (newest == 0)
+        return {};
+    return open_snapshot(files, directory, newest, ec);
 }
 
-/// Verifies the snapshot among the files of open_newest(), with its chunks in packs.
+/// Reads a part of an open file. The result is shorter only at the file's end.
+template <class Files>
+std::vector<std::byte> read_part(open_file<Files>& f, std::uint64_t offset, std::size_t bytes_max,
+                                 error_code& ec)
+{
+    auto const rest = f.of.size - (std::min)(f.of.size, offset);
+    std::vector<std::byte> bytes(
+        static_cast<std::size_t>((std::min<std::uint64_t>)(bytes_max, rest)));
+    if (!bytes.empty() && f.file.read_at(offset, bytes, ec) != bytes.size() && !ec)
+        ec = errc::truncated;
+    return ec ? std::vector<std::byte>() : std::move(bytes);
+}
+
+/// Verifies the snapshot among the files of open_snapshot(), with its chunks in packs.
 template <class Files>
 void verify(std::vector<open_file<Files>>& all, error_code& ec)
 {

@@ -16,7 +16,6 @@
 #include <perdure/world/detail/driver.hpp>
 #include <perdure/world/detail/waiter.hpp>
 
-#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -64,11 +63,8 @@ public:
         auto const bytes = std::make_shared<std::vector<std::byte>>();
         file_job(
             [files = files_, bytes, what](any_files&, error_code& ec) {
-                auto& f = (*files)[what.file];
-                bytes->resize(static_cast<std::size_t>(std::min<std::uint64_t>(
-                    part_bytes, f.of.size - (std::min)(f.of.size, what.offset))));
-                if (f.file.read_at(what.offset, *bytes, ec) != bytes->size() && !ec)
-                    ec = errc::truncated;
+                *bytes =
+                    snapshot_files::read_part((*files)[what.file], what.offset, part_bytes, ec);
             },
             [this, bytes, what, on_part = std::move(on_part)](error_code ec) {
                 if (ec)

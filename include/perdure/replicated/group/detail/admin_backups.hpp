@@ -30,7 +30,6 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
-#include <map>
 #include <memory>
 #include <string>
 #include <utility>
@@ -70,18 +69,15 @@ public:
     {
         auto const found = held_.find(caller);
         auto const held = found == held_.end() ? nullptr : found->second;
-        if (!held || !held->files.contains({r.file, r.is_pack}))
+        auto* const file = held ? held->find(r.file, r.is_pack) : nullptr;
+        if (file == nullptr)
             return done(explained(asio::error::invalid_argument,
                                   "it no longer holds the files of this backup; begin again"),
                         {});
         held->used = world_.now_with_suspend();
         world_.file_job(
-            [held, r](any_files&, error_code& ec) {
-                auto& file = held->files.at({r.file, r.is_pack});
-                std::vector<std::byte> bytes(r.offset < file.size(ec) ? snapshot_part_bytes : 0);
-                if (!ec && !bytes.empty())
-                    bytes.resize(file.read_at(r.offset, bytes, ec));
-                return ec ? std::vector<std::byte>() : bytes;
+            [held, file, offset = r.offset](any_files&, error_code& ec) {
+                return snapshot_files::read_part(*file, offset, snapshot_part_bytes, ec);
             },
             done);
     }
@@ -97,8 +93,16 @@ private:
     static constexpr std::chrono::minutes unused_max{2};
 
     struct held_files {
-        std::map<std::pair<std::uint64_t, bool>, any_files::file> files; ///< By id and is_pack.
+        std::vector<snapshot_files::open_file<any_files>> files;
         time_point used{};
+
+        snapshot_files::open_file<any_files>* find(std::uint64_t id, bool is_pack)
+        {
+            for (auto& f : files)
+                if (f.of.id == id && f.of.pack == is_pack)
+                    return &f;
+            return nullptr;
+        }
     };
 
     void save(member_id caller, reply const& done)
@@ -110,8 +114,8 @@ private:
         auto m = state->manifest();
         m.log = log->id();
         auto saved = [self = shared_from_this(), caller, done, m = manifest_format::encode(m),
-                      directory = state->directory() + "/snapshots/"](error_code ec,
-                                                                      snapshot_info const& info) {
+                      directory = state->directory() + "/snapshots"](error_code ec,
+                                                                     snapshot_info const& info) {
             if (ec)
                 return done(ec, {});
             self->hold(caller, directory, info.id, {.last = info.position, .manifest = m}, done);
@@ -127,18 +131,9 @@ private:
         world_.file_job(
             [held, directory, snapshot, header](any_files& files, error_code& ec) {
                 auto list = header;
-                auto const open = [&](std::uint64_t id, bool is_pack) -> any_files::file& {
-                    auto& file = held->files[{id, is_pack}];
-                    file = files.open(directory + snapshot_files::name_of({id, is_pack}),
-                                      open_mode::read, ec);
-                    list.files.insert(list.files.begin(), {id, is_pack, ec ? 0 : file.size(ec)});
-                    return file;
-                };
-                auto& file = open(snapshot, false);
-                auto const frame = ec ? snapshot_frame() : read_frame(file, list.files[0].size, ec);
-                for (auto const& c : frame.chunks)
-                    if (!ec && c.pack != 0 && !held->files.contains({c.pack, true}))
-                        open(c.pack, true);
+                held->files = snapshot_files::open_snapshot(files, directory, snapshot, ec);
+                for (auto const& f : held->files)
+                    list.files.push_back({f.of.id, f.of.pack, f.of.size});
                 return encode(list);
             },
             [self = shared_from_this(), caller, held, done](error_code ec,
