@@ -541,7 +541,8 @@ TEST_CASE("incidents: a date may begin with a short year", "[availability]")
 {
     for (std::string const rows : {"26/11/03 14:05,5\n", "26/11/21 14:05,5\n26/11/24 14:05,5\n"}) {
         CAPTURE(rows);
-        CHECK(no_list("start,minutes\n" + rows).find("may have the year first") != std::string::npos);
+        CHECK(no_list("start,minutes\n" + rows).find("may have the year first") !=
+              std::string::npos);
         CHECK_NOTHROW(tool::read_incidents("start,minutes\n" + rows, tool::date_order::day_first));
     }
     CHECK(november("start,minutes\n24/11/26 14:05,5\n").down == 5min);
@@ -552,7 +553,8 @@ TEST_CASE("incidents: a date may begin with a short year", "[availability]")
 TEST_CASE("incidents: days, hours and minutes are not taken for h:mm:ss", "[availability]")
 {
     for (std::string const title : {"Duration (d:hh:mm)", "Downtime [Days:Hours:Minutes]"}) {
-        CHECK(no_list("start," + title + "\n2026-11-03 14:05,0:01:30\n").starts_with("line 2: '0:01:30'"));
+        CHECK(no_list("start," + title + "\n2026-11-03 14:05,0:01:30\n")
+                  .starts_with("line 2: '0:01:30'"));
     }
     CHECK(november("start,Duration (hh:mm:ss)\n2026-11-03 14:05,0:01:30\n").down == 90s);
 }
@@ -565,7 +567,10 @@ TEST_CASE("incidents: the status of a maintenance window", "[availability]")
             .incidents.size();
     };
     CHECK(windows("OK", "completed") == 2);
-    CHECK(message_of<tool::text_error>([&] { (void)windows("completed", "Cancelled"); })
-              .starts_with("line 3: 'Cancelled'"));
-    CHECK(message_of<tool::text_error>([&] { (void)windows("Down", "Up"); }).starts_with("line 3: 'Up'"));
+    CHECK(message_of<tool::text_error>([&] {
+              (void)windows("completed", "Cancelled");
+          }).starts_with("line 3: 'Cancelled'"));
+    CHECK(message_of<tool::text_error>([&] {
+              (void)windows("Down", "Up");
+          }).starts_with("line 3: 'Up'"));
 }

@@ -208,7 +208,8 @@ TEST_CASE("work: a node that restarts and sends no progress has no status", "[de
     CHECK(n.monitor.status(3));
 }
 
-TEST_CASE("work: a replaced process that still runs does not hide its successor", "[detector][core]")
+TEST_CASE("work: a replaced process that still runs does not hide its successor",
+          "[detector][core]")
 {
     work_monitor work;
     std::vector<work_status> changes;
@@ -218,7 +219,8 @@ TEST_CASE("work: a replaced process that still runs does not hide its successor"
         if (auto const e = work.hear(h, time_point(std::chrono::seconds(slot))))
             changes.push_back(e->status);
     };
-    auto const replaced = GENERATE(std::optional(work_progress{7, 0}), std::optional<work_progress>());
+    auto const replaced =
+        GENERATE(std::optional(work_progress{7, 0}), std::optional<work_progress>());
     for (; slot != 20; ++slot) {
         hear(2, work_progress{3, 5});
         hear(1, replaced);

@@ -35,7 +35,8 @@ void back_up(test::http_object_server const& server, std::string const& prefix, 
     perdure::durable_options o;
     o.directory = (root / ("for-s3-" + std::to_string(n))).string();
     perdure::durable<counter, int> state(io, o);
-    perdure::backup copy(io, state, storage(server, prefix), {.every = std::chrono::milliseconds(1)});
+    perdure::backup copy(io, state, storage(server, prefix),
+                         {.every = std::chrono::milliseconds(1)});
     auto const work = [&]() -> asio::awaitable<void> {
         co_await state.async_open();
         co_await copy.async_open();

@@ -236,8 +236,9 @@ private:
         } else if (!length.empty()) {
             if (length.find(':') != std::string_view::npos &&
                 columns_.titles[columns_.duration].begins_with_days()) {
-                throw text_error(x.line, place(row, columns_.duration) +
-                                             " is no h:mm:ss; write 1 d 2 h 30 min, or add the end");
+                throw text_error(x.line,
+                                 place(row, columns_.duration) +
+                                     " is no h:mm:ss; write 1 d 2 h 30 min, or add the end");
             }
             x.end = x.begin + read_length(length, columns_.unit, x.line);
         }

@@ -105,7 +105,8 @@ public:
         for (auto const& row : table.rows)
             for (std::size_t c = 0; c != table.columns.titles.size(); ++c) {
                 auto const cell = row.cell(c);
-                if (is_one_of(cell, {"cancelled", "canceled", "postponed", "rejected", "abgesagt"}) ||
+                if (is_one_of(cell,
+                              {"cancelled", "canceled", "postponed", "rejected", "abgesagt"}) ||
                     (all.is_log_ && c == all.status_ && !says_down(cell)))
                     throw text_error(row.line, in_quotes(cell) + " in the column " +
                                                    in_quotes(all.title(c)) +

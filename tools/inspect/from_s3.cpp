@@ -95,8 +95,9 @@ perdure::error_code restore_from_s3(arguments const& a, std::uint64_t last, outp
     for (auto const& name : done.damaged)
         losses.push_back(name + " is damaged and was left out");
     if (ec == perdure::errc::no_snapshot)
-        std::cerr << "perdure-inspect: 'perdure-ctl times' lists what the backup can restore; to go "
-                     "back before an earlier restore, name that history with --history\n";
+        std::cerr
+            << "perdure-inspect: 'perdure-ctl times' lists what the backup can restore; to go "
+               "back before an earlier restore, name that history with --history\n";
     if (!ec && done.records.last < last &&
         ends_before(from, to.packing, done.history, done.records.last + 1)) {
         if (auto const loss = lost_end(from, to.packing, done, url); !loss.empty())

@@ -59,7 +59,8 @@ struct places {
     bool lies_in(std::string const& directory) const
     {
         auto const real = [](std::string const& path) {
-            return std::filesystem::weakly_canonical(std::filesystem::absolute(path)).string() + '/';
+            return std::filesystem::weakly_canonical(std::filesystem::absolute(path)).string() +
+                   '/';
         };
         for (auto const& part : {log.value_or(""), snapshots.value_or(""), second,
                                  state ? state->root() : std::string()})

@@ -12,19 +12,18 @@
 #include <boost/asio/detached.hpp>
 #include <boost/asio/ip/tcp.hpp>
 #include <boost/asio/ip/v6_only.hpp>
+#include <boost/asio/read.hpp>
 #include <boost/asio/read_until.hpp>
 #include <boost/asio/steady_timer.hpp>
 #include <boost/asio/use_awaitable.hpp>
-#include <boost/asio/read.hpp>
 #include <boost/asio/write.hpp>
-
-#include <sys/resource.h>
 
 #include <algorithm>
 #include <chrono>
 #include <functional>
 #include <memory>
 #include <string>
+#include <sys/resource.h>
 #include <utility>
 
 namespace web {
@@ -65,7 +64,8 @@ public:
     {
         acceptor_.set_option(asio::socket_base::reuse_address(true));
         if (at.address().is_v6())
-            acceptor_.set_option(asio::ip::v6_only(false)); // Where it listens to all addresses, IPv4 is among them.
+            acceptor_.set_option(
+                asio::ip::v6_only(false)); // Where it listens to all addresses, IPv4 is among them.
         acceptor_.bind(at);
         acceptor_.listen();
     }
@@ -86,9 +86,11 @@ public:
     {
         while (acceptor_.is_open()) {
             if (under_way_ < connections_max_) {
-                auto [ec, socket] = co_await acceptor_.async_accept(asio::as_tuple(asio::use_awaitable));
+                auto [ec, socket] =
+                    co_await acceptor_.async_accept(asio::as_tuple(asio::use_awaitable));
                 if (!ec)
-                    asio::co_spawn(acceptor_.get_executor(), answer(std::move(socket)), asio::detached);
+                    asio::co_spawn(acceptor_.get_executor(), answer(std::move(socket)),
+                                   asio::detached);
                 if (!ec || !acceptor_.is_open())
                     continue;
             }
@@ -112,9 +114,9 @@ private:
                 held->close(ignored);
         });
         std::string text;
-        auto [ec, size] = co_await asio::async_read_until(socket, asio::dynamic_buffer(text, 8192),
-                                                          "\r\n\r\n",
-                                                          asio::as_tuple(asio::use_awaitable));
+        auto [ec, size] =
+            co_await asio::async_read_until(socket, asio::dynamic_buffer(text, 8192), "\r\n\r\n",
+                                            asio::as_tuple(asio::use_awaitable));
         response out{400, "bad request\n"};
         auto const line = text.substr(0, text.find("\r\n"));
         auto const first = line.find(' '), second = line.rfind(' ');
@@ -124,9 +126,10 @@ private:
             out = co_await handle_(std::move(in));
         }
         if (socket.is_open()) {
-            auto all = "HTTP/1.1 " + std::to_string(out.status) + (out.status < 300 ? " OK" : " No") +
-                              "\r\nContent-Type: " + out.type + "\r\nContent-Length: " +
-                              std::to_string(out.body.size()) + "\r\nConnection: close\r\n\r\n";
+            auto all = "HTTP/1.1 " + std::to_string(out.status) +
+                       (out.status < 300 ? " OK" : " No") + "\r\nContent-Type: " + out.type +
+                       "\r\nContent-Length: " + std::to_string(out.body.size()) +
+                       "\r\nConnection: close\r\n\r\n";
             if (!line.starts_with("HEAD "))
                 all += out.body;
             co_await asio::async_write(socket, asio::buffer(all),

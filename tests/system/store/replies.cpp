@@ -23,10 +23,9 @@ TEST_CASE("store: only an error without effect says that nothing was changed", "
 {
     for (error_code const ec : {errc::unavailable, errc::overloaded, errc::too_large, errc::closed})
         CHECK(error_of(ec).starts_with("-CLUSTERDOWN nothing was changed"));
-    for (auto const& ec :
-         std::vector<error_code>{errc::timed_out, errc::log_failed, errc::broken_invariant,
-                                 errc::apply_threw, boost::asio::error::operation_aborted,
-                                 make_error_code(boost::system::errc::io_error)})
+    for (auto const& ec : std::vector<error_code>{
+             errc::timed_out, errc::log_failed, errc::broken_invariant, errc::apply_threw,
+             boost::asio::error::operation_aborted, make_error_code(boost::system::errc::io_error)})
         CHECK(error_of(ec).starts_with("-UNKNOWN"));
 }
 
