@@ -5,6 +5,7 @@
 #include "support/temporary_directory.hpp"
 #include <perdure/simulation/crash_search.hpp>
 #include <perdure/simulation/disk_files.hpp>
+#include <perdure/snapshot/directory_backend.hpp>
 #include <perdure/snapshot/memory_backend.hpp>
 #include <perdure/snapshot/writer.hpp>
 #include <perdure/standby/detail/backup_contents.hpp>
@@ -435,6 +436,25 @@ TEST_CASE("backup: a failed restore leaves nothing behind", "[standby][sim]")
         CHECK(ec == errc::checksum_mismatch);
         CHECK(std::filesystem::is_empty(place.path()));
     }
+}
+
+TEST_CASE("backup: a restore does not take its own source for a leftover", "[standby][sim]")
+{
+    stepped s;
+    REQUIRE(!s.open());
+    s.work_with_snapshots(1);
+    REQUIRE(!s.back_up());
+    simulation::disk storage;
+    simulation::disk_files const files(storage);
+    for (auto const& [name, object] : s.stored->objects)
+        storage.put("copy.unfinished/" + name, *object.bytes);
+    directory_backend source(files, "copy.unfinished");
+    error_code ec;
+    restore_backup(source, "copy", {}, 7, ec, files);
+    CHECK(ec == boost::system::errc::file_exists);
+    ec = {};
+    CHECK(restore_backup(source, "other", {}, 7, ec, files).records.last == 2);
+    CHECK(!ec);
 }
 
 TEST_CASE("backup: encrypted records need their key, even after a merge", "[standby][sim]")

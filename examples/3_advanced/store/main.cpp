@@ -57,8 +57,8 @@ asio::awaitable<void> serve(store::node& node, std::size_t self)
             continue;
         }
         if (clients == clients_max) {
-            auto const refusal = store::redis::error("ERR max number of clients reached");
-            socket.write_some(asio::buffer(refusal), ec); // A new socket has room for it.
+            // A new socket has room for this text.
+            socket.write_some(asio::buffer(store::node::too_many_clients), ec);
             continue;
         }
         ++clients;

@@ -199,6 +199,9 @@ public:
             shared_.async_erase(key, perdure::coordination_command::any, std::move(ended));
     }
 
+    /// Greets a client, or another node, for which there is no room. None of its requests is read.
+    inline static std::string const too_many_clients = "-ERR max number of clients reached\r\n";
+
     /// Does the work that is due. Call it once a second.
     void look()
     {
@@ -206,7 +209,9 @@ public:
         for (auto const& [key, r] : remotes_)
             r->look();
         // Revisions start at 1, and each of the first nodes takes one. A partial list would misplace the shards.
-        if (hosts_.empty() || shared_.state().revision() <= first_hosts_.size())
+        bool const is_new =
+            std::ranges::all_of(parts_, [](part const& p) { return p.holders.empty(); });
+        if (hosts_.empty() || (is_new && shared_.state().revision() <= first_hosts_.size()))
             return begin();
         std::vector<member_id> nodes;
         nodes.reserve(hosts_.size());
@@ -484,8 +489,9 @@ private:
             r = std::make_shared<remote>(executor_, at.first, at.second);
         r->ask(*words, [this, s, tried, words, changes,
                         reply = std::move(reply)](remote::ending how, std::string text) {
-            bool const harmless = !changes || how == remote::ending::not_sent || text == away;
-            if (how == remote::ending::replied && text != away)
+            bool const is_refused = text == away || text == too_many_clients;
+            bool const harmless = !changes || how == remote::ending::not_sent || is_refused;
+            if (how == remote::ending::replied && !is_refused)
                 reply(std::move(text));
             else if (harmless)
                 pass_on(s, tried + 1, words, changes, reply);

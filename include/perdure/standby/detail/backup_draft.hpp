@@ -7,6 +7,7 @@
 #include <perdure/durable/detail/state_directory.hpp>
 #include <perdure/error.hpp>
 #include <perdure/wal/format.hpp>
+#include <perdure/world/detail/explained.hpp>
 #include <perdure/world/files.hpp>
 #include <perdure/world/posix_files.hpp>
 
@@ -68,6 +69,9 @@ public:
                         !files_.list(path_ + "/log", ec).empty();
         if (taken)
             ec = make_error_code(boost::system::errc::file_exists);
+        else if (!ec && !in_place_ && holds_backup(root()))
+            ec = explained(make_error_code(boost::system::errc::file_exists),
+                           "the copy would be made in " + root() + ", which holds a backup");
     }
 
     /// Makes the draft, or empties one that a crash has left. Call check() first.
@@ -153,6 +157,14 @@ private:
             return path_ + "/LOCK";
         return (layout_ == draft_layout::state ? state_directory(path_).log() : path_) + '/' +
                std::string(wal_format::lock_name);
+    }
+
+    /// Its snapshots have the same names as those that a crash leaves in a draft.
+    bool holds_backup(std::string const& directory) const
+    {
+        error_code ignored;
+        return std::ranges::any_of(files_.list(directory, ignored),
+                                   [](auto const& e) { return e.name.starts_with("owner-"); });
     }
 
     /// Whether a copy may have this entry in its root.
