@@ -15,6 +15,7 @@ struct saving_status {
     bool is_paused = false;
     bool lags = false; ///< The state has not applied all commands that the log has given it.
     bool is_overloaded = false; ///< So many commands wait that the log must take no more.
+    bool is_installing = false; ///< A fetched snapshot has not replaced the state yet.
 };
 
 } // namespace perdure::detail

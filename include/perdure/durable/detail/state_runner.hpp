@@ -481,15 +481,23 @@ private:
     }
     void install(durable_image&& image, position at) override
     {
+        auto const self = this->shared_from_this();
+        ++installations_;
         if (parts_.database) {
             saver_.state_replaced();
-            return parts_.database->install(std::move(image), at);
+            parts_.database->install(std::move(image), at);
+        } else {
+            images_.push_back({std::move(image), at});
+            core_.on_install();
         }
-        images_.push_back({std::move(image), at});
-        core_.on_install();
-        this->run();
+        then([this](error_code) { --installations_; });
     }
-    saving_status saving() const override { return saver_.status(); }
+    saving_status saving() const override
+    {
+        auto status = saver_.status();
+        status.is_installing = installations_ != 0;
+        return status;
+    }
     void save(bool may_be_ahead) override
     {
         if (core_.may_save())
@@ -758,6 +766,7 @@ private:
     command_callers callers_{executor_, core_};
     fifo<callback> reads_, flushes_, barriers_;
     fifo<fetched_image> images_;
+    std::size_t installations_ = 0; ///< Unfinished ones, including those of a database.
     waiter_queue<void(error_code, durable_report)> openers_{executor_};
     waiter_queue<void(error_code)> closers_{executor_};
 };

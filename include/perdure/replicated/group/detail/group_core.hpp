@@ -291,6 +291,8 @@ public:
     }
     /// An overloaded state gets no more entries. Their senders repeat them, as if they were lost.
     void on_state_load(bool is_overloaded) noexcept { is_state_overloaded_ = is_overloaded; }
+    /// No snapshot is fetched while another one waits for the state, because each is a whole state.
+    void on_installing(bool is_installing) noexcept { is_installing_ = is_installing; }
     /// The runner reports its reads of the log here.
     older_entries& older() noexcept { return older_; }
     /// The state reports the results of its commands here.
@@ -564,6 +566,8 @@ private:
             settings_.on_message(from);
         if (is_state_overloaded_ && entry_count(m) != 0)
             return;
+        if (is_installing_ && m.kind == message_kind::learned && m.snapshot != 0)
+            return;
         if (beginning_.begun())
             replica_.receive(std::move(m), now);
         else
@@ -611,6 +615,7 @@ private:
     bool has_keys_ = false; ///< A state takes commands with idempotency keys.
     bool has_stepped_ = false;
     bool is_state_overloaded_ = false;
+    bool is_installing_ = false;
     bool is_quiescent_ = false;
     bool closes_soon_ = false;
     bool has_left_ = false; ///< The effect `closes` was given out.
