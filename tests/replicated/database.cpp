@@ -27,6 +27,7 @@
 #include <optional>
 #include <sstream>
 #include <stdexcept>
+#include <thread>
 
 namespace {
 
@@ -150,6 +151,28 @@ auto frozen_ab(char const* name)
     return std::make_shared<perdure::detail::frozen_database>(
         perdure::embedded_database::frozen_copy(1, {name, 2, read}));
 }
+
+/// Notes removals and syncs. Its listings are sorted, so they begin with the hidden files.
+struct noting_files : perdure::posix_files<> {
+    std::vector<std::string>* calls = nullptr;
+
+    auto list(std::string const& path, error_code& ec)
+    {
+        auto all = posix_files::list(path, ec);
+        std::ranges::sort(all, {}, &perdure::directory_entry::name);
+        return all;
+    }
+    void remove(std::string const& path, error_code& ec)
+    {
+        calls->push_back("remove " + fs::path(path).filename().string());
+        posix_files::remove(path, ec);
+    }
+    void sync_directory(std::string const& path, error_code& ec)
+    {
+        calls->push_back("sync " + fs::path(path).filename().string());
+        posix_files::sync_directory(path, ec);
+    }
+};
 
 } // namespace
 
@@ -312,6 +335,20 @@ TEST_CASE("database: files that were put aside stay until a copy has replaced th
     CHECK((!has("aside/first") && has("aside/fetched") && has("aside/later/fourth")));
 }
 
+TEST_CASE("database: files that were put aside count as replaced until all of them are gone")
+{
+    temporary_directory const work;
+    std::vector<std::string> calls;
+    perdure::detail::database_files disk(perdure::any_files(noting_files{{}, &calls}), work / "a",
+                                         5);
+    fs::create_directories(work / "a/database/aside");
+    for (auto const* const name : {"new", "aside/.replaced", "aside/old"})
+        std::ofstream(work / "a/database/" + name) << 1;
+    disk.begin_replacing({}, true);
+    std::vector<std::string> const in_order{"remove old", "sync aside", "remove .replaced"};
+    CHECK(!std::ranges::search(calls, in_order).empty());
+}
+
 TEST_CASE("database: a group begins with an existing one, and a stuck member limits its backlog")
 {
     database_fixture f;
@@ -404,6 +441,26 @@ TEST_CASE("database: one command or query that hangs is a problem until it ends"
     o.storage.directory = f.directory / "b";
     perdure::durable<table, insert> single(f.io, o.storage, f.factory());
     check(single);
+}
+
+TEST_CASE("database: the destructor waits for one query, and not for those after it")
+{
+    database_fixture f;
+    REQUIRE(!f.open());
+    f.read(*f.state); // The opening's last job would split the queries.
+    constexpr int count = 3000;
+    std::atomic<int> begun = 0;
+    auto const slow = [&begun](table const&) {
+        std::this_thread::sleep_for(10ms);
+        return ++begun;
+    };
+    int answers = 0;
+    for (int i = 0; i != count; ++i)
+        f.state->async_query(slow, [&answers](error_code, int) { ++answers; });
+    f.run_until([&] { return begun > 1; }); // The first has a job to itself.
+    f.state.reset();
+    CHECK(begun < count);
+    f.run_until([&] { return answers == count; });
 }
 
 TEST_CASE("database: combinations that cannot keep their promise are refused")

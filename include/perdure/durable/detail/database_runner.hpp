@@ -572,7 +572,8 @@ private:
             if (running_.front().work) {
                 recovery_.finish();
                 for (auto const& t : running_)
-                    t.work();
+                    if (!is_abandoned_) // A destructor waits, and a job may have many queries.
+                        t.work();
                 database_.commit();
                 return {};
             }
