@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
 # Copyright (c) 2026 The perdure authors
 # SPDX-License-Identifier: BSL-1.0
-# mistakes.sh COMPILER INCLUDE_DIRECTORY: checks that the errors for mistakes.cpp are those in its comments, in their order.
+# mistakes.sh COMPILER INCLUDE_DIRECTORY NAME: checks that the errors for NAME.cpp are those in its comments, in their order.
 set -euo pipefail
-source=$(dirname "$0")/mistakes.cpp
+source=$(dirname "$0")/$3.cpp
 said=$(LC_ALL=C "$1" -std=c++20 -fsyntax-only -DMISTAKES -DPERDURE_SEPARATE_COMPILATION -I"$2" "$source" 2>&1) || true
 mapfile -t errors < <(grep ': error: ' <<<"$said")
 mapfile -t wanted < <(sed -n 's|.*// error: ||p' "$source")
