@@ -40,7 +40,26 @@ TEST_CASE("operation: every member refuses an impossible change, and names the r
     CHECK_THAT(reason(s.add(on, {4, s.address_of(3).address})),
                Catch::Contains("member 3 answers"));
     CHECK_THAT(reason(s.hand_over(on, 9)), Catch::Contains("member 9, which is not in the group"));
+    CHECK_THAT(reason(s.add(on, {4, std::string(251, 'x') + ":7000"})),
+               Catch::Contains("at most 255 bytes"));
+    auto const without_role = [&](auto done) { s[on].async_add_member(4, "four:1", {}, done); };
+    CHECK_THAT(reason(site::call(without_role)), Catch::Contains("role, which is 0"));
     CHECK(s[1].status().members.size() == 3);
+}
+
+TEST_CASE("operation: a member may get its vote before the call that adds it as joining ends")
+{
+    site s(3);
+    member_id const on = GENERATE(1U, 2U);
+    s.listed.push_back(s.address_of(4));
+    s.add_machine(4);
+    bool const is_slow = GENERATE(false, true);
+    if (is_slow) // The call waits for all voters that answer.
+        s.occupy_disk(3, 1'000, [] {});
+    s.result(site::call(
+        [&](auto done) { s[on].async_add_member(s.listed.back(), member_role::joining, done); }));
+    s.pass(2s);
+    CHECK(s.seen(1, 4).role == member_role::voter);
 }
 
 TEST_CASE("operation: a wiped member that reaches nobody does not deny that its group exists")

@@ -18,6 +18,7 @@ TEST_CASE("replica: members are added, and vote when they have caught up; others
     auto& core = g.core(leader);
     auto const time = [&] { return g.clock(g.at(leader)); };
     CHECK(g.core(g.follower()).add(4, "m4", time()) == change_outcome::not_leading);
+    CHECK(core.add(4, "m4", time(), {}) == change_outcome::refused); // No member could decode it.
     CHECK(core.add(4, "m4", time()) == change_outcome::begun);
     CHECK(core.add(5, "m5", time()) == change_outcome::under_way);
     CHECK(g.run(1s, [&] { return g.member(4); }));

@@ -84,6 +84,11 @@ struct configuration {
 
 namespace detail {
 
+constexpr bool is_known_role(member_role r) noexcept
+{
+    return r >= member_role::voter && r <= member_role::observer;
+}
+
 /// The number of voters for whose ids `counts` is true.
 template <class Predicate>
 std::size_t count_voters(configuration const& c, Predicate counts)
@@ -176,7 +181,7 @@ inline configuration decode_configuration(std::span<std::byte const> bytes, erro
         c.members.push_back(detail::get_fields<configured_member>(in));
         auto& m = c.members.back();
         m.address = in.sized_text(255);
-        valid &= m.id > before && m.role >= member_role::voter && m.role <= member_role::observer;
+        valid &= m.id > before && detail::is_known_role(m.role);
     }
     if (in.remaining() != 0) {
         auto const settings = in.sized_bytes(in.remaining());

@@ -305,7 +305,7 @@ public:
     change_outcome add(member_id id, std::string address, time_point now,
                        member_role role = member_role::voter)
     {
-        if (id == 0 || address.size() > 255)
+        if (id == 0 || address.size() > 255 || !is_known_role(role))
             return change_outcome::refused;
         auto next = with_member(applied_.members, id, std::move(address), role);
         auto promoted = next;

@@ -129,6 +129,14 @@ private:
         if (!request.address.empty() && !host_port().parse(request.address))
             return explained(asio::error::invalid_argument,
                              "a member's address, which must be host:port, such as 10.0.0.2:7001");
+        if (request.address.size() > 255)
+            return explained(asio::error::invalid_argument,
+                             "a member's address, which must have at most 255 bytes");
+        if (!is_known_role(request.role))
+            return explained(asio::error::invalid_argument,
+                             "a member's role, which is " +
+                                 std::to_string(static_cast<int>(request.role)) +
+                                 "; pass member_role::voter or member_role::observer");
         return {};
     }
 

@@ -146,6 +146,7 @@ private:
         bool is_sent = false;                  ///< The leader may have begun it.
         /// The configuration has shown it. A repetition could now undo a later change.
         bool has_begun = false;
+        bool lacked_vote = false;                    ///< Its member had no vote at the last step.
         std::vector<configured_member> proved_for{}; ///< The members of change_request::based_on.
     };
 
@@ -212,6 +213,8 @@ private:
             p.forwarded.request.based_on = configuration; // A probe changes only the index.
         if (is_current && !p.at_barrier)
             p.at_barrier = configuration;
+        if (is_current && request.role == member_role::joining)
+            follow_promotion(p);
         bool const is_fenced = configuration != p.at_barrier || !changes_members(request) ||
                                !leader_renews || p.has_begun;
         if (is_current && is_fenced && is_in_effect(request, now)) {
@@ -256,6 +259,15 @@ private:
         else if (!propose(attempt.request, now))
             return refusal_of(request);
         return std::nullopt;
+    }
+
+    /// A member that joins gets its vote by itself, which must not look like a later change.
+    void follow_promotion(pending& p) const
+    {
+        auto const* const m = replica_.members().find(p.forwarded.request.who);
+        bool const votes = m && m->role == member_role::voter;
+        if (std::exchange(p.lacked_vote, !votes) && votes)
+            p.forwarded.request.role = member_role::voter;
     }
 
     member_id unused_id() const
