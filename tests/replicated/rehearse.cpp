@@ -3,9 +3,11 @@
 
 #include "support/catch.hpp"
 #include "support/temporary_directory.hpp"
+#include <perdure/durable/detail/committed_log.hpp>
 #include <perdure/durable/durable.hpp>
 #include <perdure/replicated/rehearse.hpp>
 #include <perdure/replicated/replicated.hpp>
+#include <perdure/wal.hpp>
 
 #include <boost/asio/io_context.hpp>
 
@@ -254,6 +256,45 @@ TEST_CASE("rehearsal: what a member of a group has applied is applied again", "[
         CHECK(rehearsed(member, report) == old);
         CHECK(rehearsed(member, report, 7) != old);
     }
+}
+
+TEST_CASE("rehearsal: a group's restored backup is no member yet", "[replicated][asio]")
+{
+    temporary_directory const directory;
+    auto const member = directory / "member";
+    {
+        asio::io_context io;
+        wal log(io, {.directory = member + "/log"});
+        log.async_open([&](error_code ec, recovery_report const&) {
+            REQUIRE(!ec);
+            log.async_append(std::vector{detail::backup_end_tag},
+                             [](error_code failed, position) { CHECK(!failed); });
+        });
+        io.run();
+    }
+    std::ostringstream digests;
+    error_code refusal;
+    rehearse<stock, command>({.directory = member}, digests, refusal);
+    CHECK(refusal == errc::wrong_type);
+    CHECK_THAT(refusal.what(), Catch::Contains("restored backup"));
+    CHECK(digests.str().empty());
+    {
+        asio::io_context io;
+        replicated<stock, command> state(io,
+                                         {.directory = member, .self = 1, .members = {{1, ""}}});
+        state.async_open([&](error_code ec, replicated_report const&) {
+            REQUIRE(!ec);
+            state.async_execute(receive{"glass", 1}, [&](error_code failed, long) {
+                CHECK(!failed);
+                state.async_close([](error_code) {});
+            });
+        });
+        io.run();
+    }
+    rehearsal_report report;
+    rehearsed(member, report);
+    CHECK(report.commands == 1);
+    CHECK(report.refused == 0);
 }
 
 TEST_CASE("rehearsal: a member of a shared log must be copied first", "[replicated][asio]")

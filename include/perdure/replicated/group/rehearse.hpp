@@ -11,6 +11,7 @@
 #include <perdure/bytes/crc32c.hpp>
 #include <perdure/durable/archive_command_codec.hpp>
 #include <perdure/durable/detail/applied_state.hpp>
+#include <perdure/durable/detail/committed_log.hpp>
 #include <perdure/durable/detail/durable_image.hpp>
 #include <perdure/durable/detail/durable_types_of.hpp>
 #include <perdure/durable/detail/state_directory.hpp>
@@ -272,6 +273,7 @@ inline rehearsal_report rehearse(durable_types const& types, durable_options opt
     closed_log_copy<posix_files<>> log({}, options.log, 0);
     log.open(ec);
     bool is_member = false; // The log has a group's entries, instead of commands.
+    bool is_restored = false;
     position first = 0;
     if (!ec)
         read_all(
@@ -280,9 +282,15 @@ inline rehearsal_report rehearse(durable_types const& types, durable_options opt
                 error_code other;
                 decode_log_record(record, other);
                 is_member = !other;
+                is_restored = !record.empty() &&
+                              (record[0] == backup_entry_tag || record[0] == backup_end_tag);
                 return first = at, false;
             },
             [] {}, ec);
+    if (is_restored)
+        ec = explained(errc::wrong_type,
+                       "a group's restored backup, on which no member has run yet; rehearse on "
+                       "the copy of a member that `perdure-inspect backup` makes");
     lone_member member;
     if (!ec && is_member) {
         read_all(
@@ -373,7 +381,8 @@ inline rehearsal_report rehearse(durable_types const& types, durable_options opt
  *                      only at the end. 1 takes long, and finds the first command that makes a
  *                      difference, whatever its result.
  *  @par Errors     no_such_file_or_directory, and the errors of opening a log. wrong_log: the
- *                  directory is no copy, and its records are in a shared_log.
+ *                  directory is no copy, and its records are in a shared_log. wrong_type: it is a
+ *                  group's restored backup, on which no member has run yet.
  *  @par Memory     the state; for a replicated one also the log.
  *  @par Blocks     until it is done.
  */
