@@ -7,6 +7,7 @@
 #include "support/catch.hpp"
 #include <perdure/replicated/group/detail/group_core.hpp>
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <utility>
@@ -190,6 +191,38 @@ TEST_CASE("group core: a member gets a sync under load, although its promises wa
     CHECK(progress_of(slow, leader).synced);
     g.run(5s);
     CHECK(progress_of(slow, leader).through == leader.core.consensus().log().length());
+}
+
+TEST_CASE("group core: a member that catches up holds a limited backlog for its disk",
+          "[replicated][core]")
+{
+    constexpr std::size_t size = 1000;
+    group g(false, 0, 1ms);
+    auto &leader = g.leader(), &slow = g.follower(), &third = g.at(slow.options.self % 3 + 1);
+    auto const &all = third.core.consensus().log(), &log = slow.core.consensus().log();
+    leader.core.older().enable();
+    slow.is_cut_off = true;
+    for (int i = 0; i != 1000; ++i, g.run(6ms))
+        for (int j = 0; j != 4; ++j)
+            REQUIRE(!g.propose(leader, size));
+    g.run(10ms);
+    slow.is_cut_off = false;
+    slow.sync_time = GENERATE(10ms, 60ms, 150ms, 250ms, 380ms); // A tick has 25 ms.
+    CAPTURE(slow.sync_time.count());
+    log_index most = 0;
+    for (int i = 0; i != 100'000 && log.chosen() != all.length(); ++i, g.run(1ms)) {
+        for (auto const& scan : std::exchange(leader.reads, {})) {
+            scan->found = all.entries(scan->next, scan->committed.last(), 500 * size);
+            scan->next += scan->found.size();
+            leader.core.older().on_read(*scan, {}, 0);
+        }
+        most = std::max(most, log.length() - std::min(log.length(), slow.core.stored()));
+    }
+    CHECK(log.chosen() == all.length());
+    auto const& o = slow.options.consensus;
+    CHECK(most * size > o.bytes_waiting_max);
+    // A promise acknowledges entries too, so it may fetch a second window.
+    CHECK(most * size <= o.bytes_waiting_max + 2 * o.messages_under_way * (o.message_bytes + size));
 }
 
 TEST_CASE("group core: only a leader that has dropped the entries raises a promise's commit index",
