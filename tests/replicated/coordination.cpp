@@ -461,6 +461,32 @@ TEST_CASE("coordination: whoever holds a lock stops, freezes or is cut off", "[r
     renewals_and_releases_outlast_outages(returning);
 }
 
+TEST_CASE("coordination: cancelled waits for a lock do not pile up", "[replicated][sim]")
+{
+    group g(11);
+    cancelled_waits_do_not_pile_up(g);
+}
+
+TEST_CASE("coordination: a late renewal does not bring back a lost lock", "[replicated][sim]")
+{
+    group g(12);
+    auto const lock = g.lock(1, "primary", 1500ms);
+    REQUIRE(g.ends(lock));
+    // The machine falls asleep when it has applied a renewal, and its handler is still queued.
+    REQUIRE(g.run_until(
+        [&] { return g.member_at(1)->state().leases().at(lock->value.epoch()).renewals == 1; },
+        1s));
+    g.machines.suspend("a");
+    g.run_for(1100ms);
+    g.machines.resume("a");
+    REQUIRE(!lock->value.held());
+
+    auto const again = g.lock(1, "primary"); // It would wait for its own process for ever.
+    CHECK(!g.run_until([&] { return lock->value.held(); }, 1s));
+    CHECK(g.ends(again));
+    CHECK(again->value.held());
+}
+
 TEST_CASE("coordination: watches end if the opening fails", "[replicated][sim]")
 {
     group g(1);

@@ -136,6 +136,30 @@ inline void renewals_and_releases_outlast_outages(machines_of_clients& g)
     CHECK(next->value.held());
 }
 
+/// A try-lock is a wait that its caller cancels. Each place in the queue would delay the next holder.
+inline void cancelled_waits_do_not_pile_up(machines_of_clients& g)
+{
+    auto const a = g.lock(1, "job", 1h);
+    REQUIRE(g.ends(a));
+    auto const b = g.lock(2, "job", 1h);
+    g.await_keys("job", 2);
+    for (int i = 0; i != 40; ++i) {
+        asio::cancellation_signal stop;
+        auto const tried = g.begin<coordination_lease>(2, [&](any_coordination& m, auto done) {
+            m.async_lock("job", 1h, asio::bind_cancellation_slot(stop.slot(), done));
+        });
+        g.run_for(100ms);
+        stop.emit(asio::cancellation_type::terminal);
+        REQUIRE(g.ends(tried));
+    }
+    auto const queue = g.watch(3, "job/", 0);
+    REQUIRE(g.ends(queue));
+    CHECK(queue->value.values.size() <= 8);
+    a->value = {};
+    REQUIRE(g.ends(b, g.soon));
+    CHECK(b->value.held());
+}
+
 /// How often it was taken.
 inline std::size_t a_lock_has_one_holder_whatever_happens(machines_of_clients& g,
                                                           std::uint64_t seed,

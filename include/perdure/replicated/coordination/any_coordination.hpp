@@ -160,8 +160,8 @@ public:
      *  @param time                      as async_lease
      *  @par Completion signature        void(error_code, coordination_lease)
      *  @par Errors                      invalid_argument: the name is empty.
-     *  @par Per-operation cancellation  terminal, partial, total: the wait ends, and the place in
-     *                                   the queue is given up.
+     *  @par Per-operation cancellation  terminal, partial, total: the wait ends. Its place in the
+     *                                   queue is given up later, at the latest when it is first.
      */
     template <
         asio::completion_token_for<void(error_code, coordination_lease)> Token = asio::deferred_t>

@@ -108,7 +108,7 @@ public:
     }
 
     /// Whether this process certainly still holds it, by this machine's clock. It may end right
-    /// afterwards.
+    /// afterwards. A lease that is lost never comes back.
     bool held() const { return lease_ && lease_->kept->held(); }
 
     /** The fencing token, which is larger than that of every earlier holder. 0 if the lease is

@@ -129,6 +129,7 @@ public:
     {
         if (auto const ec = check_lease_time(ttl))
             return caller->complete_all(ec, {});
+        drop_cancelled_waiters();
         coordination_command c;
         c.what = kind::grant;
         c.key = queue;
@@ -355,6 +356,23 @@ private:
         }
     }
 
+    /// Each place in a queue delays the next holder by a commit, so repeated attempts with a timeout
+    /// must not leave many. A pass waits until the waiters have doubled, which amortises its cost.
+    void drop_cancelled_waiters()
+    {
+        if (lock_waiters_.size() <= 2 * fewest_waiters_) {
+            fewest_waiters_ = (std::min)(fewest_waiters_, lock_waiters_.size());
+            return;
+        }
+        std::vector<std::shared_ptr<kept_lease>> dropped; // They end after the loop over the map.
+        std::erase_if(lock_waiters_, [&dropped](auto const& q) {
+            if (q.second.caller->empty())
+                dropped.push_back(q.second.lease);
+            return q.second.caller->empty();
+        });
+        fewest_waiters_ = lock_waiters_.size();
+    }
+
     static void mark_lost(kept_lease& l)
     {
         l.expires_at = (time_point::min)();
@@ -442,9 +460,12 @@ private:
             auto const l = own_lease(id);
             if (!l)
                 continue;
-            l->expires_at = r.ended.contains(id) ? (time_point::min)()
-                                                 : (std::max)(l->expires_at, requested_at + l->ttl);
-            if (r.ended.contains(id))
+            // A holder may have seen that its lease is over, and would never release it.
+            bool const is_lost =
+                r.ended.contains(id) || (!l->held() && !lock_waiters_.contains(id));
+            l->expires_at =
+                is_lost ? (time_point::min)() : (std::max)(l->expires_at, requested_at + l->ttl);
+            if (is_lost)
                 renewals_.set(id, requested_at);
             else if (lock_waiters_.contains(id))
                 grant_lock(l->queue); // It may have become first while its lease was overdue.
@@ -537,6 +558,7 @@ private:
     sparse_deadline_heap renewals_;                                 ///< When to renew them.
     sparse_deadline_heap releases_;                     ///< When to repeat failed releases.
     std::map<std::uint64_t, lock_waiter> lock_waiters_; ///< By the id of the lease.
+    std::size_t fewest_waiters_ = 0;                    ///< Since cancelled ones were dropped.
 
     std::uint64_t newest_lease_ = 0;                      ///< The highest id that expiry has seen.
     sparse_deadline_heap expiry_checks_;                  ///< When to check each lease next.
