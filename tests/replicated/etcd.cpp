@@ -149,6 +149,8 @@ TEST_CASE("etcd: options that cannot work are refused", "[replicated]")
     CHECK(refused({.members = {"https://10.0.0.1:2379"}}) % "'https://10.0.0.1:2379'");
     CHECK(refused({.silence_max = 0s}) % "silence_max is 0 ns");
     CHECK(refused({.patience = 25h}) % "or the longest duration");
+    CHECK(refused({.silence_max = (std::chrono::nanoseconds::max)(), .patience = 0s}) %
+          "patience is 0 ns");
     etcd(io, {.members = {"http://127.0.0.1:2379", "[::1]:2379", "etcd-1.example:2379"}});
 }
 
@@ -294,6 +296,15 @@ TEST_CASE("etcd: the cost of releasing many locks does not pile up", "[replicate
         CHECK(requests <= 2 * locks.size()); // A new connection also sends a probe.
         CHECK(g.ends(g.lock(2, "shard 29")));
     }
+    SECTION("a second close does not end the first one early")
+    {
+        bool closed = false;
+        g.close(1, [&](error_code) { closed = true; });
+        g.close(1, [](error_code) {});
+        REQUIRE(g.run_until([&] { return closed; }, 10s));
+        g.machines.crash("a");
+        CHECK(g.ends(g.lock(2, "shard 29")));
+    }
     SECTION("closing waits for a silent etcd once")
     {
         for (auto const* const server : {"d", "e", "f"})
@@ -301,6 +312,38 @@ TEST_CASE("etcd: the cost of releasing many locks does not pile up", "[replicate
         bool closed = false;
         g.close(1, [&](error_code) { closed = true; });
         CHECK(g.run_until([&] { return closed; }, 2 * etcd_options().patience));
+    }
+}
+
+TEST_CASE("etcd: cancelled waits do not pile up", "[replicated][sim]")
+{
+    group g(11);
+    SECTION("for a lock")
+    {
+        cancelled_waits_do_not_pile_up(g);
+    }
+    SECTION("for a change")
+    {
+        auto const seen = g.set(1, "settings/a", "1");
+        auto const stays = g.watch(1, "settings/", seen);
+        for (int i = 0; i != 40; ++i) {
+            asio::cancellation_signal stop;
+            auto const tried = g.begin<coordinated_values>(1, [&](any_coordination& m, auto done) {
+                m.async_watch("settings/", seen, asio::bind_cancellation_slot(stop.slot(), done));
+            });
+            g.run_for(100ms);
+            stop.emit(asio::cancellation_type::terminal);
+            REQUIRE(g.ends(tried));
+        }
+        // Each watch that is still connected reads the values after a change.
+        std::size_t requests = 0;
+        g.set(2, "other", "");
+        g.draw = [&](unsigned) { return ++requests, mishap::none; };
+        g.set(2, "settings/a", "2");
+        REQUIRE(g.ends(stays, g.soon));
+        CHECK(stays->value.values.at(0).value == "2");
+        g.run_for(1s);
+        CHECK(requests <= 20);
     }
 }
 

@@ -109,7 +109,7 @@ public:
     }
 
     /** Releases all leases, which others see at once, and ends waiting operations with
-     *  errc::closed.
+     *  errc::closed. If etcd does not answer, it still succeeds, and the leases expire.
      *
      *  @par Completion signature  void(error_code)
      */
@@ -160,8 +160,9 @@ private:
                     (o.silence_max <= o.patience || o.silence_max == no_limit),
                 "silence_max", o.silence_max,
                 "from 1 ms to `patience`, or the longest duration for no limit");
-        require(o.patience <= std::chrono::hours(24) || o.patience == no_limit, "patience",
-                o.patience, "at most a day, or the longest duration for no limit");
+        require(o.patience >= std::chrono::milliseconds(1) &&
+                    (o.patience <= std::chrono::hours(24) || o.patience == no_limit),
+                "patience", o.patience, "from 1 ms to a day, or the longest duration for no limit");
         return s;
     }
 

@@ -35,6 +35,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <exception>
+#include <functional>
 #include <list>
 #include <map>
 #include <memory>
@@ -128,7 +129,8 @@ public:
     /// Releases this process's leases, and ends all waiting operations.
     void close(waiting<> const& caller)
     {
-        stop(errc::closed);
+        if (!stopped_by_) // It would cancel an earlier close too.
+            stop(errc::closed);
         start(revoke_all(granted_),
               [caller](std::exception_ptr const&) { caller->complete_all({}); });
     }
@@ -309,17 +311,19 @@ private:
     }
 
     /// As etcd_gateway::next_event, but retries transient errors until `give_up` returns true.
+    /// @param retries  If false, it returns the first transient error.
     template <class GiveUp>
     asio::awaitable<etcd_response> next_event(json::object const& keys, std::uint64_t from,
                                               etcd_gateway::event_filter const& wanted,
-                                              GiveUp give_up)
+                                              GiveUp give_up, bool retries = true)
     {
+        std::function<bool()> const is_abandoned = give_up;
         for (bool refused = false;;) {
-            auto event = co_await etcd_.next_event(keys, from, wanted);
+            auto event = co_await etcd_.next_event(keys, from, wanted, is_abandoned);
             bool const was_refused =
                 std::exchange(refused, event.ec == boost::system::errc::permission_denied ||
                                            etcd_gateway::is_member_specific(event.ec));
-            if (event.ec == condition::transient ? give_up() : !refused || was_refused)
+            if (event.ec == condition::transient ? !retries || give_up() : !refused || was_refused)
                 co_return event;
             // The member may be partitioned or broken, or the token may have expired. The probe
             // finds a member that works, and renews the token.
@@ -503,8 +507,9 @@ private:
             json::object const before{{"key", to_base64(places.values[1].key)}};
             auto const is_new = changed_after(places.revision);
             // A watch can miss an erasure, so the queue is read again whenever one times out.
+            auto const give_up = [&] { return caller->empty(); };
             auto const event =
-                co_await next_event(before, places.revision + 1, is_new, [] { return true; });
+                co_await next_event(before, places.revision + 1, is_new, give_up, false);
             if (caller->empty())
                 co_return asio::error::operation_aborted;
             if (event.ec && event.ec != condition::transient)

@@ -145,9 +145,12 @@ public:
      *
      *  After a transient error, call it again; it then uses the next member. permission_denied may
      *  mean that the token has expired, which call() repairs.
+     *
+     *  @param is_abandoned  Once it returns true, the watch may time out early.
      */
     asio::awaitable<etcd_response> next_event(json::object const& keys, std::uint64_t from,
-                                              event_filter const& wanted)
+                                              event_filter const& wanted,
+                                              std::function<bool()> const& is_abandoned)
     {
         json::object request{{"create_request", keys}};
         request["create_request"].get_object()["start_revision"] = std::to_string(from);
@@ -168,6 +171,9 @@ public:
         bool const reached = !reply.ec;
         // A connection can die silently, so a watch times out, and the caller starts another.
         c->allow({.end = world_.now() + (std::min)(settings_.call_timeout, watch_timeout_max)});
+        end_abandoned_watches();
+        c->is_abandoned = is_abandoned;
+        watches_.push_back(c);
         while (!reply.ec && !find_event(c->answer(), wanted, reply)) {
             if (c->is_done())
                 on_stream_end(c->answer(), reply);
@@ -220,8 +226,9 @@ private:
         {
         }
         host_port to;
-        std::size_t address = 0; ///< Selects one of the addresses of its name.
-        bool is_ours = false;    ///< A response on it had our cluster id.
+        std::size_t address = 0;              ///< Selects one of the addresses of its name.
+        bool is_ours = false;                 ///< A response on it had our cluster id.
+        std::function<bool()> is_abandoned{}; ///< Only for a watch; see next_event().
     };
     using connection_ptr = std::shared_ptr<connection>;
 
@@ -246,6 +253,23 @@ private:
             return; // Another request has already moved on.
         ++turn_;
         idle_.clear();
+    }
+
+    /// Repeated waits with a timeout must not leave many connections, or places in a lock's queue.
+    /// A pass waits until the watches have doubled, which amortises its cost.
+    void end_abandoned_watches()
+    {
+        if (watches_.size() <= 2 * watches_kept_)
+            return;
+        std::erase_if(watches_, [this](auto const& weak) {
+            auto const c = weak.lock();
+            if (c && !c->is_abandoned())
+                return false;
+            if (c)
+                c->allow({.end = world_.now()});
+            return true;
+        });
+        watches_kept_ = watches_.size();
     }
 
     /// Compares the category by name, because the header that declares it needs OpenSSL.
@@ -441,6 +465,8 @@ private:
     std::size_t turn_ = 0;
     std::vector<connection_ptr> idle_; ///< Idle connections to that member.
     std::uint64_t cluster_ = 0;        ///< The cluster_id of the first response.
+    std::vector<std::weak_ptr<connection>> watches_;
+    std::size_t watches_kept_ = 0; ///< By the last pass of end_abandoned_watches().
     std::string token_;
     std::uint64_t sign_ins_ = 0;         ///< Includes those that etcd did not need.
     std::weak_ptr<bool> authenticating_; ///< Alive while a request authenticates.
