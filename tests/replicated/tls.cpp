@@ -418,6 +418,7 @@ TEST_CASE("tls: a renewed certificate needs no restart, and half a renewal chang
     CHECK(both.run_until([&] { return both.connected(); }));
     CHECK(own->renewal_error().empty());
     fs::remove(expired.key);
+    CHECK_THAT(own->renewal_error(), Catch::StartsWith("tls_files::key is '" + expired.key));
     CHECK(own->expires() > std::chrono::system_clock::now());
     CHECK(own->expires() <= std::chrono::system_clock::now() + 1h); // The authority ends first.
 }

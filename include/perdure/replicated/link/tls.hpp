@@ -159,7 +159,11 @@ private:
     void reload_if_changed()
     {
         renewal_error_.clear();
-        if (auto const now = stamps_of(files_); now && now != stamps_)
+        std::string missing;
+        auto const now = stamps_of(files_, &missing);
+        if (!now && stamps_)
+            renewal_error_ = std::move(missing);
+        if (now && now != stamps_)
             try {
                 context_ = load(files_, true);
                 stamps_ = now;
@@ -170,16 +174,22 @@ private:
     }
 
     /// Empty unless all are regular files, because reading a pipe again could block.
-    static std::optional<stamps> stamps_of(tls_files const& files)
+    /// @param why  is then set to a text that names the file
+    static std::optional<stamps> stamps_of(tls_files const& files, std::string* why = nullptr)
     {
         stamps all;
-        for (auto const* const name : {&files.certificate, &files.key, &files.authorities}) {
+        for (auto const& [field, name] :
+             {std::pair("certificate", &files.certificate), std::pair("key", &files.key),
+              std::pair("authorities", &files.authorities)}) {
             if (name->empty())
                 continue;
             std::error_code no_time, no_size;
             all.emplace_back(std::filesystem::last_write_time(*name, no_time),
                              std::filesystem::file_size(*name, no_size));
-            if (no_time || no_size)
+            auto const ec = no_time ? no_time : no_size;
+            if (ec && why)
+                *why = "tls_files::" + std::string(field) + " is '" + *name + "': " + ec.message();
+            if (ec)
                 return std::nullopt;
         }
         return all.empty() ? std::nullopt : std::optional(std::move(all));
