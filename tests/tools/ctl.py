@@ -158,6 +158,7 @@ def operate(group):
     eventually(f"{at} member remove 3", 0)
     expect(f"{at} can-stop 2 --wait", 0, "yes")
     eventually(f"{at} member update 4 --observer", 0, "is an observer")
+    eventually(f"{at} member update 4 {group.address[2]}", 1, "member 2 answers at")
     assert members(at)[4]["role"] == "observer"
     eventually(f"{at} hand-over 4", 1, "has no vote")
     expect(f"{at} member update 4 --voter", 0, "is a voter")

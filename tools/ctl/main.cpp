@@ -177,6 +177,12 @@ private:
         auto const role = arguments_.observer ? member_role::observer
                           : arguments_.voter  ? member_role::voter
                                               : wanted_role(m);
+        // The group cannot refuse this, because two members may have swapped their addresses.
+        for (auto const& other : session_.group().members)
+            if (auto const& c = session_.at(other.id);
+                other.id != m.id && c.report && c.address == arguments_.address)
+                throw failure(exit_code::no, member_name(other.id) + " answers at " + c.address +
+                                                 "; give each member its own address");
         return put(arguments_.address.empty() ? m.address : arguments_.address, role);
     }
     std::string put(std::string const& address, member_role role)
