@@ -172,8 +172,8 @@ public:
         // A connection can die silently, so a watch times out, and the caller starts another.
         c->allow({.end = world_.now() + (std::min)(settings_.call_timeout, watch_timeout_max)});
         end_abandoned_watches();
-        c->is_abandoned = is_abandoned;
-        watches_.push_back(c);
+        auto const running = std::make_shared<running_watch>(running_watch{c, is_abandoned});
+        watches_.push_back(running);
         while (!reply.ec && !find_event(c->answer(), wanted, reply)) {
             if (c->is_done())
                 on_stream_end(c->answer(), reply);
@@ -226,11 +226,16 @@ private:
         {
         }
         host_port to;
-        std::size_t address = 0;              ///< Selects one of the addresses of its name.
-        bool is_ours = false;                 ///< A response on it had our cluster id.
-        std::function<bool()> is_abandoned{}; ///< Only for a watch; see next_event().
+        std::size_t address = 0; ///< Selects one of the addresses of its name.
+        bool is_ours = false;    ///< A response on it had our cluster id.
     };
     using connection_ptr = std::shared_ptr<connection>;
+
+    /// Only the coroutine of next_event() owns it, because the function refers to its caller.
+    struct running_watch {
+        connection_ptr on;
+        std::function<bool()> is_abandoned;
+    };
 
     connection_ptr connection_for(std::size_t turn) const
     {
@@ -262,11 +267,11 @@ private:
         if (watches_.size() <= 2 * watches_kept_)
             return;
         std::erase_if(watches_, [this](auto const& weak) {
-            auto const c = weak.lock();
-            if (c && !c->is_abandoned())
+            auto const w = weak.lock();
+            if (w && !w->is_abandoned())
                 return false;
-            if (c)
-                c->allow({.end = world_.now()});
+            if (w)
+                w->on->allow({.end = world_.now()});
             return true;
         });
         watches_kept_ = watches_.size();
@@ -465,7 +470,7 @@ private:
     std::size_t turn_ = 0;
     std::vector<connection_ptr> idle_; ///< Idle connections to that member.
     std::uint64_t cluster_ = 0;        ///< The cluster_id of the first response.
-    std::vector<std::weak_ptr<connection>> watches_;
+    std::vector<std::weak_ptr<running_watch>> watches_;
     std::size_t watches_kept_ = 0; ///< By the last pass of end_abandoned_watches().
     std::string token_;
     std::uint64_t sign_ins_ = 0;         ///< Includes those that etcd did not need.
