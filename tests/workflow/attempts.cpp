@@ -9,6 +9,7 @@
 
 #include <boost/asio/awaitable.hpp>
 
+#include <algorithm>
 #include <chrono>
 #include <functional>
 #include <optional>
@@ -641,4 +642,136 @@ TEST_CASE("workflow: a former leader frees its timers in slices", "[workflow]")
         timers.free_some(budget);
     }
     CHECK(slices == 4);
+}
+
+namespace {
+
+/// Its first attempt fails at once, and later ones take some time.
+asio::awaitable<void> book(step_info info, bool succeeds)
+{
+    if (did(info) != 1) {
+        co_await pause(5ms);
+        if (succeeds)
+            co_return;
+    }
+    throw std::runtime_error("busy");
+}
+asio::awaitable<void> cancel_booking(step_info info)
+{
+    co_await pause(100ms);
+    did(info);
+}
+workflow<void> booking(steps& run, bool succeeds)
+{
+    auto const booked = run("book", book, succeeds).undo("cancel booking", cancel_booking);
+    booked.retry({.attempts = 99, .backoff = {.first = 1ms}});
+    try {
+        co_await booked;
+    } catch (step_failed const&) { // It fails or waits, whatever has become of the step.
+    }
+    if (!succeeds)
+        co_await run.signal<int>("never");
+    throw std::runtime_error("sold out");
+}
+
+} // namespace
+
+TEST_CASE("workflow: the record of an attempt follows the decision to give its step up",
+          "[workflow][sim]")
+{
+    bool const succeeds = GENERATE(false, true);
+    shop s([](sim_workflows& f) { f.add("booking", 1, booking); });
+    for (int moment = 0; moment != 60; ++moment) {
+        CAPTURE(succeeds, moment);
+        auto const id = std::to_string(moment);
+        s.events.clear();
+        s.now()->async_start(id, booking, succeeds)(ignore);
+        s.until([&] { return out->effects[id + "/book/0"] == 2; });
+        s.machines.run_for(moment * 100us);
+        s.now()->async_give_up(id, "book", ignore);
+        s.machines.run_for(1s);
+        if (succeeds) {
+            bool const is_booked = std::ranges::any_of(s.events, [](workflow_event const& e) {
+                return e.kind == workflow_event_kind::step_succeeded;
+            });
+            CHECK(s.result(id).error() == "sold out");
+            CHECK(out->effects.contains(id + "/cancel booking/0") == is_booked);
+        } else {
+            CHECK(s.now()->list_from(id, 1).at(0).failing.empty());
+            std::optional<bool> found;
+            s.now()->async_give_up(id, "book", [&](error_code, bool b) { found = b; });
+            s.until([&] { return found.has_value(); });
+            CHECK(!*found);
+        }
+    }
+}
+
+namespace {
+
+workflow<void> sleeper(steps& run)
+{
+    co_await run.sleep(10h);
+}
+
+} // namespace
+
+TEST_CASE("workflow: a sleep keeps its length if a wrong clock is corrected", "[workflow][sim]")
+{
+    auto const error = GENERATE(3h, -3h);
+    CAPTURE(error.count());
+    shop s([](sim_workflows& f) { f.add("sleeper", 1, sleeper); });
+    s.machines.run_for(4h);
+    for (auto const* const id : {"before", "replayed"})
+        s.now()->async_start(id, sleeper)(ignore);
+    s.machines.run_for(1s);
+    s.clock_ahead = error;
+    s.now()->async_start("meanwhile", sleeper)(ignore);
+    s.now()->async_signal("replayed", "unused", 0, ignore);
+    s.machines.run_for(5min);
+    s.clock_ahead = 0h;
+    s.machines.run_for(9h + 50min);
+    CHECK(s.now()->list().size() == 3);
+    s.machines.run_for(10min);
+    CHECK(s.now()->list().empty());
+}
+
+namespace {
+
+workflow<int> first_of_none(steps& run)
+{
+    auto const rest = run.sleep(1min);
+    std::vector<step<int>> const none;
+    try {
+        co_await run.first(none);
+    } catch (workflow_cancelled const&) { // Journals of older releases continue here.
+    }
+    co_await rest;
+    co_await run("clean up", [](step_info const& info) { did(info); });
+    co_return co_await run.signal<int>("end");
+}
+
+} // namespace
+
+TEST_CASE("workflow: a wait for the first of no steps is parked until it is cancelled",
+          "[workflow][sim]")
+{
+    shop s([](sim_workflows& f) { f.add("none", 1, first_of_none); });
+    s.now()->async_start("1", first_of_none)(ignore);
+    s.machines.run_for(2min);
+    if (GENERATE(false, true)) {
+        s.crash();
+        CHECK(s.report.parked.size() == 1);
+    }
+    CHECK(s.now()->list().at(0).parked ==
+          "run.first got no steps, so it cannot end; pass at least one, or cancel the workflow");
+    bool is_in_time = false;
+    s.now()->async_cancel("1", [&](error_code, bool b) { is_in_time = b; });
+    s.machines.run_for(1s);
+    CHECK(is_in_time);
+    CHECK(out->order.size() == 1);
+    s.crash();
+    CHECK(s.report.parked.empty());
+    s.now()->async_signal("1", "end", 7, ignore);
+    CHECK(s.result("1").get<int>() == 7);
+    CHECK(out->order.size() == 1);
 }

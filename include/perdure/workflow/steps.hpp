@@ -346,7 +346,7 @@ public:
                 })};
     }
 
-    /// Waits for the first of several steps. Pass at least one.
+    /// Waits for the first of several steps. Without any, the workflow is parked until it is cancelled.
     template <class... T>
     first_step first(step<T> const&... all)
     {

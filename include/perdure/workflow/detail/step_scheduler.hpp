@@ -16,7 +16,9 @@
 #include <chrono>
 #include <cstdint>
 #include <memory>
+#include <set>
 #include <string>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -241,6 +243,9 @@ protected:
     workflow_effects out_;
     workflow_timers timers_;
     attempt_table attempts_{journals_, out_, stop_timeout_};
+    /// The id, name and number of each retried step whose success is on its way to the journal. An
+    /// operator may give the step up meanwhile, but its workflow must stay to undo it.
+    std::set<std::tuple<std::string, std::string, std::uint32_t>> late_successes_;
 
 private:
     /// Null if the journal knows of no attempt that has begun.
@@ -327,6 +332,8 @@ private:
     void write_change(workflow_run const& run, asked_step& s)
     {
         s.phase = step_phase::recording;
+        if (attempts_of(run, s))
+            late_successes_.emplace(run.id(), *s.name, s.number);
         auto started = observer_.prepare(run, epoch_, s, attempt_number(run, s));
         out_.report(started, event::step_started);
         auto& c = out_.write(

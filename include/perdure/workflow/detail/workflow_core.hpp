@@ -162,6 +162,8 @@ public:
         a->has_outcome = true;
         out_.report(a->event, e.failed ? event::step_failed : event::step_succeeded, e.error);
         e.time = now_.wall;
+        if (is_current && !e.failed && handle && handle->number > 1)
+            late_successes_.emplace(a->of.id, a->of.name, a->of.number);
         if (is_current)
             conclude(*w->run, *s, key, *a, how, std::move(e));
         else if (a->once == attempt_table::marker::written && !a->is_abandoned)
@@ -191,6 +193,7 @@ public:
 
     void on_written(write_ticket const& t, error_code const& ec, bool is_taken)
     {
+        forget_late_success(t);
         if (t.why == purpose::result && t.attempt == 0 && !ec)
             return; // read_changes() finds the entry.
         attempt_key const key{t.of.id, t.attempt};
@@ -225,6 +228,7 @@ public:
     /// A kept state has thrown at the change of a step, without an effect.
     void on_refused(write_ticket const& t, std::string const& error)
     {
+        forget_late_success(t);
         out_.report(t.event, event::step_failed, error);
         retry_or_fail(t.of, error);
     }
@@ -300,6 +304,7 @@ private:
             loaded_.erase(id);
         timers_.clear();
         revisits_.clear();
+        late_successes_.clear();
         unvisited_.reset();
         recent_ = 0;
         visited_early_.clear();
@@ -470,6 +475,7 @@ private:
             attempts_.abandon({id, attempt}, now_.steady);
         if (run.parked().empty() && !is_halted_)
             act(w, timer);
+        run.park_if_stuck();
         auto const length = run.length();
         if (run.rests() && run.is_short() && run.misfits().empty())
             loaded_.erase(at);
@@ -523,7 +529,7 @@ private:
             e->time = now_.wall;
             out_.write(kind::add, {.why = purpose::signal_hand_over, .of = of}, std::move(*e));
         }
-        if (run.tells_end())
+        if (!has_late_success(run.id()) && run.tells_end())
             run.next() ? write_next_round(run) : write_end(run, *run.outcome());
     }
 
@@ -561,6 +567,21 @@ private:
     }
 
     // -- outcomes of writes
+
+    bool has_late_success(std::string const& id) const
+    {
+        if (late_successes_.empty())
+            return false;
+        auto const at = late_successes_.lower_bound({id, {}, 0});
+        return at != late_successes_.end() && std::get<0>(*at) == id;
+    }
+    void forget_late_success(write_ticket const& t)
+    {
+        if (!late_successes_.empty() && t.of.epoch == epoch_ &&
+            (t.why == purpose::result || t.why == purpose::change) &&
+            late_successes_.erase({t.of.id, t.of.name, t.of.number}) != 0)
+            changed_.push_back(t.of.id);
+    }
 
     /// A local once() attempt was stopped before it ran.
     void on_unstarted(attempt_key const& key, bool has_marker)

@@ -19,6 +19,15 @@
 // The operator's view of workflows.
 namespace perdure::detail {
 
+/// The record of a failed attempt may reach the journal after an operator has ended its step.
+inline bool is_failing(workflow_journal const& j, workflow_attempts const& tried)
+{
+    return !tried.error.empty() && std::ranges::none_of(j.entries, [&](workflow_entry const& e) {
+        return e.number == tried.number && e.what == workflow_entry::kind::step &&
+               e.name == tried.name;
+    });
+}
+
 inline std::vector<std::string> obstacles_of(workflow_core const& core, loaded_workflow const& w)
 {
     std::set<std::string> all;
@@ -54,7 +63,7 @@ inline workflow_status status_of(workflow_core const& core, workflow_program con
     if (is_loaded)
         s.obstacles = obstacles_of(core, at->second);
     for (auto const& tried : j.attempts)
-        if (!tried.error.empty())
+        if (is_failing(j, tried))
             s.failing.push_back({tried.name, tried.begun, tried.error});
     for (auto const& [name, count] : run->misfits())
         s.failing.push_back({name, count, "a signal of another type came"});
@@ -76,11 +85,11 @@ inline std::vector<workflow_status> list_of(workflow_core const& core, workflow_
 inline workflow_census take_census(workflow_core const& core, workflow_journals const& all)
 {
     workflow_census c;
-    auto const has_failed = [](workflow_attempts const& tried) { return !tried.error.empty(); };
     for (auto const& [id, w] : core.loaded()) {
         auto const* const j = journal_of(all, id);
         if (!w.run->is_of(j))
             continue;
+        auto const has_failed = [j](workflow_attempts const& a) { return is_failing(*j, a); };
         if (!w.run->parked().empty())
             ++c.parked;
         else if (std::ranges::any_of(j->attempts, has_failed) || !w.run->misfits().empty())
@@ -111,7 +120,7 @@ inline std::optional<workflow_command> give_up_command(workflow_journals const& 
 {
     if (auto const* const j = journal_of(all, id))
         for (auto const& tried : j->attempts)
-            if (tried.name == step && !tried.error.empty())
+            if (tried.name == step && is_failing(*j, tried))
                 return workflow_command{.id = id,
                                         .entry = {.name = step,
                                                   .number = tried.number,

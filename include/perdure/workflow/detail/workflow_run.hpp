@@ -76,6 +76,8 @@ public:
     {
         auto const& all = steps_.journal_->entries;
         BOOST_ASSERT(heard_ <= all.size());
+        if (parked_ == no_steps)
+            parked_.clear();
         while (heard_ != all.size() && parked_.empty())
             guarded([&] { hear(steps_.reader_.place_of(heard_++)); });
         if (std::exchange(has_caught_up_, true))
@@ -164,6 +166,13 @@ public:
     /// Why this program cannot resume it; empty if it can.
     std::string const& parked() const noexcept { return parked_; }
     void park(std::string why) { parked_ = std::move(why); }
+    /// Parks a coroutine that waits for the first of no steps, until the next catch_up(). An
+    /// exception would change the replay of journals in which a cancellation ends that wait.
+    void park_if_stuck()
+    {
+        if (steps_.waiting_ && steps_.awaited_.empty() && parked_.empty() && !has_work_under_way())
+            parked_ = no_steps;
+    }
     /// Between what two runs of one workflow wait for, for people.
     std::string difference(workflow_run const& other) const
     {
@@ -265,6 +274,8 @@ private:
         parked_ = e.what();
     }
 
+    static constexpr std::string_view no_steps =
+        "run.first got no steps, so it cannot end; pass at least one, or cancel the workflow";
     static constexpr std::string_view failure_name{"\0failed", 7};
     static bool is_failure(workflow_entry const& e)
     {

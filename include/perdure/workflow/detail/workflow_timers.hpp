@@ -28,8 +28,8 @@ struct workflow_time {
 };
 
 /* The sleeps and pauses of workflows. Journals store their ends in wall time, because only that
- * survives a restart. But a clock that is set back must not prolong them. So the timers follow the
- * wall clock plus all the time that it has lost.
+ * survives a restart. But a clock that is set back must not prolong them. So a timer also ends when
+ * its time has passed on a clock without jumps. A corrected jump leaves no trace in either end.
  */
 class workflow_timers {
 public:
@@ -39,6 +39,7 @@ public:
         std::uint64_t seed = 0; ///< Of its journal.
         std::string name{};
         std::uint32_t number = no_step;
+        std::int64_t latest = 0; ///< Its end on the clock without jumps. add() sets it.
     };
     static constexpr std::uint32_t no_step = ~std::uint32_t{};
 
@@ -48,17 +49,24 @@ public:
         if (last_) {
             auto const passed = std::chrono::nanoseconds(now.steady - last_->steady).count();
             auto const jump = now.wall - last_->wall - passed;
-            if (jump < -jump_min || jump > jump_min)
+            if (jump < -jump_min || jump > jump_min) {
                 lost_ = std::max<std::int64_t>(lost_ - jump, 0);
+                jumped_ += jump;
+            }
         }
         last_ = now;
     }
 
-    /// The timer ends at `t.until` by the wall clock, and after `length` at the latest.
+    /// The timer ends at `t.until` by the wall clock, and after `length` at the latest. A replay
+    /// does not change a timer that exists, because the clock may be wrong by then.
     void add(timer t, std::int64_t length)
     {
-        t.until = sum((std::min)(t.until, sum(last_->wall, length)), lost_);
-        timers_.by_end.insert(&*timers_.by_workflow.insert(std::move(t)).first);
+        auto const end = std::max<std::int64_t>((std::min)(t.until, sum(last_->wall, length)), 0);
+        t.until = sum(end, lost_);
+        t.latest = sum(end, -jumped_);
+        auto const* const added = &*timers_.by_workflow.insert(std::move(t)).first;
+        timers_.by_end.insert(added);
+        timers_.by_latest.insert(added);
     }
 
     /// Removes the timers of a workflow, except those of the journal with this seed.
@@ -70,6 +78,7 @@ public:
                 ++at;
             } else {
                 timers_.by_end.erase(&*at);
+                timers_.by_latest.erase(&*at);
                 at = all.erase(at);
             }
     }
@@ -85,10 +94,12 @@ public:
     {
         for (; budget > 0 && has_cleared(); --budget) {
             auto& last = cleared_.back();
-            if (last.by_end.empty())
+            if (last.by_end.empty()) {
                 last.by_workflow.erase(last.by_workflow.begin());
-            else
+            } else {
                 last.by_end.erase(last.by_end.begin());
+                last.by_latest.erase(last.by_latest.begin());
+            }
             if (last.by_workflow.empty())
                 cleared_.pop_back();
         }
@@ -97,7 +108,11 @@ public:
     bool has_due() const { return !timers_.by_end.empty() && remaining() == 0; }
     timer take()
     {
-        auto const* const first = timers_.by_end.extract(timers_.by_end.begin()).value();
+        auto const* first = *timers_.by_end.begin();
+        if (first->until > last_->wall)
+            first = *timers_.by_latest.begin();
+        timers_.by_end.erase(first);
+        timers_.by_latest.erase(first);
         return std::move(timers_.by_workflow.extract(*first).value());
     }
 
@@ -115,16 +130,17 @@ private:
         using is_transparent = void;
         bool operator()(timer const& a, timer const& b) const
         {
-            return std::tie(a.id, a.seed, a.name, a.number, a.until) <
-                   std::tie(b.id, b.seed, b.name, b.number, b.until);
+            return std::tie(a.id, a.seed, a.name, a.number) <
+                   std::tie(b.id, b.seed, b.name, b.number);
         }
         bool operator()(timer const& a, std::string const& id) const { return a.id < id; }
         bool operator()(std::string const& id, timer const& b) const { return id < b.id; }
     };
+    template <std::int64_t timer::*End>
     struct end_order {
         bool operator()(timer const* a, timer const* b) const
         {
-            return a->until != b->until ? a->until < b->until : workflow_order()(*a, *b);
+            return a->*End != b->*End ? a->*End < b->*End : workflow_order()(*a, *b);
         }
     };
     struct timer_set {
@@ -133,7 +149,8 @@ private:
         timer_set& operator=(timer_set&&) = default;
 
         std::set<timer, workflow_order> by_workflow;
-        std::set<timer const*, end_order> by_end;
+        std::set<timer const*, end_order<&timer::until>> by_end;
+        std::set<timer const*, end_order<&timer::latest>> by_latest;
     };
 
     static constexpr std::int64_t jump_min = 1'000'000'000; ///< Smaller differences are drift.
@@ -145,14 +162,18 @@ private:
     }
     std::int64_t remaining() const
     {
-        auto const now = last_->wall + lost_, until = (*timers_.by_end.begin())->until;
-        return until <= now ? 0 : until - now;
+        auto const left = [](std::int64_t end, std::int64_t now) {
+            return end <= now ? 0 : end - now;
+        };
+        return (std::min)(left((*timers_.by_end.begin())->until, last_->wall),
+                          left((*timers_.by_latest.begin())->latest, last_->wall - jumped_));
     }
 
     timer_set timers_;
     std::vector<timer_set> cleared_;
     std::optional<workflow_time> last_;
-    std::int64_t lost_ = 0;
+    std::int64_t lost_ = 0;   ///< The wall clock may jump so far ahead without ending a new timer.
+    std::int64_t jumped_ = 0; ///< The sum of its jumps.
 };
 
 } // namespace perdure::detail
