@@ -735,6 +735,23 @@ TEST_CASE("workflow: a sleep keeps its length if a wrong clock is corrected", "[
     CHECK(s.now()->list().empty());
 }
 
+TEST_CASE("workflow: a sleep keeps its length if its process starts with a slow clock",
+          "[workflow][sim]")
+{
+    shop s([](sim_workflows& f) { f.add("sleeper", 1, sleeper); });
+    s.machines.run_for(4h);
+    s.now()->async_start("1", sleeper)(ignore);
+    s.machines.run_for(1s);
+    s.clock_ahead = -3h;
+    s.crash();
+    s.machines.run_for(5min);
+    s.clock_ahead = 0h;
+    s.machines.run_for(9h + 50min);
+    CHECK(s.now()->list().size() == 1);
+    s.machines.run_for(10min);
+    CHECK(s.now()->list().empty());
+}
+
 namespace {
 
 workflow<int> first_of_none(steps& run)

@@ -6,6 +6,7 @@
 #include "../inspect/asked_time.hpp"
 #include "../inspect/backup_end.hpp"
 #include "../inspect/log_keys.hpp"
+#include <perdure/durable/detail/problem_list.hpp>
 #include <perdure/snapshot/directory_backend.hpp>
 #include <perdure/snapshot/object_backend.hpp>
 #include <perdure/snapshot/s3.hpp>
@@ -397,9 +398,9 @@ private:
             std::cerr << name << " is damaged\n";
         for (auto const& name : done.unreadable)
             std::cerr << name << " cannot be read\n";
-        if (ec == errors::file_exists)
-            throw failure(exit_code::no,
-                          directory + " is not empty; name a new or empty directory");
+        if (auto const why = perdure::detail::explanation_of(ec); ec == errors::file_exists)
+            throw failure(exit_code::no, (why.empty() ? directory + " is not empty" : why) +
+                                             "; name a new or empty directory");
         if (ec == errc::wrong_key)
             throw failure(exit_code::no, a.backup + " is encrypted; give its keys with --log-keys");
         if (ec == errc::wrong_type)

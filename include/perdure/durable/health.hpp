@@ -25,7 +25,7 @@ enum class problem_kind : std::uint8_t {
     /// backup_options::every.
     backup_failed,
     certificate_expires,  ///< A certificate in this member's chain has less than 7 days left.
-    certificate_unusable, ///< The TLS files have changed, and cannot be loaded.
+    certificate_unusable, ///< The TLS files have changed or are gone, and cannot be loaded.
     no_leader,            ///< This member knows no leader.
     no_progress,          ///< Entries wait, and none has committed for ten election timeouts.
     member_unreachable,   ///< Another member does not answer this one.

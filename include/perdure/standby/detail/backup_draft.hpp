@@ -163,8 +163,9 @@ private:
     bool holds_backup(std::string const& directory) const
     {
         error_code ignored;
-        return std::ranges::any_of(files_.list(directory, ignored),
-                                   [](auto const& e) { return e.name.starts_with("owner-"); });
+        return std::ranges::any_of(files_.list(directory, ignored), [](auto const& e) {
+            return e.name.starts_with("owner-") || e.name.starts_with("history-");
+        });
     }
 
     /// Whether a copy may have this entry in its root.

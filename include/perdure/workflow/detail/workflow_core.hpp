@@ -492,7 +492,9 @@ private:
         w.run->park("the process died each time that its steps began; they begin again " +
                     std::to_string(wait / std::chrono::seconds(1)) +
                     " s after that, or at a signal");
-        timers_.add({j.last_death + wait.count(), id, j.seed}, wait.count());
+        // The name keeps the pauses apart, because a death may be withdrawn.
+        timers_.add({j.last_death + wait.count(), id, j.seed, std::to_string(j.deaths)},
+                    wait.count());
     }
 
     void act(loaded_workflow& w, workflow_timers::timer const* timer)

@@ -14,18 +14,28 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <string_view>
+#include <utility>
 #include <vector>
 
 // The operator's view of workflows.
 namespace perdure::detail {
 
 /// The record of a failed attempt may reach the journal after an operator has ended its step.
-inline bool is_failing(workflow_journal const& j, workflow_attempts const& tried)
+inline std::vector<workflow_attempts const*> failing_steps(workflow_journal const& j)
 {
-    return !tried.error.empty() && std::ranges::none_of(j.entries, [&](workflow_entry const& e) {
-        return e.number == tried.number && e.what == workflow_entry::kind::step &&
-               e.name == tried.name;
-    });
+    std::vector<workflow_attempts const*> failing;
+    for (auto const& tried : j.attempts)
+        if (!tried.error.empty())
+            failing.push_back(&tried);
+    if (failing.empty())
+        return failing;
+    std::set<std::pair<std::string_view, std::uint32_t>> ended;
+    for (auto const& e : j.entries)
+        if (e.what == workflow_entry::kind::step)
+            ended.emplace(e.name, e.number);
+    std::erase_if(failing, [&](auto const* a) { return ended.contains({a->name, a->number}); });
+    return failing;
 }
 
 inline std::vector<std::string> obstacles_of(workflow_core const& core, loaded_workflow const& w)
@@ -62,9 +72,8 @@ inline workflow_status status_of(workflow_core const& core, workflow_program con
         .parked = run->parked()};
     if (is_loaded)
         s.obstacles = obstacles_of(core, at->second);
-    for (auto const& tried : j.attempts)
-        if (is_failing(j, tried))
-            s.failing.push_back({tried.name, tried.begun, tried.error});
+    for (auto const* const tried : failing_steps(j))
+        s.failing.push_back({tried->name, tried->begun, tried->error});
     for (auto const& [name, count] : run->misfits())
         s.failing.push_back({name, count, "a signal of another type came"});
     return s;
@@ -89,10 +98,9 @@ inline workflow_census take_census(workflow_core const& core, workflow_journals 
         auto const* const j = journal_of(all, id);
         if (!w.run->is_of(j))
             continue;
-        auto const has_failed = [j](workflow_attempts const& a) { return is_failing(*j, a); };
         if (!w.run->parked().empty())
             ++c.parked;
-        else if (std::ranges::any_of(j->attempts, has_failed) || !w.run->misfits().empty())
+        else if (!failing_steps(*j).empty() || !w.run->misfits().empty())
             ++c.failing;
     }
     auto const& living = all.living();
@@ -119,14 +127,14 @@ inline std::optional<workflow_command> give_up_command(workflow_journals const& 
                                                        std::string const& step, std::int64_t now)
 {
     if (auto const* const j = journal_of(all, id))
-        for (auto const& tried : j->attempts)
-            if (tried.name == step && is_failing(*j, tried))
+        for (auto const* const tried : failing_steps(*j))
+            if (tried->name == step)
                 return workflow_command{.id = id,
                                         .entry = {.name = step,
-                                                  .number = tried.number,
+                                                  .number = tried->number,
                                                   .time = now,
                                                   .failed = true,
-                                                  .error = tried.error},
+                                                  .error = tried->error},
                                         .epoch = all.epoch(),
                                         .round = j->round};
     return std::nullopt;

@@ -61,9 +61,9 @@ public:
     /// does not change a timer that exists, because the clock may be wrong by then.
     void add(timer t, std::int64_t length)
     {
-        auto const end = std::max<std::int64_t>((std::min)(t.until, sum(last_->wall, length)), 0);
-        t.until = sum(end, lost_);
-        t.latest = sum(end, -jumped_);
+        // Only `latest` is limited by the length, because the wall clock may be slow now.
+        t.latest = sum((std::min)(t.until, sum(last_->wall, length)), -jumped_);
+        t.until = sum(t.until, lost_);
         auto const* const added = &*timers_.by_workflow.insert(std::move(t)).first;
         timers_.by_end.insert(added);
         timers_.by_latest.insert(added);
@@ -158,12 +158,12 @@ private:
     static std::int64_t sum(std::int64_t a, std::int64_t b)
     {
         constexpr auto most = (std::numeric_limits<std::int64_t>::max)();
-        return b > 0 && a > most - b ? most : a + b;
+        return b > 0 && a > most - b ? most : b < 0 && a < -most - b ? -most : a + b;
     }
     std::int64_t remaining() const
     {
         auto const left = [](std::int64_t end, std::int64_t now) {
-            return end <= now ? 0 : end - now;
+            return end <= now ? 0 : sum(end, -now);
         };
         return (std::min)(left((*timers_.by_end.begin())->until, last_->wall),
                           left((*timers_.by_latest.begin())->latest, last_->wall - jumped_));

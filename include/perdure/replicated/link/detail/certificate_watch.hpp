@@ -51,7 +51,7 @@ public:
                 found_.push_back(std::move(*p));
         if (auto const why = link.security->renewal_error(); !why.empty())
             found_.push_back(make_problem(problem_kind::certificate_unusable,
-                                          "cannot load its new TLS files (" + why + ')',
+                                          "cannot load its TLS files again (" + why + ')',
                                           "correct them before its next restart"));
         return true;
     }
