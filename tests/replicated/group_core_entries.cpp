@@ -222,7 +222,7 @@ TEST_CASE("group core: a member that catches up holds a limited backlog for its 
     auto const& o = slow.options.consensus;
     CHECK(most * size > o.bytes_waiting_max);
     // A promise acknowledges entries too, so it may fetch a second window.
-    CHECK(most * size <= o.bytes_waiting_max + 2 * o.messages_under_way * (o.message_bytes + size));
+    CHECK(most * size <= o.bytes_waiting_max + (o.message_bytes + size) * o.messages_under_way * 2);
 }
 
 TEST_CASE("group core: only a leader that has dropped the entries raises a promise's commit index",

@@ -238,7 +238,7 @@ TEST_CASE("snapshot turns: a member whose encoding hangs holds a limited backlog
     write_until(90);
     auto const own = [&] { return paused.status().members.at(leader % 3); };
     REQUIRE(own().id == paused.status().self);
-    run_until([&] { return own().length >= 2 * (5 + 64); });
+    run_until([&] { return own().length >= perdure::log_index{2} * (5 + 64); });
     auto const out_of_reach = writer.status().chosen;
     CHECK(own().length + 20 < out_of_reach); // It stops at 64 of 85 MiB.
 

@@ -59,7 +59,8 @@ class http_endpoint {
 public:
     using handler = std::function<asio::awaitable<response>(request)>;
 
-    http_endpoint(asio::any_io_executor executor, asio::ip::tcp::endpoint const& at, handler handle)
+    http_endpoint(asio::any_io_executor const& executor, asio::ip::tcp::endpoint const& at,
+                  handler handle)
         : acceptor_(executor, at.protocol()), room_(executor), handle_(std::move(handle))
     {
         acceptor_.set_option(asio::socket_base::reuse_address(true));

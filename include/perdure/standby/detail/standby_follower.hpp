@@ -250,9 +250,8 @@ public:
         --appends_;
         if (!ec)
             state_->last = logged;
-        else if (broken_by_)
-            return; // The first failure is the cause of this one.
-        else if (ec == errc::position_out_of_range && (appends_ != 0 || session != session_.id()))
+        else if (broken_by_ ||
+                 (ec == errc::position_out_of_range && (appends_ != 0 || session != session_.id())))
             return; // An earlier append has failed, and reports the cause itself.
         else if (ec != errc::no_space)
             broken_by_ = ec;
