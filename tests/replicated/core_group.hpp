@@ -65,7 +65,7 @@ struct member {
     position written = 0, syncing = 0, appended = 0, trimmed = 0;
     std::chrono::milliseconds sync_time{0};
     time_point synced_at{};
-    std::size_t messages_sent = 0;
+    std::size_t messages_sent = 0, fetches = 0;
     bool has_closed = false;
     std::vector<error_code> commands; ///< The outcomes of its own.
     std::map<std::uint64_t, error_code> changes;
@@ -181,6 +181,7 @@ private:
             send(m, c.to, std::move(bytes));
         }
         m.appended += todo.records.size();
+        m.fetches += todo.fetch != 0 ? 1 : 0;
         m.trimmed = (std::max)(m.trimmed, todo.trim);
         m.reads.insert(m.reads.end(), todo.reads.begin(), todo.reads.end());
         for (auto const& [number, ec] : todo.changes)

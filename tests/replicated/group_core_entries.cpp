@@ -225,6 +225,33 @@ TEST_CASE("group core: a member that catches up holds a limited backlog for its 
     CHECK(most * size <= o.bytes_waiting_max + (o.message_bytes + size) * o.messages_under_way * 2);
 }
 
+TEST_CASE("group core: no snapshot is fetched while an earlier one waits for the state",
+          "[replicated][core]")
+{
+    group g(false, 0);
+    auto &leader = g.leader(), &away = g.follower();
+    auto const work = [&] {
+        for (int i = 0; i != 50; ++i, g.run(30ms))
+            REQUIRE(!g.propose(leader, 1000));
+    };
+    away.is_cut_off = true;
+    work();
+    for (member_id id = 1; id <= 3; ++id)
+        if (auto& m = g.at(id); &m != &away) {
+            m.core.begin_saving();
+            m.core.on_saved({});
+        }
+    work();
+    REQUIRE(leader.core.consensus().log().base() > away.core.consensus().log().length());
+    away.core.on_installing(true);
+    away.is_cut_off = false;
+    g.run(2s);
+    CHECK(away.fetches == 0);
+    away.core.on_installing(false);
+    g.run(2s);
+    CHECK(away.fetches != 0);
+}
+
 TEST_CASE("group core: only a leader that has dropped the entries raises a promise's commit index",
           "[replicated][core]")
 {

@@ -219,7 +219,6 @@ TEST_CASE("snapshot turns: a member whose encoding hangs holds a limited backlog
         perdure::replicated_options o{
             .directory = directory / std::to_string(id), .self = id, .members = listed};
         o.storage.snapshot_every_bytes = 0;
-        o.consensus.bytes_kept = o.consensus.bytes_waiting_max = 2 << 20;
         members[id - 1].emplace(io, o).async_open(answered);
     }
     run_until([&] { return answers == 3 && members[0]->status().leader != 0; });
@@ -236,34 +235,11 @@ TEST_CASE("snapshot turns: a member whose encoding hangs holds a limited backlog
     paused.async_snapshot([](error_code, auto const&) {});
     run_until([] { return hanging_tally::has_begun.load(); });
     write_until(90);
-    auto const own = [&] { return paused.status().members.at(leader % 3); };
-    REQUIRE(own().id == paused.status().self);
-    run_until([&] { return own().length >= perdure::log_index{2} * (5 + 64); });
-    auto const out_of_reach = writer.status().chosen;
-    CHECK(own().length + 20 < out_of_reach); // It stops at 64 of 85 MiB.
-
-    // Each snapshot that it fetches is a whole state in memory, so only one may wait.
-    int written = 90;
-    auto const trim_others = [&] {
-        write_until(++written);
-        answers = 0;
-        for (auto& m : members)
-            if (&*m != &paused)
-                m->async_snapshot(answered);
-        run_until([&] { return answers == 2; });
-    };
-    while (own().length < out_of_reach && written != 500)
-        trim_others();
-    auto const fetched = own().length;
-    CHECK(fetched >= out_of_reach);
-    for (int i = 0; i != 20; ++i)
-        trim_others();
-    auto const end = std::chrono::steady_clock::now() + 2s;
-    run_until([&] { return std::chrono::steady_clock::now() > end; });
-    CHECK(own().length == fetched);
-
+    auto const own = paused.status().members.at(leader % 3);
+    REQUIRE(own.id == paused.status().self);
+    CHECK(own.length + 20 < writer.status().chosen); // It stops at 64 of 85 MiB.
     hanging_tally::may_end = true;
-    run_until([&] { return paused.state().count >= 2 * written; });
+    run_until([&] { return paused.state().count >= 180; });
     answers = 0;
     for (auto& m : members)
         m->async_close(answered);
