@@ -43,7 +43,7 @@ public:
         storage.directory = options_.directory = "disk1";
         storage.on_event = [](perdure::durable_event const& e) {
             if (e.kind != perdure::durable_event_kind::command_threw)
-                note("  event: ", e.detail);
+                note("  event: ", e.detail, e.cause ? ": " + e.cause.message() : "");
             require(e.kind != perdure::durable_event_kind::differs, "members have other results");
             require(e.detail.find("other commands") == std::string::npos,
                     "a database left its log");
@@ -354,7 +354,11 @@ private:
             if (!*result)
                 return;
         }
-        fail(what, " does not work after the faults; on ", n.at->name);
+        std::string statuses;
+        for (auto const& other : nodes_)
+            if (other.now && other.now->member)
+                statuses += text(" [", other.now->member->status(), ']');
+        fail(what, " does not work after the faults; on ", n.at->name, statuses);
     }
 
     void settle()
