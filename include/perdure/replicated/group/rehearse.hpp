@@ -11,7 +11,6 @@
 #include <perdure/bytes/crc32c.hpp>
 #include <perdure/durable/archive_command_codec.hpp>
 #include <perdure/durable/detail/applied_state.hpp>
-#include <perdure/durable/detail/committed_log.hpp>
 #include <perdure/durable/detail/durable_image.hpp>
 #include <perdure/durable/detail/durable_types_of.hpp>
 #include <perdure/durable/detail/state_directory.hpp>
@@ -24,6 +23,7 @@
 #include <perdure/replicated/consensus/log_record.hpp>
 #include <perdure/replicated/consensus/lone_member.hpp>
 #include <perdure/replicated/group/detail/log_place.hpp>
+#include <perdure/replicated/group/detail/restored_log.hpp>
 #include <perdure/snapshot/store.hpp>
 #include <perdure/wal/closed_log_copy.hpp>
 #include <perdure/world/detail/explained.hpp>
@@ -282,8 +282,7 @@ inline rehearsal_report rehearse(durable_types const& types, durable_options opt
                 error_code other;
                 decode_log_record(record, other);
                 is_member = !other;
-                is_restored = !record.empty() &&
-                              (record[0] == backup_entry_tag || record[0] == backup_end_tag);
+                is_restored = restored_log::owns(record);
                 return first = at, false;
             },
             [] {}, ec);
