@@ -79,7 +79,9 @@ extern char const* const test_data = PERDURE_TEST_DATA;
 #endif
 
 // Asio counts the owners of a large executor with an acquire fence, which ThreadSanitizer does not know.
+// OpenSSL finds its algorithms in a table without locks, whose atomics are not instrumented.
 extern "C" char const* __tsan_default_suppressions()
 {
-    return "race:boost::asio::execution::detail::any_executor_base::destroy_shared\n";
+    return "race:boost::asio::execution::detail::any_executor_base::destroy_shared\n"
+           "race:ossl_ht_get\n";
 }
