@@ -6,6 +6,10 @@
 
 #include <perdure/detector/detail/fetch_ahead.hpp>
 
+#if !defined(__SIZEOF_INT128__)
+#include <boost/multiprecision/cpp_int.hpp>
+#endif
+
 #include <algorithm>
 #include <chrono>
 #include <cstddef>
@@ -91,7 +95,11 @@ public:
     static constexpr std::size_t capacity_max = 65536;
 
 private:
+#if defined(__SIZEOF_INT128__)
     __extension__ using wide = unsigned __int128;
+#else
+    using wide = boost::multiprecision::uint128_t;
+#endif
 
     void take_out(std::uint32_t us)
     {
