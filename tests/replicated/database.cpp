@@ -1,15 +1,18 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-// States in a database, on real threads and files. tests/search/database.cpp has the power cuts.
+// States in a database, mostly on real threads and files. tests/search/database.cpp has the power
+// cuts.
 
 #include "support/catch.hpp"
 #include "support/hex.hpp"
 #include "support/model_database.hpp"
+#include "support/simulated_group.hpp"
 #include "support/temporary_directory.hpp"
 #include <perdure/durable.hpp>
 #include <perdure/replicated.hpp>
 #include <perdure/replicated/found_group.hpp>
+#include <perdure/simulation/disk_files.hpp>
 #include <perdure/world/posix_files.hpp>
 
 #include <boost/asio/executor_work_guard.hpp>
@@ -23,6 +26,7 @@
 #include <fstream>
 #include <functional>
 #include <map>
+#include <memory>
 #include <mutex>
 #include <optional>
 #include <sstream>
@@ -171,6 +175,46 @@ struct noting_files : perdure::posix_files<> {
     {
         calls->push_back("sync " + fs::path(path).filename().string());
         posix_files::sync_directory(path, ec);
+    }
+};
+
+/// A group whose member 1 has a command in its database that its log does not know as committed.
+/// Member 3 lacks entries that only a copy can replace. All machines are down.
+struct database_ahead : simulated_group<> {
+    using simulated = perdure::basic_replicated<table, insert, perdure::simulation::world>;
+    perdure::log_index last = 0; ///< The position of that command.
+
+    database_ahead()
+    {
+        install(3, [](perdure::simulation::world const& w, perdure::replicated_options const& o) {
+            auto const m = std::make_shared<simulated>(w, o);
+            m->async_open([](error_code ec, auto const&) { CHECK(!ec); });
+            return m;
+        });
+        machines.run_for(3s);
+        REQUIRE(!error_of([&](auto done) { at(1).async_hand_over(1, done); }));
+        machines.kill(name(3));
+        for (std::uint64_t row = 1; row != 6; ++row) {
+            REQUIRE(!add(row));
+            if (row == 3)
+                REQUIRE(!error_of([&](auto done) { at(1).async_snapshot(done); }));
+        }
+        last = at(1).status().applied;
+        machines.kill(name(1));
+        machines.kill(name(2));
+    }
+
+    simulated& at(perdure::member_id id) const { return *process_of<simulated>(id); }
+    error_code add(std::uint64_t row)
+    {
+        return error_of([&](auto done) { at(1).async_execute(insert{row}, done); });
+    }
+    void restart_without_member_2()
+    {
+        machines.restart(name(1));
+        machines.restart(name(3));
+        machines.run_for(10s);
+        REQUIRE(at(1).status().leader == 1);
     }
 };
 
@@ -396,6 +440,34 @@ TEST_CASE("database: a group begins with an existing one, and a stuck member lim
     CHECK(f.wait() == errc::overloaded);
     stuck.unlock();
     CHECK(f.read(second).size() == 91);
+}
+
+TEST_CASE("database: a restarted leader sends a copy to the member that its next commit needs")
+{
+    database_ahead g;
+    g.restart_without_member_2();
+    REQUIRE(!g.add(6));
+    auto const read = [&](auto done) { g.at(3).async_query(&table::rows, done); };
+    CHECK(g.wait_for<rows>(read).second == rows{1, 2, 3, 4, 5, 6});
+}
+
+TEST_CASE("database: one with other commands than the leader's log commits nothing")
+{
+    using perdure::detail::database_header;
+    database_ahead g;
+    database_model::journal data;
+    data.open(perdure::any_files(perdure::simulation::disk_files(g.machines.disk(g.name(1)))),
+              "state/database", false);
+    auto header = database_header::decode(data.notes().at(database_header::key));
+    REQUIRE(header.applied.last == g.last);
+    ++header.applied.hash;
+    data.begin();
+    data.put_note(database_header::key, perdure::as_text(header.encode()));
+    data.commit();
+    data.close();
+
+    g.restart_without_member_2();
+    CHECK(g.at(1).status().chosen == g.last - 1);
 }
 
 TEST_CASE("database: one command or query that hangs is a problem until it ends")

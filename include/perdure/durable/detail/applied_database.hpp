@@ -75,6 +75,9 @@ public:
     client_sessions const& sessions() const noexcept { return state_.sessions(); }
     /// Whether it has commands that the log has not given yet.
     bool is_ahead() const noexcept { return chain_.last < header_.applied.last; }
+    /// The commands that the log has given, and those that the database has.
+    command_chain const& given() const noexcept { return chain_; }
+    command_chain const& committed() const noexcept { return header_.applied; }
     bool is_transaction_full() const noexcept
     {
         return commands_ >= commands_max || bytes_ + command_.results().size() >= bytes_max;

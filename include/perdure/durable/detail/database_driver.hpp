@@ -119,6 +119,13 @@ public:
 
     /// Empty unless the database's present work has taken too long.
     virtual std::optional<health_problem> stall() const = 0;
+
+    // -- after a restart, when the database may have commands that the log has not decided again
+
+    /// The position of the last such command. 0 if there is none, and after is_ahead_by().
+    virtual position ahead_until() const = 0;
+    /// Whether the database has exactly the decided commands, and then these.
+    virtual bool is_ahead_by(std::span<decided_command const>) = 0;
 };
 
 } // namespace perdure::detail

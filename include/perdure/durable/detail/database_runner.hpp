@@ -126,6 +126,10 @@ public:
                  [this, reached, done = std::move(done)](error_code ec) {
                      if (!ec)
                          changed(*reached);
+                     if (!ec && recovery_.is_finished()) { // Otherwise a copy will replace it.
+                         decided_ = database_.given();
+                         found_ = database_.committed();
+                     }
                      done(ec);
                  }});
     }
@@ -135,6 +139,7 @@ public:
         BOOST_ASSERT(running_.empty());
         try {
             recovery_.finish();
+            note_decided(c);
             auto const out = database_.apply(c, true);
             if (database_.is_transaction_full()) {
                 sync_log();
@@ -237,6 +242,7 @@ public:
     {
         ++installations_;
         last_decided_ = at;
+        found_ = {};
         auto const count = fetched.sessions.size();
         host.core->on_hold();
         add({.work =
@@ -321,6 +327,17 @@ public:
                               .text = "has a database that does not finish its work",
                               .remedy = "check its disk, and look for a slow command or query",
                               .lasted = now - stalls_at_};
+    }
+
+    // -- after a restart
+
+    position ahead_until() const override { return decided_.last < found_.last ? found_.last : 0; }
+
+    bool is_ahead_by(std::span<decided_command const> commands) override
+    {
+        for (auto const& c : commands)
+            decided_.add(c.at, c.record);
+        return decided_ == std::exchange(found_, {});
     }
 
     // -- the end
@@ -417,6 +434,7 @@ private:
             size += c.record.size();
             if (!c.ec)
                 last_decided_ = c.at;
+            note_decided(c);
         }
         b->bytes.reserve(size);
         for (auto& c : b->commands) {
@@ -426,6 +444,12 @@ private:
         while (proposed_.begin() != own)
             proposed_.pop_front();
         return b;
+    }
+
+    void note_decided(decided_command const& c)
+    {
+        if (decided_.last < found_.last && !c.ec && !c.record.empty())
+            decided_.add(c.at, c.record);
     }
 
     void changed(position at)
@@ -662,6 +686,8 @@ private:
     std::size_t backlog_ = 0;               ///< Their memory.
     std::uint64_t noted_bytes_ = 0;         ///< Of the results since the last snapshot.
     position last_decided_ = 0;
+    command_chain found_;   ///< The commands that the database had at the opening.
+    command_chain decided_; ///< It grows only while it is behind `found_`.
     std::uint64_t installations_ = 0;
     time_point stalls_at_ = (time_point::max)(); ///< If the present job has not ended by then.
     std::optional<alarm<any_world>> stall_alarm_;

@@ -247,6 +247,13 @@ public:
         catch_up_.on_installed();
         return true;
     }
+    /// An earlier run of this member knew that this index was committed, but did not store
+    /// that. Only a leader may rely on it, because only its log surely has those very entries.
+    void recall_commit(log_index i)
+    {
+        BOOST_ASSERT(role_.leading() && i <= role_.inherited());
+        log_.choose(i);
+    }
     void rewrite_log() { log_.rewrite(); }
     void fetch_failed()
     {

@@ -7,6 +7,7 @@
 #include <perdure/detail/invariant.hpp>
 #include <perdure/detail/life_cycle.hpp>
 #include <perdure/detail/new_shared.hpp>
+#include <perdure/durable/detail/decided_command.hpp>
 #include <perdure/durable/record.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/consensus/detail/replica_core.hpp>
@@ -293,6 +294,23 @@ public:
     void on_state_load(bool is_overloaded) noexcept { is_state_overloaded_ = is_overloaded; }
     /// No snapshot is fetched while another one waits for the state, because each is a whole state.
     void on_installing(bool is_installing) noexcept { is_installing_ = is_installing; }
+    /// For a leader: the unapplied commands that take effect in its inherited entries up to `last`.
+    /// They end before a change of members. Their records are valid until the log changes.
+    std::vector<decided_command> inherited_commands(log_index last) const
+    {
+        std::vector<decided_command> commands;
+        auto point = replica_.point();
+        while (point.index < (std::min)(last, replica_.lead().inherited())) {
+            auto const e = replica_.log().at(++point.index);
+            if (e.kind() == entry_kind::configuration)
+                break;
+            if (point.take(e.from()))
+                commands.push_back({.at = point.index, .record = e.bytes()});
+        }
+        return commands;
+    }
+    /// The state's database has inherited_commands(last) from an earlier run.
+    void on_applied_earlier(log_index last) { replica_.recall_commit(last); }
     /// The runner reports its reads of the log here.
     older_entries& older() noexcept { return older_; }
     /// The state reports the results of its commands here.

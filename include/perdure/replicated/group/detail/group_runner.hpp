@@ -183,6 +183,7 @@ private:
                 core_.send_wall_time(wall_milliseconds(parts_.options.storage), now);
             exchange_->expire(now);
             admin_->step(now);
+            recall_commit();
         }
         auto const& todo = core_.step(now, parts_.disk_is_full());
         bool const was_running = core_.takes_part();
@@ -211,6 +212,17 @@ private:
         if (core_.takes_part())
             schedule_step(!todo.decided.empty());
         return was_running && !core_.takes_part(); // An effect has failed.
+    }
+
+    /// After a restart a database may be ahead of the stored commit index, and then makes no copy.
+    /// A leader cannot wait for a quorum to commit those entries, because that quorum may need
+    /// a copy first. The comparison keeps a database with another history from committing anything.
+    void recall_commit()
+    {
+        auto const database = core_.consensus().lead().leading() ? database_.lock() : nullptr;
+        auto const last = database ? database->ahead_until() : 0;
+        if (last != 0 && database->is_ahead_by(core_.inherited_commands(last)))
+            core_.on_applied_earlier(last);
     }
 
     /// Setting a timer costs a system call. Callers that were just answered often give their next
