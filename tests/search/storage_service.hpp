@@ -82,14 +82,15 @@ protected:
                 is_open_ ? start([result](error_code ec) { *result = ec; })
                          : void(*result = error_code(errc::closed));
             });
-            require(cluster_.wait([&] { return result->has_value(); }, 60s),
-                    "an operation never completes: ", what);
+            if (!cluster_.wait([&] { return result->has_value(); }, 60s)) {
+                note_files();
+                fail("an operation never completes: ", what);
+            }
             if (!**result)
                 return;
             cluster_.simulator().run_for(300ms);
         }
-        for (auto const& path : machine_.paths(""))
-            note("  ", path, ": ", machine_.disk().size(path), " bytes");
+        note_files();
         fail(what, " does not work after the faults: ", result->value_or(last_error_));
     }
 
@@ -204,6 +205,12 @@ private:
     {
         return ec == errc::no_space || ec == errc::log_failed ||
                ec.category() != perdure::category();
+    }
+
+    void note_files() const
+    {
+        for (auto const& path : machine_.paths(""))
+            note("  ", path, ": ", machine_.disk().size(path), " bytes");
     }
 
     void end_process()

@@ -520,3 +520,130 @@ TEST_CASE("scenario SyncWalPartialFailure: a full segment cannot be synced: noth
     }
     check_reopened(d, {{1, "durable"}});
 }
+
+TEST_CASE("wal: a clean log does not adopt the mount point of its second disk", "[wal][asio]")
+{
+    temporary_directory d;
+    auto o = faulty_log::options(d, small);
+    o.after_failure = after_failure::continue_elsewhere;
+    o.second_directory = d / "second";
+    auto const open_and_close = [](wal_options const& options) {
+        faulty_log f(options);
+        CHECK(f.log.open().outcome != recovery_outcome::damaged);
+        f.log.async_close([](error_code ec) { CHECK(!ec); });
+        f.run();
+    };
+    open_and_close(o);
+    filesystem::rename(d / "second", d / "away");
+    filesystem::create_directory(d / "second");
+    {
+        auto lossy = o;
+        lossy.mode = GENERATE(recovery_mode::point_in_time, recovery_mode::salvage);
+        open_and_close(lossy);
+        faulty_log f(lossy);
+        CHECK(f.log.open().detail.ends_with("mount its disk"));
+        f.run();
+        f.faults->fail(system_call::fdatasync, EIO);
+        CHECK(!f.appended("continued").ec);
+    }
+    CHECK(filesystem::is_empty(d / "second"));
+    filesystem::remove_all(d / "second");
+    filesystem::rename(d / "away", d / "second");
+    faulty_log f(o);
+    f.log.open();
+    CHECK(read_all(f.log) == std::map<position, std::string>{{1, "continued"}});
+}
+
+TEST_CASE("wal: a reader calls only proven records acknowledged", "[wal][asio]")
+{
+    temporary_directory d;
+    bool const is_closed = GENERATE(false, true);
+    std::string const vanishes = GENERATE("first record", "last record");
+    auto o = faulty_log::options(d, small);
+    {
+        faulty_log f(o);
+        f.log.open();
+        f.appended("first record");
+        f.appended("last record");
+        if (is_closed)
+            f.log.async_close([](error_code ec) { CHECK(!ec); });
+        f.run();
+    }
+    o.read_only = true;
+    faulty_log f(o);
+    f.log.open();
+    {
+        std::fstream file(d / ("log/" + wal_format::segment_name(1)),
+                          std::ios::in | std::ios::out | std::ios::binary);
+        std::string bytes(small, '\0');
+        file.read(bytes.data(), static_cast<std::streamsize>(small));
+        file.clear();
+        REQUIRE(file.seekp(static_cast<std::streamoff>(bytes.find(vanishes))).put('\0'));
+    }
+    auto const expected =
+        !is_closed && vanishes == "last record"
+            ? error_code(make_error_code(boost::system::errc::resource_unavailable_try_again))
+            : error_code(errc::acknowledged_data_lost);
+    auto const ignore = [](position, std::span<std::byte const>) {};
+    error_code forward, backward, off_the_loop;
+    f.log.replay(ignore, forward);
+    f.log.replay_backward(2, ignore, backward);
+    f.log.async_replay(1, ignore, [&](error_code ec, position) { off_the_loop = ec; });
+    f.run();
+    CHECK(forward == expected);
+    CHECK(backward == expected);
+    CHECK(off_the_loop == expected);
+}
+
+TEST_CASE("wal: a removal that has failed is repeated without a trim", "[wal][asio]")
+{
+    struct set_clock : faulty_world {
+        time_point now() const noexcept { return *time; }
+        time_point const* time;
+    };
+    temporary_directory d;
+    auto o = faulty_log::options(d, small);
+    if (GENERATE(false, true))
+        o.second_directory = d / "second";
+    boost::asio::io_context io;
+    time_point now{1h};
+    auto const faults = std::make_shared<call_faults>();
+    basic_wal<set_clock> log(set_clock{faulty_world(io, faulty_calls({faults})), &now}, o);
+    auto const append = [&] {
+        log.async_append(std::string(3000, '.'), [](error_code ec, position) { CHECK(!ec); });
+        io.restart();
+        io.run();
+    };
+    log.open();
+    for (int i = 0; i != 3; ++i)
+        append();
+    auto const oldest = d / ("log/" + wal_format::segment_name(1));
+    faults->fail(system_call::unlink, EROFS);
+    log.async_trim(1, [](error_code ec) { CHECK(ec.value() == EROFS); });
+    io.restart();
+    io.run();
+    append();
+    CHECK(filesystem::exists(oldest));
+    now += 1min;
+    append();
+    CHECK(!filesystem::exists(oldest));
+}
+
+TEST_CASE("wal: failures do not make segments grow", "[wal][asio]")
+{
+    temporary_directory d;
+    auto o = faulty_log::options(d, wal_options::segments_that_grow);
+    o.after_failure = after_failure::continue_elsewhere;
+    if (GENERATE(false, true))
+        o.second_directory = d / "second";
+    faulty_log f(o);
+    f.log.open();
+    for (int i = 0; i != 4; ++i) {
+        f.run();
+        f.faults->fail(system_call::fdatasync, EIO);
+        CHECK(!f.appended("record").ec);
+    }
+    CHECK(f.log.counters().failures == 4);
+    for (auto const& entry : filesystem::recursive_directory_iterator(d.path()))
+        CHECK((entry.is_directory() || entry.file_size() <= 1024 * 1024));
+}

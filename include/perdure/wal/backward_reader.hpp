@@ -17,6 +17,10 @@
 
 namespace perdure {
 
+namespace detail {
+class unproven_end;
+} // namespace detail
+
 /** Reads a log backward from a position: the newest record first.
  *
  *  A seal ends each group and says how long it is, so the way back is known without an index. It is
@@ -105,6 +109,8 @@ public:
     wal_damage damage() const noexcept { return damage_; }
 
 private:
+    friend detail::unproven_end;
+
     static constexpr std::size_t chunk = 512 * 1024;
     static constexpr std::size_t seal_size = wal_format::frame_bytes + wal_format::seal_bytes;
 

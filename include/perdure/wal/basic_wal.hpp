@@ -346,7 +346,9 @@ public:
      *
      *  @par Errors  position_out_of_range if `from` was trimmed or not given out yet;
      *               acknowledged_data_lost if the log cannot be read on, after the intact records
-     *               before that were passed; or the system's.
+     *               before that were passed; resource_unavailable_try_again if a read-only or full
+     *               log has lost records that were not proven durable, so open it again; or the
+     *               system's.
      */
     template <std::invocable<position, std::span<std::byte const>> F>
     position replay(position from, F&& f, error_code& ec)
@@ -381,8 +383,7 @@ public:
      *  `first_position()`, the newest first, on the calling thread; if `f` returns a bool, false ends
      *  it. Returns the position of the oldest record that was read, perhaps before what was passed.
      *
-     *  @par Errors  position_out_of_range if `from` was trimmed or not given out yet;
-     *               acknowledged_data_lost if the log cannot be read on; or the system's.
+     *  @par Errors  as replay.
      */
     template <std::invocable<position, std::span<std::byte const>> F>
     position replay_backward(position from, F&& f, error_code& ec)

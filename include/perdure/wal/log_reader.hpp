@@ -15,6 +15,7 @@ namespace perdure {
 
 namespace detail {
 struct earlier_damage;
+class unproven_end;
 } // namespace detail
 
 /** Reads a log forward from a position, as many groups at a time as a window holds.
@@ -160,6 +161,7 @@ public:
 
 private:
     friend detail::earlier_damage;
+    friend detail::unproven_end;
 
     static constexpr std::size_t chunk = 512 * 1024;
 

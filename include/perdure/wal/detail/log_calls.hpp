@@ -7,6 +7,7 @@
 #include <perdure/wal/backward_reader.hpp>
 #include <perdure/wal/detail/log_state.hpp>
 #include <perdure/wal/detail/log_view.hpp>
+#include <perdure/wal/detail/unproven_end.hpp>
 
 #include <algorithm>
 #include <chrono>
@@ -130,11 +131,13 @@ position log_calls<World>::replay(position from, record_visitor& visitor, error_
     auto const& log = log_state<World>::of(engine);
     if (log.refuses_to_read(from, ec))
         return from;
+    unproven_end const unproven(log.locked()->writing());
     log_reader reader(log.chain(), from, log.packing());
     auto files = log.world().blocking_files();
     directory_source source(files, log.directories());
     while (reader.advance(source, ec))
         reader.visit([&](position p, std::span<std::byte const> r) { visitor.visit(p, r); });
+    unproven.judge(reader, ec);
     return reader.next_position();
 }
 
@@ -145,6 +148,7 @@ position log_calls<World>::replay_backward(position from, record_visitor& visito
     auto const& log = log_state<World>::of(engine);
     if (log.refuses_to_read(from, ec))
         return from;
+    unproven_end const unproven(log.locked()->writing());
     backward_reader reader(log.chain(), from, log.front(), log.packing());
     auto files = log.world().blocking_files();
     directory_source source(files, log.directories());
@@ -154,6 +158,7 @@ position log_calls<World>::replay_backward(position from, record_visitor& visito
     while (reader.advance(source, ec))
         if (!reader.visit(visit))
             break;
+    unproven.judge(reader, ec);
     return (std::min)(from, reader.lowest());
 }
 

@@ -351,8 +351,8 @@ public:
     }
 
     /// Removes trimmed segments, and those that an earlier call has left. An error does not keep the
-    /// others from being removed.
-    void remove(Files& fs, std::vector<std::uint64_t> const& sequences, error_code& ec)
+    /// others from being removed. Returns whether any are left.
+    bool remove(Files& fs, std::vector<std::uint64_t> const& sequences, error_code& ec)
     {
         std::lock_guard lock(removal_mutex_);
         auto const& in = segments_.directories();
@@ -360,6 +360,14 @@ public:
             unremoved_.push_back(sequence);
         ec = {};
         std::array<std::string const*, 2> changed{};
+        // The log may have given up its first disk, so that gets one try, and fails no more trims.
+        for (; !stranded_.empty(); stranded_.pop_back()) {
+            error_code failed;
+            fs.remove(log_directories::path(in.first, stranded_.back()), failed);
+            if (failed && failed != boost::system::errc::no_such_file_or_directory)
+                break;
+            changed[0] = &in.first;
+        }
         for (auto const sequence : std::exchange(unremoved_, {})) {
             error_code failed;
             auto const& directory = in.remove(fs, sequence, failed);
@@ -368,9 +376,8 @@ public:
             if (!failed || failed == boost::system::errc::no_such_file_or_directory)
                 continue;
             ec = failed;
-            // The next opening removes the segments on a disk that the log may have given up.
-            if (in.second.empty() || &directory == &in.second)
-                unremoved_.push_back(sequence);
+            bool const is_stranded = !in.second.empty() && &directory == &in.first;
+            (is_stranded ? stranded_ : unremoved_).push_back(sequence);
         }
         for (auto const* const directory : changed) {
             error_code failed;
@@ -380,6 +387,7 @@ public:
             if (!ec && !is_shortage(failed))
                 ec = failed;
         }
+        return !unremoved_.empty() || !stranded_.empty();
     }
 
     /// Allows remove() for the segments before `front`, if there is no space for a seal.
@@ -526,6 +534,7 @@ private:
     bool cut_withdrawn_ = false;
     std::mutex removal_mutex_; // A thread may also remove segments while a file job does.
     std::vector<std::uint64_t> unremoved_;
+    std::vector<std::uint64_t> stranded_; // Unremoved in the first of two directories.
 };
 
 } // namespace perdure::detail

@@ -311,7 +311,7 @@ private:
         if (was_seal)
             flight.group = *std::exchange(behind_seal_, std::nullopt);
         if (r.removed)
-            segments_removed(log_, take_trims(log_), r.removal);
+            segments_removed(log_, take_trims(log_), r.removal, r.removal.failed());
         if (r.removed || flight.front != core.keeping().front())
             return true;
         if (r.lacks_next && core.shrink_next(log_.world().entropy(), log_.now_ms()))

@@ -10,6 +10,7 @@
 #include <perdure/wal/detail/directory_source.hpp>
 #include <perdure/wal/detail/log_engine.hpp>
 #include <perdure/wal/detail/log_reading.hpp>
+#include <perdure/wal/detail/unproven_end.hpp>
 #include <perdure/wal/log_reader.hpp>
 #include <perdure/world/detail/run_on.hpp>
 
@@ -36,6 +37,7 @@ public:
           handler_(std::move(handler)),
           executor_(std::move(executor)),
           cuts_(log_->locked()->keeping().cuts()),
+          unproven_(log_->locked()->writing()),
           reader_(log_->chain(), from, log_->packing()),
           unwritten_(log_->unwritten()),
           next_(from)
@@ -81,6 +83,7 @@ private:
         directory_source source(files, directories);
         if (reader_.advance(source, ec))
             return true;
+        unproven_.judge(reader_, ec);
         if (ec || !unwritten_ || next_ > unwritten_->log().last)
             return false;
         salvaged_ = unwritten_->salvaged(files, next_, ec);
@@ -139,6 +142,7 @@ private:
     asio::any_io_executor executor_;
     std::size_t cuts_;             // The number of truncations that reader_'s chain reflects.
     position uncut_ = ~position{}; // The last position that later ones have left.
+    unproven_end unproven_;
     log_reader reader_;
     std::shared_ptr<log_reading<any_files>> unwritten_; // Only between the steps of an opening.
     record_copies salvaged_;

@@ -10,6 +10,7 @@
 #include <perdure/world/any_files.hpp>
 
 #include <algorithm>
+#include <chrono>
 #include <cstddef>
 #include <mutex>
 #include <utility>
@@ -75,9 +76,12 @@ fifo<plain_waiter> take_trims(Log& log)
 }
 
 template <class Log>
-void segments_removed(Log& log, fifo<plain_waiter> trims, error_code const& ec)
+void segments_removed(Log& log, fifo<plain_waiter> trims, error_code const& ec, bool has_left)
 {
     log.removal_failed = ec.failed();
+    // A retention may free no other segment for a long time.
+    if (has_left)
+        log.removal_due = after(log.world().now(), std::chrono::seconds(10));
     finish(trims, ec);
 }
 
@@ -87,15 +91,17 @@ void remove_trimmed(Log& log)
 {
     auto done = take_trims(log);
     auto gone = log.core.take_trimmed();
-    if (gone.empty() && done.empty())
+    bool const is_due = log.removal_due && log.world().now() >= *log.removal_due;
+    if (gone.empty() && done.empty() && !is_due)
         return;
+    log.removal_due.reset();
     log.world().file_job(
         [disk = log.disk, gone = std::move(gone)](any_files& fs, error_code& ec) mutable {
-            std::exchange(disk, {})->remove(fs, gone, ec);
+            return std::exchange(disk, {})->remove(fs, gone, ec);
         },
-        [self = log.shared_from_this(), done = std::move(done)](error_code ec) mutable {
+        [self = log.shared_from_this(), done = std::move(done)](error_code ec, bool left) mutable {
             std::lock_guard lock(self->mutex);
-            segments_removed(*self, std::move(done), ec);
+            segments_removed(*self, std::move(done), ec, left);
         });
 }
 

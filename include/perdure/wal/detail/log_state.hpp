@@ -296,6 +296,7 @@ public:
     log_core core{options};
     fifo<plain_waiter> closers, trims, cuts;
     bool removal_failed = false; // The next trim tries again, and reports the error.
+    std::optional<time_point> removal_due; // From then on, the next sync tries again too.
     void (*cut)(log_state&) =
         nullptr; // Set with the first of `cuts`, so that only programs that cut compile it.
 

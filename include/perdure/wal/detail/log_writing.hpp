@@ -113,6 +113,8 @@ public:
     bool is_begun() const noexcept { return lacks_ == 0; }
     position written() const noexcept { return written_; }
     position durable() const noexcept { return durable_; }
+    /// In the segment in use.
+    log_mark const& durable_end() const noexcept { return durable_end_; }
     /// What the last durable seal says is durable.
     position proven() const noexcept { return proven_; }
     wal_counters const& counters() const noexcept { return counters_; }
@@ -227,6 +229,7 @@ public:
         // Unless the segment that was prepared can be used.
         bool fresh = r.rotated || flight_.rotates || !options_->second_directory.empty();
         chain_segment& failed = chain_.back();
+        auto const used = failed.used_bytes + r.group.size();
         wal_format::link link;
         if (r.rotated) {
             link = flight_.next->link;
@@ -247,7 +250,7 @@ public:
         BOOST_ASSERT(link.last == durable_);
         link.reason = wal_format::link_reason::continued;
         if (fresh)
-            name_next(link.sequence, salt, now_ms);
+            next_header_ = header_of_next(link.sequence, salt, now_ms, used);
         flight_.wants = next_header_.allocated_bytes;
         begin_next(link, now_ms);
         flight_.front = front;
@@ -330,7 +333,10 @@ public:
     /// Names the segment that follows `after`, to be made. It is used when the one in use is full.
     void name_next(std::uint64_t after, std::uint64_t salt, std::uint64_t now_ms)
     {
-        next_header_ = header_of_next(after, salt, now_ms, chain_.back().header.allocated_bytes);
+        // Growth begins anew after a failure. Otherwise a few failures fill the disk.
+        bool const grows = active().link.reason != wal_format::link_reason::continued;
+        next_header_ =
+            header_of_next(after, salt, now_ms, grows ? active().header.allocated_bytes : 0);
     }
     /// See log_core::shrink_next().
     bool shrink_next(std::uint64_t salt, std::uint64_t now_ms)

@@ -60,7 +60,7 @@ public:
     /// The directory whose segments belong to the log. Empty if there is none.
     std::string to_read() const { return exists_ ? to_write() : std::string(); }
     /// The directory in which the log may continue. Empty if there is none.
-    std::string to_write() const { return is_foreign_ ? std::string() : path_; }
+    std::string to_write() const { return is_foreign_ || is_awaited_ ? std::string() : path_; }
 
     /// Adds the loss of the directory to a recovery's result, as `mode` demands.
     void judge(recovery_mode mode, recovered_log& log)
@@ -70,6 +70,8 @@ public:
         bool const is_whole = log.report.outcome == recovery_outcome::clean;
         is_lost_ = is_needed_ && !is_marked_ && !is_whole;
         bool const is_wrong = is_foreign_ || (is_needed_ && !is_marked_ && !path_.empty());
+        // It may be an empty mount point. A new token would make its disk a stranger.
+        is_awaited_ = is_wrong && is_whole && !is_foreign_ && !lacks_first_;
         if (!is_lost_ && !is_wrong)
             return;
         auto& report = log.report;
@@ -98,6 +100,8 @@ public:
     void claim(Files& fs, std::uint64_t random, lock_notes& notes, error_code& ec) const
     {
         ec = {};
+        if (is_awaited_)
+            return;
         notes.uses_second = !to_write().empty();
         if (is_marked_ || (path_.empty() && !is_lost_))
             return;
@@ -149,6 +153,7 @@ private:
     bool is_marked_ = false;
     bool is_foreign_ = false;
     bool is_lost_ = false;
+    bool is_awaited_ = false; // The log lacks nothing, and does without it until it is back.
     bool lacks_first_ = false;
 };
 
