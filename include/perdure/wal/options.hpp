@@ -70,8 +70,17 @@ struct wal_options {
     retention_limits retention{};
     /// What happens when a write or sync fails.
     perdure::after_failure after_failure = perdure::after_failure::stop;
-    /// On another disk, for continue_elsewhere. Once segments may be there, every opening needs it.
-    /// If it is missing, empty or another one, opening reports errc::segment_missing, or a loss; see `mode`.
+    /** Deprecated, because the log then needs both disks. It keeps working. Mirror the disk
+     *  (RAID 1) instead, or keep your state on several machines, with a standby or a group.
+     *
+     *  A directory on another disk, for continue_elsewhere. No other log may use it. If it is later
+     *  missing, empty, another one or not named, or if `directory` is empty, opening fails with
+     *  errc::segment_missing. The modes point_in_time and salvage report a loss of unknown size
+     *  instead, and reuse its positions; a state accepts that only in salvage. After a clean close
+     *  they lose nothing, and leave an empty directory unused, because it may be a mount point.
+     *
+     *  To drop or replace it, trim its records, close the log, and open it once without the option.
+     */
     std::string second_directory{};
     /// After that long a write or sync that has not come back is an event. Zero: never.
     std::chrono::milliseconds stall_after{1000};
