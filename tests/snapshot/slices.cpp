@@ -27,8 +27,10 @@
 #include <set>
 #include <string>
 #include <thread>
+#include <type_traits>
 #include <unordered_map>
 #include <unordered_set>
+#include <variant>
 #include <vector>
 
 namespace asio = boost::asio;
@@ -323,6 +325,33 @@ TEST_CASE("snapshot slices: a raw pointer names an object that an element of a v
              loaded_counters, loaded);
     for (std::size_t i = 0; i != counters.size(); ++i)
         CHECK(loaded.at(i) == &loaded_counters.at(i).waiting.at(0));
+}
+
+TEST_CASE("snapshot slices: elements may take no bytes", "[snapshot][core]")
+{
+    auto const check = [](auto const& container, auto generator) {
+        std::remove_cvref_t<decltype(container)> loaded;
+        CHECK_NOTHROW(load_all(save_slices(generator, [](perdure::portable_oarchive&) {}), loaded));
+        CHECK(loaded.size() == container.size());
+    };
+    for (std::size_t const n : {std::size_t{100}, std::size_t{70'000}}) {
+        CAPTURE(n);
+        std::vector<std::monostate> const row(n);
+        std::multiset<std::monostate> const ordered(row.begin(), row.end());
+        std::unordered_multiset<std::monostate> const unordered(row.begin(), row.end());
+        check(row, perdure::sequence_slices(row));
+        check(row, perdure::sequence_slices(row, n));
+        check(row, perdure::range_slices(row, n));
+        check(ordered, perdure::ordered_slices(ordered));
+        check(unordered, perdure::range_slices(unordered));
+    }
+
+    perdure::memory_sink sink;
+    perdure::portable_oarchive ar(sink);
+    ar << (std::uint64_t{1} << 40U);
+    ar.flush();
+    std::multiset<std::monostate> endless;
+    CHECK_THROWS_WITH(load_all(sink.release(), endless), Catch::Contains("claims more elements"));
 }
 
 TEST_CASE("snapshot slices: what the generators write is read back, of any size", "[snapshot][asio]")
@@ -688,7 +717,33 @@ TEST_CASE("snapshot slices: a generator that begins again keeps the elements of 
     load_all(bytes, unique, unique);
     CHECK(unique == std::set{1, 2, 3, 4, 5, 6});
     std::multiset<int> several;
-    CHECK_THROWS_AS(load_all(bytes, several, several), boost::system::system_error);
+    load_all(bytes, several, several);
+    CHECK(several == std::multiset{1, 2, 3, 4, 5, 6});
+}
+
+TEST_CASE("snapshot slices: two generators fill a multimap, even if the second begins again",
+          "[snapshot][core]")
+{
+    std::multimap<int, int> first;
+    std::unordered_multimap<int, int> second;
+    for (int key = 0; key != 10; ++key) {
+        first.emplace(key, 1);
+        second.emplace(key, 2);
+    }
+    auto const bytes = save_slices(
+        perdure::slices_in_turn(perdure::ordered_slices(first), perdure::range_slices(second, 2)),
+        [&, calls = 0](perdure::portable_oarchive&) mutable {
+            if (++calls == 4 || calls == 6)
+                second.rehash(2 * second.bucket_count());
+        });
+    auto all = first;
+    all.insert(second.begin(), second.end());
+    std::multimap<int, int> ordered;
+    load_all(bytes, ordered, ordered);
+    CHECK(ordered == all);
+    std::unordered_multimap<int, int> unordered;
+    load_all(bytes, unordered, unordered);
+    CHECK(unordered == std::unordered_multimap<int, int>(all.begin(), all.end()));
 }
 
 namespace {

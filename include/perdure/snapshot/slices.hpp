@@ -18,6 +18,7 @@
 #include <iterator>
 #include <memory>
 #include <optional>
+#include <set>
 #include <span>
 #include <stdexcept>
 #include <type_traits>
@@ -129,12 +130,41 @@ void save_element(portable_oarchive& ar, Element const& e)
         ar << e;
 }
 
-/// Follows slices_restart. The container has `earlier` elements from other generators, which stay.
+/// Elements may take no bytes, so a slice's count may exceed the remaining bytes by this much.
+inline constexpr std::uint64_t slice_count_max = 65536;
+
+/// Writes `n` elements, each by a call of `save_next`. Without elements it ends the container.
+template <class SaveNext>
+void save_counted(portable_oarchive& ar, std::uint64_t n, SaveNext save_next)
+{
+    do {
+        std::uint64_t some = (std::min)(n, slice_count_max);
+        ar << some;
+        for (n -= some; some != 0; --some)
+            save_next();
+    } while (n != 0);
+}
+
+/// A multimap or multiset whose elements keep their addresses.
 template <class Container>
-void forget_slices(Container& elements, std::size_t earlier)
+concept equal_keys_in_nodes = !unique_keys<Container> && requires {
+    typename Container::key_type;
+    typename Container::node_type;
+};
+
+/// Follows slices_restart. The container has `earlier` elements from other generators, which stay.
+/// @param added  the addresses of the other elements, if equal_keys_in_nodes holds
+template <class Container>
+void forget_slices(Container& elements, std::size_t earlier,
+                   [[maybe_unused]] std::vector<void const*>& added)
 {
     if (earlier == 0) {
         elements.clear();
+    } else if constexpr (equal_keys_in_nodes<Container>) {
+        std::set<void const*> const forgotten(added.begin(), added.end());
+        added.clear();
+        for (auto at = elements.begin(); at != elements.end();)
+            at = forgotten.contains(std::addressof(*at)) ? elements.erase(at) : std::next(at);
     } else if constexpr (
         requires { elements.size(); } && requires { elements.pop_back(); }) {
         while (static_cast<std::size_t>(elements.size()) != earlier)
@@ -212,9 +242,10 @@ public:
         auto last = at_;
         for (; n != step && last != end_; ++n)
             ++last;
-        ar << n;
-        for (; at_ != last; ++at_)
+        save_counted(ar, n, [&] {
             save_element<Range>(ar, *at_);
+            ++at_;
+        });
         return n != 0;
     }
 
@@ -241,9 +272,8 @@ public:
                 found_.push_back(std::addressof(*e));
         if (found_.empty() && at_ != buckets_)
             return true; // A count of 0 would end the container.
-        ar << static_cast<std::uint64_t>(found_.size());
-        for (auto const* e : found_)
-            save_element<Table>(ar, *e);
+        auto next = found_.begin();
+        save_counted(ar, found_.size(), [&] { save_element<Table>(ar, **next++); });
         return !found_.empty();
     }
 
@@ -298,19 +328,19 @@ private:
 
     bool save_some(portable_oarchive& ar)
     {
-        std::size_t const n = (std::min)(step_, sequence_->size() - (std::min)(at_, sequence_->size()));
-        ar << static_cast<std::uint64_t>(n);
-        if (n == 0)
-            return false;
+        std::size_t const n =
+            (std::min)(step_, sequence_->size() - (std::min)(at_, sequence_->size()));
         using value_type = typename Sequence::value_type;
         if constexpr (detail::wire_bulk<value_type> && requires { sequence_->data(); }) {
-            ar << boost::serialization::make_array(sequence_->data() + at_, n);
+            ar << static_cast<std::uint64_t>(n);
+            if (n != 0)
+                ar << boost::serialization::make_array(sequence_->data() + at_, n);
         } else {
-            for (std::size_t i = at_; i != at_ + n; ++i)
-                ar << (*sequence_)[i];
+            auto next = at_;
+            detail::save_counted(ar, n, [&] { ar << (*sequence_)[next++]; });
         }
         at_ += n;
-        return true;
+        return n != 0;
     }
 
     static constexpr std::size_t per_call =
@@ -354,9 +384,10 @@ public:
                 for (auto const after = elements_->upper_bound(*last_); end != after; ++end)
                     ++n;
         }
-        ar << n;
-        for (; at != end; ++at)
+        detail::save_counted(ar, n, [&] {
             detail::save_element<Ordered>(ar, *at);
+            ++at;
+        });
         return n != 0;
     }
 
@@ -423,8 +454,8 @@ private:
 };
 
 /// Replaces a container's elements with those that one of the generators above wrote. Further
-/// calls with the same archive and container add to it. Avoid that for a multimap or multiset: it
-/// fails with errc::malformed if the later generator began again.
+/// calls with the same archive and container add to it. Avoid that for a flat multimap or multiset:
+/// it fails with errc::malformed if the later generator began again.
 template <class Container>
 void load_slices_of(portable_iarchive& ar, Container& elements)
 {
@@ -434,6 +465,7 @@ void load_slices_of(portable_iarchive& ar, Container& elements)
     [[maybe_unused]] std::size_t earlier = 0;
     if constexpr (requires { elements.size(); })
         earlier = static_cast<std::size_t>(elements.size());
+    [[maybe_unused]] std::vector<void const*> added; // See forget_slices.
     // Raw pointers that are read later may name the elements, so the archive must know their final places.
     [[maybe_unused]] auto const first_part = count_parts(ar);
     while (true) {
@@ -443,11 +475,10 @@ void load_slices_of(portable_iarchive& ar, Container& elements)
             return;
         if constexpr (requires { elements.clear(); })
             if (n == detail::slices_restart) {
-                detail::forget_slices(elements, earlier);
+                detail::forget_slices(elements, earlier, added);
                 continue;
             }
-        // An element takes a byte at least, so a count above what remains is a lie.
-        if (n > ar.remaining())
+        if (n > ar.remaining() + detail::slice_count_max)
             detail::throw_archive_error(errc::too_large, "a slice claims more elements than bytes");
         if constexpr (detail::has_mapped_type<Container>) {
             for (; n != 0; --n) {
@@ -459,6 +490,9 @@ void load_slices_of(portable_iarchive& ar, Container& elements)
                 auto const* const key = std::addressof(e.first);
                 auto const at = elements.insert(elements.end(), std::move(e));
                 ar.reset_object_address(std::addressof(at->first), key);
+                if constexpr (detail::equal_keys_in_nodes<Container>)
+                    if (earlier != 0)
+                        added.push_back(std::addressof(*at));
                 ar >> at->second;
             }
         } else if constexpr (requires { typename Container::key_type; }) {
@@ -466,7 +500,11 @@ void load_slices_of(portable_iarchive& ar, Container& elements)
                 typename Container::key_type e{};
                 ar >> e;
                 auto const* const key = std::addressof(e);
-                ar.reset_object_address(std::addressof(*elements.insert(elements.end(), std::move(e))), key);
+                auto const at = elements.insert(elements.end(), std::move(e));
+                ar.reset_object_address(std::addressof(*at), key);
+                if constexpr (detail::equal_keys_in_nodes<Container>)
+                    if (earlier != 0)
+                        added.push_back(std::addressof(*at));
             }
         } else {
             using value_type = typename Container::value_type;
