@@ -3,6 +3,7 @@
 
 #include "standby/backups.hpp"
 #include "support/temporary_directory.hpp"
+#include "tools/inspect/backup_end.hpp"
 #include <perdure/simulation/crash_search.hpp>
 #include <perdure/simulation/disk_files.hpp>
 #include <perdure/snapshot/directory_backend.hpp>
@@ -306,6 +307,52 @@ TEST_CASE("backup: across a gap, a restore has all that was confirmed", "[standb
         s.remove_manifests();
         CHECK(s.restore_as("rotten") == condition::corruption);
     }
+}
+
+TEST_CASE("backup: the manifest proves a lost end on either side of a gap", "[standby][sim]")
+{
+    // The tools' report for a copy of the storage without these objects.
+    auto const loss_without = [](objects const& stored, std::vector<std::string> const& deleted) {
+        auto const copy = std::make_shared<memory_objects>(*stored);
+        copy->locked = false;
+        for (auto const& name : deleted)
+            copy->objects.erase(name);
+        auto const r = restore(copy);
+        REQUIRE_FALSE(r.error);
+        memory_backend backend(copy);
+        return inspect::lost_end(backend, {}, r.report, "it");
+    };
+    bool is_done = false, had_open_gap = false;
+    for (std::uint64_t call = 1; !is_done; ++call) {
+        CAPTURE(call);
+        stepped s;
+        REQUIRE_FALSE(s.open());
+        s.execute(1, 1);
+        REQUIRE_FALSE(s.back_up());
+        s.execute(1, 1);
+        REQUIRE_FALSE(s.reach());
+        for (int i = 0; i != 3; ++i) { // Each opening begins a segment, which a trim can take.
+            REQUIRE_FALSE(s.open());
+            s.execute(2, 1);
+            s.snapshot();
+        }
+        s.run_for(100ms);
+        is_done = !s.back_up({.fail_at = call, .from_there_on = true});
+        CHECK(loss_without(s.stored, {}).empty());
+        if (names(s.stored, "log-").size() > 2 && names(s.stored, ".snap").empty()) {
+            had_open_gap = true;
+            CHECK_THAT(loss_without(s.stored, {backup_format::name_of({2, 2})}),
+                       Catch::Contains("once had entry 2"));
+        }
+        REQUIRE_FALSE(s.back_up());
+        s.work(1);
+        CHECK(loss_without(s.stored, {}).empty());
+        auto later = names(s.stored, "log-");
+        later.erase(later.begin(), later.begin() + 2);
+        later.push_back(names(s.stored, ".snap").at(0));
+        CHECK_THAT(loss_without(s.stored, later), Catch::Contains("once had entry 8"));
+    }
+    CHECK(had_open_gap);
 }
 
 TEST_CASE("backup: a lost object is listed as a loss, even before a snapshot", "[standby][sim]")

@@ -43,10 +43,11 @@ std::string lost_end(Backend& backend, perdure::log_packing const& packing,
     storage.select(done.history);
     auto const manifest = detail::backup_reading::read_manifest(storage, objects, ec)
                               .value_or(detail::backup_manifest());
-    // The manifest names a snapshot after its records are stored, unless it closes a gap.
-    perdure::position next = 0;
+    // A gap begins where the stored records ended. The manifest names a snapshot after its records
+    // are stored, unless it closes a gap. It forgets the gap only after that snapshot has arrived.
+    perdure::position next = manifest.gap;
     for (auto const& [name, facts] : manifest.facts)
-        if (!facts.closes_gap)
+        if (!facts.closes_gap || manifest.gap == 0)
             next = (std::max)(next, facts.complete);
     if (next <= done.records.last + 1 || !ends_before(backend, packing, done.history, next - 1))
         return {};
