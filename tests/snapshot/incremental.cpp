@@ -17,6 +17,7 @@
 #include <memory>
 #include <optional>
 #include <random>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -242,6 +243,31 @@ TEST_CASE("incremental snapshots: old packs go when no snapshot needs them, and 
     CHECK(most < 4 * state.size());
     CHECK(most > state.size());
     CHECK(c->counters().packs_removed > 0);
+}
+
+TEST_CASE("incremental snapshots: a state that only grows needs few packs, which a transfer opens",
+          "[snapshot][core]")
+{
+    auto const objects = std::make_shared<perdure::memory_objects>();
+    perdure::snapshot_catalogue c(perdure::memory_backend{objects}, options(chunking::fixed));
+    random_bytes random{std::mt19937_64(seed_of_this_run())};
+    auto state = random(200'000);
+    std::size_t most = 0;
+    for (std::uint64_t id = 1; id <= 200; ++id) {
+        auto const more = random(4096);
+        state.insert(state.end(), more.begin(), more.end());
+        REQUIRE(save(c, state));
+        perdure::detail::snapshot_frame frame;
+        error_code ec;
+        inventory_of(c).find(id, frame, ec);
+        std::set<std::uint64_t> packs;
+        for (auto const& chunk : frame.chunks)
+            packs.insert(chunk.pack);
+        most = std::max(most, packs.size());
+    }
+    CHECK(most == 64);
+    CHECK(c.counters().chunks_written < 3 * state.size() / 4096);
+    CHECK(load(c).state == state);
 }
 
 TEST_CASE("incremental snapshots: a changed byte anywhere is found, and the older snapshot is loaded if it "

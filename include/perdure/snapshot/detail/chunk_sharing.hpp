@@ -13,6 +13,8 @@
 
 #include <boost/assert.hpp>
 
+#include <algorithm>
+#include <cstddef>
 #include <cstdint>
 #include <map>
 #include <memory>
@@ -21,6 +23,10 @@
 #include <vector>
 
 namespace perdure::detail {
+
+/// A new snapshot needs at most this many packs. A transfer keeps them all open, because newer
+/// snapshots may replace them meanwhile, and descriptors are few.
+inline constexpr std::size_t packs_max = 64;
 
 // The packs of a back end while one snapshot is read: each is opened once and its header checked.
 template <snapshot_backend Backend, class Name>
@@ -33,8 +39,8 @@ public:
         ec = {};
         if (auto const at = open_.find(id); at != open_.end())
             return &at->second;
-        if (open_.size() >= 64)
-            open_.clear(); // Descriptors are few.
+        if (open_.size() >= packs_max)
+            open_.clear(); // Snapshots of older versions may need more.
         auto object = backend_->find(name_(id), ec);
         if (is_shortage(ec) && !open_.empty()) {
             open_.clear();
@@ -66,7 +72,7 @@ private:
  *
  * Invariants:
  *   1. the packs of the base are recorded under its id;
- *   2. a snapshot shares only chunks of packs that are there.
+ *   2. a snapshot shares only chunks of packs that are there, and of fewer than packs_max.
  */
 class chunk_sharing {
 public:
@@ -104,6 +110,11 @@ public:
                 live[c.pack] += snapshot_format::frame_size + c.stored_size;
             return !there;
         });
+        if (live.size() >= packs_max) {
+            drop_smallest(live);
+            std::erase_if(usable->chunks,
+                          [&](auto const& entry) { return !live.contains(entry.second.pack); });
+        }
         for (auto const& [pack, bytes] : live)
             if (bytes < all.packs.at(pack) / 2)
                 usable->sparse.insert(pack);
@@ -169,6 +180,21 @@ public:
     }
 
 private:
+    /// Leaves room for a new pack, which takes the chunks of the dropped ones. It also drops each
+    /// pack that is no larger than those together, so that a chunk is seldom written again.
+    /// @param live  the bytes in use, by pack
+    static void drop_smallest(std::map<std::uint64_t, std::uint64_t>& live)
+    {
+        for (std::uint64_t dropped = 0; !live.empty();) {
+            auto const smallest = std::min_element(
+                live.begin(), live.end(), [](auto& a, auto& b) { return a.second < b.second; });
+            if (live.size() < packs_max && smallest->second > dropped)
+                return;
+            dropped += smallest->second;
+            live.erase(smallest);
+        }
+    }
+
     void remember(std::uint64_t id, std::vector<snapshot_chunk> const& chunks)
     {
         auto made = new_shared<shared_chunks>();
