@@ -9,6 +9,7 @@
 #include <perdure/world/files.hpp>
 
 #include <cstdint>
+#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -120,8 +121,11 @@ public:
     {
         std::vector<stored_object> objects;
         auto entries = files_.list(directory_, ec);
-        if (!ec && locks_ && !taken_)
-            listed_without_lock_ = names_of(entries);
+        if (!ec && locks_ && !taken_) {
+            listed_without_lock_ = {"LOCK"};
+            for (auto const& entry : entries)
+                listed_without_lock_.insert(entry.name);
+        }
         for (auto& entry : entries) {
             if (!is_object(entry))
                 continue;
@@ -199,18 +203,10 @@ private:
     {
         return !entry.is_directory && entry.name != "LOCK" && !entry.name.starts_with(temporary_prefix);
     }
-    // Each name stands between two slashes.
-    static std::string names_of(auto const& entries)
-    {
-        std::string names = "/";
-        for (auto const& entry : entries)
-            (names += entry.name) += '/';
-        return names;
-    }
     bool is_unlisted(auto const& entry) const
     {
         return !listed_without_lock_.empty() && is_object(entry) &&
-               listed_without_lock_.find('/' + entry.name + '/') == std::string::npos;
+               !listed_without_lock_.contains(entry.name);
     }
 
     // Whether create() makes such names. Other programs' temporary files may have the same prefix.
@@ -258,7 +254,7 @@ private:
     Files files_;
     std::string directory_;
     file lock_;
-    std::string listed_without_lock_; // as names_of() returns them; empty if there was no such list
+    std::set<std::string> listed_without_lock_; // with LOCK; empty only if there was no such list
     bool locks_ = true;
     bool taken_ = false; // the directory may be changed
     bool opened_ = false;
