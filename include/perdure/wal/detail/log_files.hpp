@@ -366,7 +366,6 @@ public:
             fs.remove(log_directories::path(in.first, stranded_.back()), failed);
             if (failed && failed != boost::system::errc::no_such_file_or_directory)
                 break;
-            changed[0] = &in.first;
         }
         for (auto const sequence : std::exchange(unremoved_, {})) {
             error_code failed;

@@ -230,6 +230,9 @@ public:
         bool fresh = r.rotated || flight_.rotates || !options_->second_directory.empty();
         chain_segment& failed = chain_.back();
         auto const used = failed.used_bytes + r.group.size();
+        // The segment after a continuation is small, and may not hold the unsynced records.
+        fresh = fresh || (failed.link.reason == wal_format::link_reason::continued &&
+                          next_header_.allocated_bytes < (std::min)(used, options_->segment_bytes));
         wal_format::link link;
         if (r.rotated) {
             link = flight_.next->link;
