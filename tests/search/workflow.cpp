@@ -209,7 +209,8 @@ private:
                            callers_.terminate(s, j);
                        }));
         cluster_.fault("give_up", 3, for_job([](server& s, job& j, random_stream&) {
-                           j.may_be_given_up |= !j.failing_step.empty();
+                           if (!j.failing_step.empty())
+                               j.given_up.insert(j.failing_step);
                            s.serve(j.set, [&s, &j, step = j.failing_step](flows& f) {
                                f.async_give_up(
                                    j.id, step,

@@ -11,6 +11,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <tuple>
 #include <vector>
@@ -82,8 +83,9 @@ struct job {
     // -- the callers
     moment started = 0, cancelled = 0; ///< When the call was acknowledged.
     int starts = 0;                    ///< Calls that reported that it began now.
-    bool may_be_cancelled = false, may_be_given_up = false;
-    bool may_be_terminated = false;       ///< A call was made, and no other end is known.
+    bool may_be_cancelled = false;
+    std::set<std::string> given_up{}; ///< The steps and undos that async_give_up was called for.
+    bool may_be_terminated = false;   ///< A call was made, and no other end is known.
     std::optional<duration> terminated{}; ///< When that call was acknowledged.
     std::map<long, signal> signals{};     ///< By their values.
     int next_call = 0, next_signal = 0;   ///< After the faults: when callers try again.

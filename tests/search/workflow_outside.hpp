@@ -243,9 +243,9 @@ public:
         require((j.error || may_fail_late(j)) && r.round == j.round,
                 "a step is undone, although its workflow has not failed; ", name_of(r));
         for (auto const& [where, number] : j.requests)
-            if (auto const& later = at(number);
-                r.outcome && r.how->when == awaited::at_once && later.place > r.place &&
-                later.how->what != verb::change && !j.may_be_given_up)
+            if (auto const& later = at(number); r.outcome && r.how->when == awaited::at_once &&
+                                                later.place > r.place &&
+                                                later.how->what != verb::change)
                 require(later.is_undone || !needs_undo(later),
                         "steps are undone in the wrong order; ", name_of(r));
         if (++r.undos_begun <= r.how->undo_throws) {
@@ -324,7 +324,7 @@ public:
             require(j.result == result->get<long>(), cause, "a workflow has another result; ",
                     j.id);
         for (auto const& [where, number] : j.requests)
-            if (auto const& r = at(number); r.how->what != verb::change && !j.may_be_given_up)
+            if (auto const& r = at(number); r.how->what != verb::change)
                 require(r.is_undone || !needs_undo(r), cause,
                         "a failed workflow leaves a step that is not undone; ", name_of(r));
     }
@@ -361,7 +361,7 @@ public:
                     require(!r.results.empty() || may_fail(r),
                             "a workflow succeeds without a step that it began; ", name_of(r));
                     require(!r.is_undone, "a workflow succeeds with a step undone; ", name_of(r));
-                } else if (r.how->what <= verb::task && !j.may_be_given_up) {
+                } else if (r.how->what <= verb::task) {
                     require(r.is_undone || !needs_undo(r), j.change ? not_parked : "",
                             "an effect is neither kept nor undone; ", name_of(r));
                 }
@@ -378,7 +378,7 @@ private:
     /// Whether its script alone decides its end: its steps may be repeated, and nobody intervenes.
     bool is_repeatable(job const& j) const
     {
-        return !j.may_be_cancelled && !j.may_be_given_up &&
+        return !j.may_be_cancelled && j.given_up.empty() &&
                std::ranges::none_of(j.program.instructions, [this](instruction const& i) {
                    return i.once || i.silence_max != 0s ||
                           i.throws >= static_cast<int>(i.attempts) ||
@@ -424,7 +424,7 @@ private:
     {
         auto const& how = *r.how;
         auto const is_disturbed = may_cut_off || has_died;
-        if (r.of->may_be_given_up || r.of->saw_cancellation ||
+        if (r.of->given_up.contains(how.name) || r.of->saw_cancellation ||
             (how.once && (is_disturbed || r.failures != 0)))
             return true;
         // A refusal counts only if it has met an attempt that was stopped or lost before.
@@ -434,17 +434,21 @@ private:
                                        : may_cut_off && how.silence_max != 0s);
     }
 
-    /// The books: an effect of a failed workflow is undone, unless its result was lost.
+    /// The books: an effect of a failed workflow is undone, unless its result was lost, or an
+    /// operator gave the undo up.
     bool needs_undo(request const& r) const
     {
         auto const& how = *r.how;
         if (!is_rolled_back(r) || how.undo == undo_kind::none)
+            return false;
+        if (how.what != verb::change && r.of->given_up.contains("undo " + how.name))
             return false;
         if (how.what == verb::change || how.undo == undo_kind::even_if_failed ||
             r.outcome.value_or(request::failed) != request::failed)
             return true;
         auto const may_lose_result =
             how.throws != 0 || how.silence_max != 0s || r.refusals != 0 ||
+            r.of->given_up.contains(how.name) ||
             ((how.once || how.what == verb::task) && (may_cut_off || has_died));
         return !r.results.empty() && !may_lose_result;
     }
