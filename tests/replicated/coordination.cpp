@@ -487,6 +487,53 @@ TEST_CASE("coordination: a late renewal does not bring back a lost lock", "[repl
     CHECK(again->value.held());
 }
 
+TEST_CASE("coordination: a close during a lock request leaves the lock free", "[replicated][sim]")
+{
+    // The close may come at any event between the request and its result.
+    for (int events = 0, is_granted = 0; is_granted == 0; ++events) {
+        CAPTURE(events);
+        group g(1);
+        g.set(1, "x", "");
+        auto const first = g.lock(1, "report", 60s);
+        int left = events;
+        g.run_until([&] { return left-- == 0; }, 10s);
+        is_granted = first->ec ? 1 : 0;
+        std::optional<error_code> closed;
+        g.close(1, [&](error_code ec) { closed = ec; });
+        REQUIRE(g.run_until([&] { return closed && first->ec; }, 10s));
+        CHECK(!*closed);
+        auto const second = g.lock(2, "report", 60s);
+        REQUIRE(g.ends(second, 20s));
+        CHECK(second->value.held());
+    }
+}
+
+TEST_CASE("coordination: a named state ends a lease that is granted during a close",
+          "[replicated][sim]")
+{
+    bool const closes_group = GENERATE(false, true);
+    group g(1);
+    auto const world = g.machines.world_of(g.name(1));
+    for (int life = 0; life != 2; ++life) {
+        member host(world, {.directory = "host", .self = 1, .members = {{1, ""}}});
+        member locks(host, "locks");
+        int done = 0;
+        locks.async_open([&](error_code ec, replicated_report const&) { done += ec ? 0 : 1; });
+        REQUIRE(g.run_until([&] { return done == 1; }, 10s));
+        locks.async_get("")([&](error_code ec, auto const&) { done += ec ? 0 : 1; });
+        REQUIRE(g.run_until([&] { return done == 2; }, 10s));
+        CHECK((locks.state().revision() > 1) == (life == 1));
+        CHECK(locks.state().leases().empty());
+
+        locks.async_lock("report")([&](error_code ec, auto) { done += ec == errc::closed; });
+        if (closes_group)
+            host.async_close([&](error_code) { ++done; });
+        else
+            locks.async_close([&](error_code) { host.async_close([&](error_code) { ++done; }); });
+        REQUIRE(g.run_until([&] { return done == 4; }, 10s));
+    }
+}
+
 TEST_CASE("coordination: watches end if the opening fails", "[replicated][sim]")
 {
     group g(1);

@@ -155,6 +155,14 @@ public:
     virtual void save_to(durable_snapshots&, std::vector<std::byte> resume,
                          shared_function<void(error_code, snapshot_info)> done) = 0;
 
+    // -- for a command whose effect must be taken back if the state closes meanwhile
+
+    /// A close waits until each of these calls has its resume_close().
+    virtual void delay_close() = 0;
+    virtual void resume_close() = 0;
+    /// As execute(), but a close accepts the command until it reaches the log.
+    virtual void execute_last(waiting_operation&, any_command&) = 0;
+
 protected:
     any_state const* state_ = nullptr; ///< Set when it is made, and stays the same.
     shared_function<void(error_code)> changed_;

@@ -156,6 +156,14 @@ public:
         this->run();
     }
 
+    void delay_close() override { core_.on_job_begun(); }
+    void resume_close() override
+    {
+        core_.on_job_ended();
+        if (core_.life().is(phase::closing))
+            this->run();
+    }
+
     bool has_ended() const noexcept { return !log(); }
     void abandon() override
     {
@@ -192,11 +200,20 @@ public:
 
     void execute(waiting_operation& who, any_command& command, client_command const* from) override
     {
+        execute(who, command, from, core_.life().refusal());
+    }
+    void execute_last(waiting_operation& who, any_command& command) override
+    {
+        execute(who, command, nullptr, core_.read_refusal());
+    }
+    /// @param ec  why the life cycle refuses the command
+    void execute(waiting_operation& who, any_command& command, client_command const* from,
+                 error_code ec)
+    {
         auto const inside = this->enter();
         if (!callers_.can_complete())
             return who.destroy();
         state_request request{&command, from ? std::optional(*from) : std::nullopt};
-        error_code ec = core_.life().refusal();
         if (!ec && following_)
             ec = errc::read_only;
         if (!ec && opening_.has_moved())

@@ -136,13 +136,21 @@ public:
         c.value = value;
         c.ttl = static_cast<std::uint64_t>(ttl.count());
         auto const requested_at = now();
+        // Only the result names the lease, and a close must end it.
+        bool const delays_close = !stopped_by_;
+        if (delays_close)
+            group_.state->delay_close();
         execute(std::move(c), [self = this->shared_from_this(), queue = std::move(queue),
-                               value = std::move(value), ttl, requested_at,
+                               value = std::move(value), ttl, requested_at, delays_close,
                                caller](error_code ec, coordination_result const& r) mutable {
+            if (!ec && self->stopped_by_ == errc::closed)
+                self->end_at_close({.what = kind::end, .leases = {{r.revision, 0}}});
+            if (delays_close)
+                self->group_.state->resume_close();
             if (!ec)
                 ec = self->stopped_by_;
             if (ec)
-                return caller->complete_all(ec, {}); // If a lease was granted, it expires.
+                return caller->complete_all(ec, {}); // Any other granted lease expires.
             auto const l = std::make_shared<kept_lease>(self->executor_);
             l->keeper = self;
             l->id = r.revision;
@@ -222,12 +230,22 @@ private:
     }
 
     template <class F>
+    auto& waiter_for(coordination_command& c, F f)
+    {
+        return make_waiter<waiting_command<coordination_state, coordination_command, codec>>(
+            asio::bind_executor(executor_, std::move(f)), executor_, &c);
+    }
+    template <class F>
     void execute(coordination_command c, F f)
     {
-        auto& waiting =
-            make_waiter<waiting_command<coordination_state, coordination_command, codec>>(
-                asio::bind_executor(executor_, std::move(f)), executor_, &c);
+        auto& waiting = waiter_for(c, std::move(f));
         group_.state->execute(waiting, waiting, nullptr);
+    }
+    /// Ends leases of this process, so that others need not wait for them to expire.
+    void end_at_close(coordination_command c)
+    {
+        auto& waiting = waiter_for(c, [](error_code, coordination_result const&) {});
+        group_.state->execute_last(waiting, waiting);
     }
 
     /// Renews or expires leases. A command that is too large for the group is split in halves.
@@ -274,9 +292,8 @@ private:
                 l->keeper.reset();
                 mark_lost(*l);
             }
-        // Others then need not wait for them to expire.
         if (ec == errc::closed && !c.leases.empty())
-            execute(std::move(c), [](error_code, coordination_result const&) {});
+            end_at_close(std::move(c));
         for (auto const& [prefix, w] : std::exchange(watches_, {}))
             w.caller->complete_all(ec, {});
         for (auto const& [id, q] : std::exchange(lock_waiters_, {}))

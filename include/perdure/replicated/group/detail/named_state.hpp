@@ -82,6 +82,11 @@ public:
         command.state = type_;
         group_->execute(who, command, from);
     }
+    void execute_last(waiting_operation& who, any_command& command) override
+    {
+        command.state = type_;
+        group_->execute_last(who, command);
+    }
 
     void when_current(shared_function<void(error_code)> f) override
     {
@@ -139,6 +144,9 @@ public:
         reads_.empty() ? done({}) : when_current(done);
         closed_ = true;
     }
+
+    void delay_close() override { group_->delay_close(); }
+    void resume_close() override { group_->resume_close(); }
 
     void abandon() override
     {
