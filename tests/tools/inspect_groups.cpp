@@ -4,6 +4,7 @@
 #include "checking.hpp"
 #include <perdure/durable/detail/state_directory.hpp>
 #include <perdure/replicated/consensus/log.hpp>
+#include <perdure/replicated/coordination.hpp>
 #include <perdure/replicated/replicated.hpp>
 #include <perdure/world/posix_files.hpp>
 
@@ -12,6 +13,7 @@
 
 #include <chrono>
 #include <cstddef>
+#include <cstdint>
 #include <filesystem>
 #include <fstream>
 #include <memory>
@@ -183,6 +185,68 @@ void lone_member_of_damaged_log()
     check(rescued->state().value == 3, "it has its last command", r);
 }
 
+/// The member that is left has missed commands, which gave out fencing tokens.
+void tokens_after_alone(std::size_t bytes_kept)
+{
+    boost::asio::io_context io;
+    perdure::error_code error;
+    auto const wait = [&](auto&& operation, auto& result) {
+        bool done = false;
+        std::move(operation)([&](perdure::error_code ec, auto value) {
+            error = ec;
+            result = std::move(value);
+            done = true;
+        });
+        for (io.restart(); !done && io.run_one() != 0;) {
+        }
+    };
+    // Takes the lock several times. Returns its last token, or 0 if the member does not open.
+    auto const run = [&](std::string const& name, int locks, std::int64_t seconds) {
+        perdure::replicated_options o{
+            .directory = root / "tokens" / name, .self = 1, .members = {{1, ""}}};
+        o.consensus.bytes_kept = bytes_kept;
+        o.storage.wall_clock = [seconds] { return seconds * 1'000'000'000; };
+        perdure::coordination shared(io, o);
+        perdure::replicated_report report;
+        wait(shared.async_open(), report);
+        if (error)
+            return std::uint64_t{0};
+        perdure::coordination_lease lock;
+        for (; locks != 0; --locks) {
+            lock = {};
+            wait(shared.async_lock("report"), lock);
+            failures += error.failed();
+        }
+        auto const token = lock.epoch();
+        shared.async_close([](perdure::error_code ec) { failures += ec.failed(); });
+        io.restart();
+        io.run();
+        return token;
+    };
+    auto const copy = [](std::string const& from, std::string const& to) {
+        fs::copy(root / "tokens" / from, root / "tokens" / to,
+                 fs::copy_options::recursive | fs::copy_options::skip_existing);
+    };
+    fs::remove_all(root / "tokens");
+    run("lost", 5, 100);
+    copy("lost", "left");
+    auto const lost = run("lost", 5, 100);
+    auto const r = expect("alone tokens/left --apply", 0);
+    copy("left", "crashed");
+    check(run("left", 1, 0) == 0 && error == boost::asio::error::invalid_argument,
+          "a clock that cannot raise the tokens is refused", r);
+    auto const first = run("left", 1, 100);
+    check(first > lost, "its tokens exceed those of the lost group", r);
+    auto const second = run("left", 1, 200);
+    check(second > first && second < first + 100, "only its first start raises them", r);
+
+    copy("left/snapshots", "crashed/snapshots");
+    check(run("crashed", 1, 100) == first, "it survives a crash after its snapshot", r);
+
+    expect("alone tokens/crashed --apply", 0);
+    check(run("crashed", 1, 200) > second, "it can continue alone once more", r);
+}
+
 /// Leaders 1 and 2 have the same round, and the longer log may be that of the deposed one.
 void successive_leaders()
 {
@@ -335,6 +399,8 @@ void members_of_groups()
         fs::remove_all(root / m);
     group(true, true);
     lone_member_of_damaged_log();
+    tokens_after_alone(0); // The log is read twice.
+    tokens_after_alone(std::size_t{1} << 20);
     successive_leaders();
 }
 

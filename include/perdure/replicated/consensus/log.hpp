@@ -25,6 +25,8 @@
 
 namespace perdure {
 
+class lone_member;
+
 namespace detail {
 class log_retention;
 class planned_records;
@@ -382,6 +384,7 @@ public:
     }
 
 private:
+    friend lone_member;
     friend detail::log_retention;
     friend detail::planned_records;
     friend detail::replica_core;

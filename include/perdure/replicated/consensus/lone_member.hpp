@@ -28,7 +28,7 @@ namespace perdure {
  *
  *  Every entry on this disk is then committed. Commands that others acknowledged and this member
  *  never received are lost. The others must not come back with their disks, because they would form
- *  a second group.
+ *  a second group. A `replicated` member raises its fencing tokens when it opens these records.
  *
  *  @par Thread safety  Distinct objects: safe. Shared objects: unsafe.
  */
@@ -99,6 +99,7 @@ public:
         replicated_log alone;
         alone.go_on_from(point_.index, point_.proposed);
         alone.begin(group);
+        alone.boot_ = 0; // The member recognises its first start by this.
         alone.promise(ballot);
         alone.adopt(ballot, point_.index + 1, entries);
         me.disk = alone.disk();

@@ -93,9 +93,11 @@ public:
     /// The log has dropped a damaged tail.
     void on_damaged_tail(bool is_one_write) { beginning_.lost_tail(is_one_write); }
     /// Founds a group from a backup: see restored_log. @returns the point of its first snapshot.
-    log_point const& found_restored(log_index first)
+    /// @param alone  see restored_log::alone
+    log_point const& found_restored(log_index first, log_point const* alone)
     {
-        auto point = founding_point(options_.consensus, random_ | 1, first);
+        auto point = alone ? *alone : founding_point(options_.consensus, random_ | 1, first);
+        point.index = first;
         point.members.settings = encode(settings_.own()); // The others may take long to come.
         replica_.restore(std::move(point));
         return replica_.point();

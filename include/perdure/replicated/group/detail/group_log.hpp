@@ -54,6 +54,8 @@ public:
             return done(ec);
         if (parts_.reads_entries())
             parts_.replay.limit_memory(parts_.options.consensus.bytes_kept);
+        if (parts_.codec.types.database)
+            parts_.replay.keep_indexes();
         auto replayed = unless_stopped([this, done](error_code ec, position) {
             done(
                 ec ? ec
@@ -116,7 +118,8 @@ public:
                 if (damage == tail_damage::one_write && has_only_started())
                     damage = tail_damage::none;
                 bool const is_damaged = damage != tail_damage::none;
-                if (parts_.replay.restored() && (is_damaged || ends_with_gap(report.log)))
+                auto const* const restored = parts_.replay.restored();
+                if (restored && !restored->alone() && (is_damaged || ends_with_gap(report.log)))
                     return done(restored_log::refusal_of_lost_end(report.detail));
                 replay_again(is_damaged, [this, &report, done, damage](error_code failed) {
                     if (failed)
@@ -306,7 +309,8 @@ private:
     /// See restored_log.
     void found_restored(durable_report& report, done_function const& done)
     {
-        auto const& point = core_.found_restored(parts_.replay.restored()->first());
+        auto const& restored = *parts_.replay.restored();
+        auto const& point = core_.found_restored(restored.first(), restored.alone());
         parts_.owner->leap(point.index, encode(point),
                            unless_stopped([this, &report, done](error_code ec) {
                                if (ec)

@@ -68,6 +68,8 @@ public:
     }
     /// The oldest committed entries leave memory while the log takes more than this.
     void limit_memory(std::size_t bytes) noexcept { memory_max_ = bytes; }
+    /// A database has no fencing tokens, so it keeps its indexes if it continues alone.
+    void keep_indexes() noexcept { keeps_indexes_ = true; }
 
     void take(position at, std::span<std::byte const> record, log_owner& owner)
     {
@@ -98,10 +100,8 @@ public:
     /// @param next  the position after the log's last record.
     error_code end(position next, log_owner& owner, replicated_options const& options)
     {
-        if (!failed_ && restored_) {
-            replica_.restore({}); // It never takes part in the lost group.
-            return restored_->end(options, owner, report_->detail);
-        }
+        if (!failed_ && restored_)
+            return end_restored(owner, options);
         if (!failed_) {
             pass_gap(next);
             examine_commands(owner);
@@ -120,7 +120,10 @@ public:
             report_->detail = "its log continues from a snapshot that is lost; start this member "
                               "with an empty directory";
         }
-        return failed_;
+        if (failed_ || !begins_alone())
+            return failed_;
+        failed_ = restored_.emplace(replica_.point()).take_alone(replica_.log(), owner);
+        return failed_ ? failed_ : end_restored(owner, options);
     }
 
     /// Call it after end(). @returns whether take() and end() must get all records once more.
@@ -141,7 +144,7 @@ public:
     /// The point that the state has reached. Null if it is that of the snapshot.
     log_point const* applied() const noexcept { return is_applying_ ? &point_ : nullptr; }
 
-    /// Null unless the directory comes from a backup, and this opening must found a group.
+    /// Null unless this opening must found a group, after a restore or to continue alone.
     restored_log const* restored() const noexcept { return restored_ ? &*restored_ : nullptr; }
 
     /// The last configuration on this disk, which may not be chosen.
@@ -163,6 +166,21 @@ public:
 
 private:
     static constexpr std::size_t unlimited = ~std::size_t(0);
+
+    error_code end_restored(log_owner const& owner, replicated_options const& options)
+    {
+        replica_.restore({}); // It never takes part in the lost group.
+        return restored_->end(options, owner, report_->detail);
+    }
+
+    /// Whether the log ends with the records of lone_member, and no snapshot has them yet. A pass
+    /// that has dropped entries leaves them to the next one.
+    bool begins_alone() const
+    {
+        auto const& all = replica_.log();
+        return all.boot() == 0 && loaded_ < all.length() && !keeps_indexes_ &&
+               (!has_dropped_ || memory_max_ == unlimited) && newest_members().group == all.disk();
+    }
 
     bool starts_without_entries() const
     {
@@ -261,6 +279,7 @@ private:
     log_index loaded_ = 0;
     log_point point_{}; ///< After the last entry that the snapshot has, or that was dropped.
     std::size_t memory_max_ = unlimited;
+    bool keeps_indexes_ = false;
     bool has_dropped_ = false;
     bool is_applying_ = false;
     bool incomplete_ = false;

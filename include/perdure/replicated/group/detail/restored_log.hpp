@@ -15,6 +15,7 @@
 #include <perdure/error.hpp>
 #include <perdure/replicated/consensus/configuration.hpp>
 #include <perdure/replicated/consensus/entry.hpp>
+#include <perdure/replicated/consensus/log.hpp>
 #include <perdure/replicated/consensus/log_point.hpp>
 #include <perdure/replicated/group/options.hpp>
 
@@ -38,6 +39,9 @@ namespace perdure::detail {
  * The lost group may have committed more after its backup. So the new group's indexes and fencing
  * tokens begin at the number of microseconds since 1970. That is above those of all earlier groups,
  * even of others that came from this backup, unless they averaged a million entries a second.
+ *
+ * A member that continues alone lacks commands too, so its first start takes the same steps. Its
+ * log already names the new group: see lone_member.
  */
 class restored_log {
 public:
@@ -62,15 +66,20 @@ public:
         field_reader{in}(kind, from.disk, from.boot, from.number, bytes);
         if (!in.ok() || (kind != entry_kind::command && kind != entry_kind::configuration))
             return errc::unsupported_version;
-        point_.index = at;
-        if (kind == entry_kind::command && point_.take(from)) {
-            decided_command const c{.at = at, .record = bytes};
-            return owner.decided({&c, 1});
-        }
+        return apply_next(kind, from, bytes, owner);
+    }
+
+    /// In place of take(), for a member that continues alone: applies all entries of its log.
+    error_code take_alone(replicated_log const& log, log_owner& owner)
+    {
+        is_alone_ = true;
+        is_complete_ = log.whole() && log.base() <= point_.index;
         error_code ec;
-        if (kind == entry_kind::configuration)
-            point_.members = decode_configuration(bytes, ec);
-        owner.pass_over(at);
+        while (is_complete_ && !ec && point_.index < log.length()) {
+            auto const e = log.at(point_.index + 1);
+            point_.proposed = e.proposed();
+            ec = apply_next(e.kind(), e.from(), e.bytes(), owner);
+        }
         return ec;
     }
 
@@ -83,18 +92,22 @@ public:
             static_cast<log_index>((std::max)(floor<microseconds>(now), microseconds()).count());
         auto const founder = std::ranges::min(o.members, {}, &member_address::id).id;
         auto const refuse = [&](error_code ec, std::string const& text) {
-            detail = "it was restored from a backup, but " + text;
+            detail = is_alone_ ? "it must continue alone" : "it was restored from a backup";
+            detail += ", but " + text;
             return ec;
         };
         if (!is_complete_ || !owner.whole())
             return refuse(errc::acknowledged_data_lost,
-                          "its log or snapshot is damaged or unreadable; restore it again");
-        if (o.self != founder) // Each restored directory would found its own group.
+                          is_alone_ ? "its log and snapshot give no complete state; continue with "
+                                      "another member, or restore a backup"
+                                    : "its log or snapshot is damaged or unreadable; restore it "
+                                      "again");
+        if (!is_alone_ && o.self != founder) // Each restored directory would found its own group.
             return refuse(errc::wrong_member,
                           "only the listed member with the lowest id may open it, which is " +
                               std::to_string(founder) +
                               "; start all others with empty directories");
-        if (o.joins != 0)
+        if (!is_alone_ && o.joins != 0)
             return refuse(
                 errc::wrong_cluster,
                 "joins names a group; set it to 0, because the new group has a new identity");
@@ -114,9 +127,27 @@ public:
 
     /// The index at which the new group begins, once end() has succeeded.
     log_index first() const noexcept { return first_; }
+    /// The point after the last entry of a member that continues alone. Null after a restore.
+    log_point const* alone() const noexcept { return is_alone_ ? &point_ : nullptr; }
 
 private:
-    log_point point_; ///< In the lost group.
+    error_code apply_next(entry_kind kind, command_source const& from,
+                          std::span<std::byte const> bytes, log_owner& owner)
+    {
+        auto const at = ++point_.index;
+        if (kind == entry_kind::command && point_.take(from)) {
+            decided_command const c{.at = at, .record = bytes};
+            return owner.decided({&c, 1});
+        }
+        error_code ec;
+        if (kind == entry_kind::configuration)
+            point_.members = decode_configuration(bytes, ec);
+        owner.pass_over(at);
+        return ec;
+    }
+
+    log_point point_; ///< After the last entry that was applied.
+    bool is_alone_ = false;
     bool is_complete_ = false;
     log_index first_ = 0;
 };
