@@ -234,6 +234,12 @@ protected:
             fail("an operation never completes: ", what, "; on ", on.name, statuses());
         return **result;
     }
+    /// The time that a group gets after the faults. On shared connections, pauses may have raised
+    /// the election timeout to 16 times its value, and it then drops by 0.5 s each second.
+    duration recovery_time() const
+    {
+        return 15s + (options_.connections ? 2 * 15 : 0) * options_.consensus.election_timeout;
+    }
     /// Repeats an operation until it succeeds.
     void must_work(machine& on, std::string const& what,
                    std::function<void(done_function)> const& start)

@@ -91,7 +91,7 @@ protected:
     {
         complete_change();
         // Small messages on a slow network need more time to bring a member up to date.
-        for (int tries = 4; !settle(15s);)
+        for (int tries = 4; !settle(recovery_time());)
             if (last_trouble_ != lagging || --tries == 0)
                 fail("the group does not recover: ", last_trouble_, ';', statuses());
     }
@@ -103,7 +103,7 @@ protected:
             check();
             return !change_;
         };
-        if (!poll(is_changed, 15s + 2 * options_.patience))
+        if (!poll(is_changed, recovery_time() + 2 * options_.patience))
             fail("a change does not complete: ", change_->name, ';', statuses());
     }
 
