@@ -12,12 +12,14 @@
 #include <algorithm>
 #include <cstdint>
 #include <cstdlib>
+#include <filesystem>
 #include <iostream>
 #include <map>
 #include <optional>
 #include <set>
 #include <string>
 #include <sys/resource.h>
+#include <system_error>
 #include <utility>
 #include <vector>
 
@@ -94,8 +96,16 @@ private:
         for (auto const& choice : o.choices)
             keep += (keep.empty() ? "" : ",") + choice;
         return text(o.schedule, o.failure.empty() ? "passed" : o.failure,
-                    "\nreplay: PERDURE_SEED=", seed, " PERDURE_KEEP=", keep,
-                    " tests/run.sh search/", name_, '\n');
+                    "\nreplay: PERDURE_SEED=", seed, " PERDURE_KEEP=", keep, ' ', command(), '\n');
+    }
+    /// Members announce the names of all classes that their program saves. So another program sends
+    /// messages of other sizes, and the same seed takes another course there.
+    std::string command() const
+    {
+        std::error_code ec;
+        auto const program = std::filesystem::read_symlink("/proc/self/exe", ec);
+        return ec ? "tests/run.sh search/" + name_
+                  : text('\'', program.string(), "' --file search/", name_, ".cpp");
     }
 
     void replay(std::uint64_t seed) const
