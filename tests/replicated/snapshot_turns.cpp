@@ -23,6 +23,7 @@
 #include <stdexcept>
 #include <string>
 #include <thread>
+#include <utility>
 #include <vector>
 
 namespace {
@@ -54,6 +55,7 @@ struct one_core {
 struct tally {
     static constexpr bool exactly_once = true;
     static inline std::function<void()> on_save{};
+    static inline int loads = 0;
     int count = 0;
     void apply(std::string const&) { ++count; }
     template <class Archive>
@@ -61,19 +63,47 @@ struct tally {
     {
         if (Archive::is_saving::value)
             on_save();
+        else
+            ++loads;
         archive& count;
     }
 };
 
-struct three_members : simulated_group<'1'> {
-    using member = perdure::basic_replicated<tally, std::string, world>;
+/// A file job can delay its own end. Later jobs do not wait for it, as if it had its own thread.
+struct delaying_world : world {
+    /// A job sets it while it runs.
+    static inline std::chrono::nanoseconds job_delay{0};
 
-    three_members()
+    template <class Job, class Handler>
+    void async_file_job(Job job, Handler done) const
     {
-        install(3, [](world const& w, perdure::replicated_options o) {
+        auto const delay = std::make_shared<std::chrono::nanoseconds>();
+        world::async_file_job(
+            [job = std::move(job), delay](files& lent, error_code& ec) mutable {
+                job(lent, ec);
+                *delay = std::exchange(job_delay, 0s);
+            },
+            [w = *this, done = std::move(done), delay](error_code ec) mutable {
+                if (*delay == 0s)
+                    return done(ec);
+                auto const t = std::make_shared<timer>(w);
+                t->expires_after(*delay);
+                t->async_wait([t, ec, done = std::move(done)](error_code) mutable { done(ec); });
+            });
+    }
+};
+
+struct three_members : simulated_group<'1'> {
+    using member = perdure::basic_replicated<tally, std::string, delaying_world>;
+
+    explicit three_members(void (*adjust)(perdure::replicated_options&) = nullptr)
+    {
+        install(3, [adjust](world const& w, perdure::replicated_options o) {
             o.storage.snapshot_every_bytes = 4 << 20;
             o.consensus.election_timeout = 2s; // Encoding stalls a simulated disk.
-            auto m = std::make_shared<member>(w, o);
+            if (adjust)
+                adjust(o);
+            auto m = std::make_shared<member>(delaying_world{w}, o);
             m->async_open([](error_code ec, auto const&) { CHECK(!ec); });
             return m;
         });
@@ -186,6 +216,49 @@ TEST_CASE("snapshot turns: an idle member repeats a failed snapshot", "[replicat
     CHECK(attempts == 2);
     g.machines.run_for(60s);
     CHECK(attempts == 3);
+}
+
+TEST_CASE("snapshot turns: a paused member fetches only one snapshot", "[replicated][sim]")
+{
+    tally::on_save = [] {};
+    three_members g([](perdure::replicated_options& o) {
+        o.storage.snapshot_every_bytes = 0;
+        o.storage.log.segment_bytes = 256 << 10;
+        o.consensus.bytes_kept = 0;
+    });
+    auto const leader = g.at(1).status().leader, paused = leader % 3 + 1, third = paused % 3 + 1;
+    auto const write = [&](int count) {
+        for (std::string const command(100'000, 'x'); count != 0; --count)
+            REQUIRE(!g.error_of([&](auto done) { g.at(leader).async_execute(command, done); }));
+        g.machines.run_for(100ms);
+    };
+    // The paused member misses entries that the others then trim. Returns the loads after that.
+    auto const fall_behind = [&] {
+        g.machines.isolate(g.name(paused));
+        g.machines.run_for(10s);
+        for (int i = 0; i != 4; ++i) {
+            write(4);
+            for (auto const id : {leader, third})
+                REQUIRE(!g.error_of([&](auto done) { g.at(id).async_snapshot(done); }));
+        }
+        tally::loads = 0;
+        g.machines.heal();
+        g.machines.run_for(20s);
+        return tally::loads;
+    };
+
+    write(45); // Only a large state is encoded beside the loop.
+    tally::on_save = [] { delaying_world::job_delay = 100s; };
+    g.at(paused).async_snapshot([](error_code, auto const&) {});
+    g.machines.run_for(1s);
+    tally::on_save = [] {};
+
+    CHECK(fall_behind() == 1);
+    CHECK(fall_behind() == 0);
+    CHECK(g.at(paused).state().count == 45);
+    g.machines.run_for(60s);
+    CHECK(tally::loads != 0);
+    CHECK(g.at(paused).state().count == g.at(leader).state().count);
 }
 
 TEST_CASE("snapshot turns: a member whose encoding hangs holds a limited backlog", "[replicated]")
