@@ -509,6 +509,9 @@ TEST_CASE("peer_link: peers come and go", "[replicated][sim]")
     CHECK(g[2].status().size() == 1);
     CHECK(g.connected(1, 2));
     CHECK_THROWS_AS(g[1].add_peer({4, "nowhere"}), std::invalid_argument);
+    CHECK_THROWS_AS(g[1].set_peers({everybody[2], {4, "nowhere"}}), std::invalid_argument);
+    REQUIRE(g[1].status().size() == 1);
+    CHECK(g[1].status().front().peer == 2);
 }
 
 TEST_CASE("peer_link: it may be destroyed by who is told of an event", "[replicated][sim]")
