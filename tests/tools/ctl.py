@@ -159,6 +159,10 @@ def operate(group):
     expect(f"{at} can-stop 2 --wait", 0, "yes")
     eventually(f"{at} member update 4 --observer", 0, "is an observer")
     eventually(f"{at} member update 4 {group.address[2]}", 1, "member 2 answers at")
+    by_name = group.address[2].replace("127.0.0.1", "localhost")
+    eventually(f"--at {by_name} member update 4 {group.address[2]}", 1, "member 2 answers at")
+    eventually(f"{at} member update 4 {by_name}", 1, "member 2 answers at")
+    assert members(at)[4]["address"] == group.address[4]
     assert members(at)[4]["role"] == "observer"
     eventually(f"{at} hand-over 4", 1, "has no vote")
     expect(f"{at} member update 4 --voter", 0, "is a voter")

@@ -178,11 +178,11 @@ private:
                           : arguments_.voter  ? member_role::voter
                                               : wanted_role(m);
         // The group cannot refuse this, because two members may have swapped their addresses.
-        for (auto const& other : session_.group().members)
-            if (auto const& c = session_.at(other.id);
-                other.id != m.id && c.report && c.address == arguments_.address)
-                throw failure(exit_code::no, member_name(other.id) + " answers at " + c.address +
-                                                 "; give each member its own address");
+        auto const other =
+            arguments_.address.empty() ? 0 : session_.listener_at(arguments_.address);
+        if (other != 0 && other != m.id)
+            throw failure(exit_code::no, member_name(other) + " answers at " + arguments_.address +
+                                             "; give each member its own address");
         return put(arguments_.address.empty() ? m.address : arguments_.address, role);
     }
     std::string put(std::string const& address, member_role role)

@@ -155,6 +155,21 @@ public:
                                               .reason = "it is not complete yet"});
     }
 
+    /// The member of this group that listens at an address, however that is spelled; 0: none
+    /// answers in time. Precondition: a look has succeeded.
+    member_id listener_at(std::string const& address)
+    {
+        for (auto const& [id, c] : contacts_)
+            if (c.report && c.address == address && find(id) != nullptr)
+                return id;
+        auto const p = start_probe(address);
+        // This machine may not reach the address at all, so time must remain for the command.
+        auto const limit = std::min<clock::duration>(5s, clock::duration(arguments_.timeout) / 2);
+        run_until([&] { return p->has_ended; }, clock::now() + limit);
+        p->end(perdure::errc::timed_out);
+        return p->cluster == cluster_ && find(p->id) != nullptr ? p->id : 0;
+    }
+
     void pause(clock::duration time) { io_.run_for(time); }
 
 private:
@@ -190,13 +205,21 @@ private:
         return true;
     }
 
+    std::shared_ptr<probe> start_probe(std::string const& address)
+    {
+        auto p = std::make_shared<probe>(
+            security_ ? world_.with(security_->over(world_.streams())) : world_, address);
+        p->start(self_);
+        return p;
+    }
+
     /// @returns the probes of --at that have an answer; at least one.
     std::vector<std::shared_ptr<probe>> probe_addresses()
     {
-        auto const secured = security_ ? world_.with(security_->over(world_.streams())) : world_;
         std::vector<std::shared_ptr<probe>> all;
+        all.reserve(arguments_.at.size());
         for (auto const& address : arguments_.at)
-            all.emplace_back(std::make_shared<probe>(secured, address))->start(self_);
+            all.push_back(start_probe(address));
         auto const all_ended = [&] { return std::ranges::all_of(all, &probe::has_ended); };
         if (run_until([&] { return all_ended() || std::ranges::any_of(all, &probe::id); },
                       answer_deadline()))
@@ -223,14 +246,14 @@ private:
     void connect()
     {
         auto const found = probe_addresses();
-        auto const& cluster = found.front()->cluster;
-        bool const is_shared = cluster == perdure::detail::shared_cluster_name;
+        cluster_ = found.front()->cluster;
+        bool const is_shared = cluster_ == perdure::detail::shared_cluster_name;
         require(!is_shared || !arguments_.group.empty(),
                 "several groups share " + found.front()->address + ", so name one with --group");
         perdure::replicated_options o{
-            .self = self_, .group = arguments_.group.empty() ? cluster : arguments_.group};
+            .self = self_, .group = arguments_.group.empty() ? cluster_ : arguments_.group};
         for (auto const& p : found) {
-            if (p->cluster != (is_shared ? cluster : o.group))
+            if (p->cluster != (is_shared ? cluster_ : o.group))
                 throw failure(exit_code::error, p->address + " belongs to the group '" +
                                                     p->cluster + "', not to '" + o.group +
                                                     "'; correct --at or --group");
@@ -390,6 +413,7 @@ private:
     member_id self_;
     std::shared_ptr<perdure::stream_security const> security_;
     std::shared_ptr<perdure::detail::peer_engine> peers_;
+    std::string cluster_;                    ///< The name with which the members greet.
     std::map<member_id, std::string> given_; ///< The addresses of --at.
     std::map<member_id, contact> contacts_;
     std::uint64_t last_number_ = 0;
