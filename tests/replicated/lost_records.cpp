@@ -501,6 +501,41 @@ TEST_CASE("lost records: a member notices that its newest segments are gone with
     CHECK(s.seen(3, 2).role == member_role::voter);
 }
 
+TEST_CASE("lost records: a member has no vote if only the link of its newest segment is left")
+{
+    bool const is_shared = GENERATE(true, false);
+    CAPTURE(is_shared);
+    site s(3, [&](replicated_options& o) {
+        o.group = "letters";
+        if (is_shared)
+            o.log = std::make_shared<shared_log>(wal_options{.directory = "shared"});
+    });
+    s.result(s.execute(2, 1));
+    s.crash(2); // No seal proves its last records, so the link cuts them off the older segment.
+    s.start(2);
+    s.pass(3s);
+    s.machines.isolate("3");
+    s.pass(3s);
+    auto const total = s.result(s.execute(1, 1000));
+    s.crash(2);
+    garble_from(s, 2, wal_format::page_bytes + wal_format::frame_bytes + wal_format::link_bytes);
+    s.crash(3); // It forgets which start of member 2 it has seen.
+    s.machines.heal();
+    s.machines.isolate("1");
+    s.start(3);
+    for (int starts = 0; starts != 2; ++starts) {
+        s.start(2);
+        s.pass(3s);
+        auto const read = s.wait(s.query(3));
+        CAPTURE(read.value);
+        REQUIRE(*read.ec == errc::unavailable);
+    }
+    s.machines.heal();
+    s.pass(5s);
+    CHECK(s.result(s.query(2)) == total);
+    CHECK(s.seen(3, 2).role == member_role::voter);
+}
+
 TEST_CASE("lost records: a lone member keeps its entries if a shared log may have lost its last")
 {
     site s(1, [](replicated_options& o) {

@@ -64,6 +64,24 @@ recovery_report report_of(memory_files::disk const& disk, recovery_mode mode)
     return report;
 }
 
+/// The records that states, groups and read-only logs get before an opening writes.
+std::vector<test_log::record> read_in_place(std::shared_ptr<memory_files::disk> const& disk,
+                                            recovery_mode mode)
+{
+    memory_files files(disk);
+    detail::directory_source<memory_files> source(files, std::string("log"));
+    error_code ec;
+    source.list(ec);
+    auto const log = log_recovery(source, {.mode = mode}).run();
+    std::vector<test_log::record> out;
+    for (log_reader reader(log.readable, log.front, {}); !ec && reader.advance(source, ec);)
+        reader.visit([&](position p, std::span<std::byte const> bytes) {
+            out.emplace_back(p, as_text(bytes));
+        });
+    REQUIRE(!ec);
+    return out;
+}
+
 } // namespace
 
 TEST_CASE("recovery: what was appended is read, closed or not", "[wal][core]")
@@ -418,12 +436,15 @@ TEST_CASE("recovery: a damaged link brings back no records that it has cut off",
         disk->files.at("log/" + wal_format::segment_name(sequence))->content.at(4096 + at) ^=
             std::byte{1};
 
+    auto const early = read_in_place(disk, mode);
     test_log log{memory_files(disk)};
     auto const report = log.open(mode, 4);
     INFO(report);
     REQUIRE(!log.error);
     CHECK(report.uncertain.empty() == (flips.size() == 1));
     auto const found = log.read(log.error);
+    CHECK(!early.empty());
+    CHECK(std::ranges::includes(found, early));
     for (auto const& record : found)
         CHECK((std::ranges::count(expected, record) == 1 ||
                (!is_torn && report.uncertain.contains(record.first))));

@@ -45,6 +45,7 @@ class log_reading;
  *
  *  @par Invariants  1. No segment of the chain is obsolete.
  *                   2. A log that is refused has nothing to remove or to set aside.
+ *                   3. No record after the log's last position is readable.
  *  @par Complexity  reads the newest segment, or only its footer after a clean close; everything if
  *                   asked to or if there is damage. Memory: two windows, and 100 bytes a segment.
  *
@@ -78,6 +79,7 @@ public:
             out_.aside.clear();
             out_.damaged.reset();
         }
+        BOOST_ASSERT(out_.readable.empty() || out_.readable.back().positions.last <= out_.last);
         return out_;
     }
 
@@ -500,15 +502,19 @@ private:
     void keep_up_to(mark const& cut, mark const& end)
     {
         BOOST_ASSERT(has_head() && !out_.chain.empty());
-        out_.readable = out_.chain;
-        out_.proven = cut;
         auto& newest = out_.chain.back();
+        auto const end_newest_at = [&newest](mark const& m) {
+            newest.positions.last = m.last;
+            newest.used_bytes = m.offset;
+            newest.digest = m.digest;
+        };
+        end_newest_at(end); // The chain may still have records that end_head() has cut off.
+        out_.readable = out_.chain;
+        end_newest_at(cut);
+        out_.proven = cut;
         rewrite_begin_ = cut.offset;
         rewrite_end_ = end.offset;
         rewrite_last_ = out_.last = end.last;
-        newest.positions.last = cut.last;
-        newest.used_bytes = cut.offset;
-        newest.digest = cut.digest;
         auto const reason = out_.report.outcome == recovery_outcome::clean
                                 ? wal_format::link_reason::opened
                                 : wal_format::link_reason::recovered;
