@@ -118,7 +118,8 @@ public:
         if (!failed_ && !is_own && replica_.log().base() > point_.index + (log_index{1} << 24)) {
             failed_ = errc::no_good_snapshot;
             report_->detail = "its log continues from a snapshot that is lost; start this member "
-                              "with an empty directory";
+                              "with an empty directory if other members have the state, and "
+                              "otherwise keep this one";
         }
         if (failed_ || !begins_alone())
             return failed_;
