@@ -432,7 +432,7 @@ private:
             return seen.id == m.id && seen.role == m.role && seen.reachable && seen.lag == 0;
         };
         if (!poll([&] { return m.is_open && std::ranges::any_of(other.status().members, is_back); },
-                  15s))
+                  recovery_time()))
             fail("a rolling upgrade does not continue;", statuses());
     }
     /// The manual's way back for members whose snapshots the old program cannot read.
@@ -637,8 +637,14 @@ private:
         // A member takes about bytes_waiting_max for each write. If that is little, and snapshots
         // hold up most writes, a slower disk cannot carry the load at all.
         auto const interval = options_.storage.snapshot_every_bytes;
+        // That limit also slows the catch-up, so the rest of the log arrives as accepts. Two in
+        // flight give each write only one. If they are small, that is less than the load too.
+        auto const may_lag = options_.consensus.messages_under_way <= 2;
+        auto const has_small_messages = std::ranges::any_of(
+            group(), [](member const* m) { return m->options.consensus.message_bytes <= 1'000; });
         auto const is_cramped =
-            options_.consensus.bytes_waiting_max <= 10'000 && interval != 0 && interval <= 20'000;
+            options_.consensus.bytes_waiting_max <= 10'000 &&
+            ((interval != 0 && interval <= 20'000) || (may_lag && has_small_messages));
         for (auto* const m : group())
             m->host.faults.sync_repeats =
                 m == &replaced ? (syncs + 1) * one_of(random_, {1, is_cramped ? 1 : 3}) : syncs;
@@ -650,7 +656,6 @@ private:
             keep_busy(busy);
         // A slow disk with few messages in flight takes less than the load, so it may fall behind.
         // Its vote then comes later, because the entry that gives it waits behind the others.
-        auto const may_lag = options_.consensus.messages_under_way <= 2;
         for (int tries = may_lag ? 4 : 1; !settle(4s + 12 * options_.consensus.election_timeout);) {
             if (may_lag && last_trouble() == lagging)
                 break;
@@ -716,7 +721,7 @@ private:
                 work_small();
                 return options_.stops_when_different ? !m.is_open : reports_difference(m);
             };
-            if (!poll(is_noticed, 15s))
+            if (!poll(is_noticed, recovery_time()))
                 fail("a wrong program is not noticed;", statuses());
             wipe(m);
             m.may_stop = false;
@@ -802,7 +807,7 @@ private:
                            done(errc::closed);
                    });
         };
-        if (!poll([&] { return std::ranges::all_of(healthy, commits); }, 15s))
+        if (!poll([&] { return std::ranges::all_of(healthy, commits); }, recovery_time()))
             fail("a healthy majority does not commit;", statuses());
 
         auto const is_level = [&] {
@@ -811,7 +816,7 @@ private:
             pass(3 * options_.consensus.election_timeout);
             return has_grown && seen_by(faulty, faulty).length == before;
         };
-        if (!poll(is_level, 15s))
+        if (!poll(is_level, recovery_time()))
             fail("a member that cannot store collects entries;", statuses());
 
 #if __has_include(<perdure/replicated/shared_log.hpp>) // against.sh builds with older headers.

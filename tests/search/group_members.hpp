@@ -244,7 +244,8 @@ protected:
     void must_work(machine& on, std::string const& what,
                    std::function<void(done_function)> const& start)
     {
-        for (auto const end = now() + 15s; auto const ec = call(on, what, start); pass(300ms))
+        auto const end = now() + recovery_time();
+        for (; auto const ec = call(on, what, start); pass(300ms))
             if (now() > end)
                 fail(what, " does not work after the faults: ", ec, "; on ", on.name, statuses());
     }
