@@ -76,10 +76,14 @@ for m in "${machines[@]}"; do
              -isystem "$there/include" -isystem "$there/root/usr/include/${triplet[$m]}")
     [[ -e $there/main.o ]] || "${compile[@]}" -c tests/support/main.cpp -o "$there/main.o"
     for test in "${tests[@]}"; do
-        begin=$SECONDS program=$there/${test//\//_} result=passed
+        begin=$SECONDS program=$there/${test//\//_} result=passed objects=("$there/main.o")
+        if [[ $test == placement/compiler_flags ]]; then # It compares its results with those of a file that has other flags.
+            objects+=("$there/owners_fast.o")
+            "${compile[@]}" -O3 -ffast-math -c tests/placement/owners_fast.cpp -o "${objects[-1]}"
+        fi
         if ! "${compile[@]}" -c "tests/$test.cpp" -o "$program.o" 2>"$program.log"; then
             result='DOES NOT COMPILE'
-        elif ! "${triplet[$m]}-g++" -static "$program.o" "$there/main.o" -o "$program" -L "$there/root/usr/lib/${triplet[$m]}" \
+        elif ! "${triplet[$m]}-g++" -static "$program.o" "${objects[@]}" -o "$program" -L "$there/root/usr/lib/${triplet[$m]}" \
             ${catch_v3:+-lCatch2} -lboost_serialization -lcrypto -llz4 -lzstd -pthread -ldl -latomic 2>"$program.log"; then
             result='DOES NOT LINK'
         elif ! (cd "$there" && timeout 3600 "${emulator[$m]}" "$program") >"$program.log" 2>&1; then
