@@ -65,7 +65,12 @@ private:
     // holds during exit, when Asio may destroy its pool before the program's global objects.
     static void start(std::shared_ptr<plain_function> f)
     {
+#if defined(_WIN32)
+        // With MinGW's pthreads, Asio cannot count the processors, and starts two threads.
+        static unsigned const pool_size = 2;
+#else
         static unsigned const pool_size = 2 * std::thread::hardware_concurrency();
+#endif
         static std::atomic<unsigned> in_pool{0};
         static std::atomic<bool> is_exiting{false};
         [[maybe_unused]] static int const registered = std::atexit([] { is_exiting = true; });
