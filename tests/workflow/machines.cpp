@@ -6,6 +6,7 @@
 #include "workflow/shop.hpp"
 #include <perdure/simulation/cluster.hpp>
 #include <perdure/workflow/replicated_workflows.hpp>
+#include <perdure/workflow/work_pool.hpp>
 
 #include <chrono>
 #include <cstdint>
@@ -145,6 +146,55 @@ TEST_CASE("workflow: the first one of a new group has the rules of format 2", "[
     CHECK(signalled);
     REQUIRE(out->effects.size() == 1);
     CHECK(out->effects.begin()->first.starts_with("1@")); // Format 1 has no unique keys.
+}
+
+namespace {
+
+/// Three machines with pools, and no worker.
+struct unstaffed_shops : simulated_group<> {
+    struct office {
+        work_pool pool;
+        shops::member flows;
+    };
+
+    unstaffed_shops() : simulated_group(1)
+    {
+        install(3, [this](world const& w, replicated_options group) {
+            group.directory = "orders";
+            workflow_options o;
+            o.wall_clock = [this] { return machines.now().count() + 1'000'000'000; };
+            std::shared_ptr<office> p(new office{{w, {.listen = "0.0.0.0:7300"}}, {w, group, o}});
+            p->flows.provide(p->pool);
+            p->flows.add("delegate", 1, delegate);
+            p->flows.async_open([](error_code ec, workflow_report const&) { CHECK(!ec); });
+            return p;
+        });
+    }
+    shops::member& at(member_id id) const { return process_of<office>(id)->flows; }
+
+    static workflow<int> delegate(steps& run)
+    {
+        auto const task = run.each("book", std::vector{7}, book).front().undo("release", release);
+        co_return co_await task;
+    }
+    static int book(int seat) { return seat; }
+    static void release(int) {}
+};
+
+} // namespace
+
+TEST_CASE("workflow: a cancellation withdraws the tasks of a new group's first one",
+          "[workflow][sim]")
+{
+    unstaffed_shops s;
+    s.machines.run_for(100ms); // So the workflow begins before any member runs workflows.
+    s.at(GENERATE(1U, 2U, 3U)).async_start("1", &unstaffed_shops::delegate)(ignore);
+    s.machines.run_for(3s);
+    std::string error;
+    s.at(1).async_cancel("1", ignore);
+    s.at(1).async_result("1", [&](error_code, workflow_result const& r) { error = r.error(); });
+    s.machines.run_for(1s);
+    CHECK(error == "the workflow was cancelled");
 }
 
 TEST_CASE("workflow: its group shows who leads, and changes its members", "[workflow][sim]")

@@ -462,8 +462,8 @@ private:
         if (is_new)
             at = loaded_.try_emplace(id).first;
         auto& w = at->second;
-        if (is_new)
-            w.is_inherited = unvisited_ && id >= *unvisited_ && j->epoch != epoch_;
+        if (is_new) // No step can have begun before the first epoch.
+            w.is_inherited = epoch_ > 1 && unvisited_ && id >= *unvisited_ && j->epoch != epoch_;
         if (is_new || !w.run->was_begun())
             load(w, id, *j, timer != nullptr);
         auto& run = *w.run;
