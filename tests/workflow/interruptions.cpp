@@ -21,6 +21,7 @@
 #include <set>
 #include <stdexcept>
 #include <string>
+#include <utility>
 #include <vector>
 
 using namespace workflow_test;
@@ -123,6 +124,17 @@ workflow<void> regretting(steps& run)
     co_await asked;
 }
 
+sim_workflows* doomed = nullptr;
+
+/// Destroys the workflows as it ends.
+workflow<void> quitting(steps& run)
+{
+    co_await run.signal<int>("quit");
+    if (auto* const flows = std::exchange(doomed, nullptr)) {
+        sim_workflows const destroyed(std::move(*flows));
+    }
+}
+
 /// One machine with workflows and a pool, and others with workers.
 struct agency {
     struct office {
@@ -151,6 +163,7 @@ struct agency {
             p->flows.add("renting", 1, renting);
             p->flows.add("renewing", 1, renewing);
             p->flows.add("regretting", 1, regretting);
+            p->flows.add("quitting", 1, quitting);
             p->flows.async_open([](error_code ec, workflow_report const&) { CHECK(!ec); });
             process = p;
             return p;
@@ -286,6 +299,24 @@ TEST_CASE("workflow: a cancellation withdraws queued tasks after restarts too", 
     CHECK(a.result().failed());
     CHECK(rentals_begun == 3); // The undo of the interrupted one needs its result.
     CHECK(rented.empty());
+}
+
+TEST_CASE("workflow: destroying the object acknowledges no late call", "[workflow][sim]")
+{
+    agency a;
+    a.flows().async_start("1", quitting)(ignore);
+    a.machines.run_for(1s);
+    doomed = &a.flows();
+    std::vector<error_code> answers;
+    auto const note = [&](error_code ec, bool) { answers.push_back(ec); };
+    a.flows().async_signal("1", "quit", 0, note);
+    if (GENERATE(false, true))
+        a.flows().async_cancel("1", note);
+    else
+        a.flows().async_signal("1", "quit", 0, note);
+    a.machines.run_for(1s);
+    REQUIRE(doomed == nullptr);
+    CHECK(answers == std::vector<error_code>(2, asio::error::operation_aborted));
 }
 
 TEST_CASE("workflow: the answer to a cancellation follows it into later rounds", "[workflow][sim]")

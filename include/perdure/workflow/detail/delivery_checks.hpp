@@ -51,15 +51,6 @@ public:
 
     void add(std::string const& id, accepted_signal&& s) { calls_.emplace(id, call{std::move(s)}); }
     bool has_calls(std::string const& id) const { return calls_.contains(id); }
-    /// The numbers of the calls whose outcome is unknown if the process stops now.
-    std::vector<std::uint64_t> doubtful() const
-    {
-        std::vector<std::uint64_t> numbers;
-        for (auto const& [id, c] : calls_)
-            if (c.signal.is_cancellation || c.asked.place != 0)
-                numbers.push_back(c.signal.number);
-        return numbers;
-    }
 
     /// `j` is null if the workflow has ended.
     void on_change(std::string const& id, workflow_journal const* j)

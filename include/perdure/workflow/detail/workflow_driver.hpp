@@ -202,6 +202,8 @@ public:
         what.time = wall_clock();
         request({.id = id, .entry = std::move(what)},
                 [this, id, who, cancels, last](error_code ec, workflow_applied const& a) {
+                    if (a.taken != 0 && (is_halted_ || is_abandoned_)) // It may have come too late.
+                        return who->complete_all(asio::error::operation_aborted, false);
                     if (a.taken == 0 || !has_core())
                         return who->complete_all(ec, a.taken != 0);
                     signals_.emplace(++last_signal_, who);
@@ -381,11 +383,8 @@ private:
         is_halted_ = true;
         std::vector<std::uint64_t> epochs;
         auto running = core_->halt(epochs);
-        for (auto const number : core_->deliveries().doubtful())
-            if (auto const who = signals_.extract(number)) // Its outcome is unknown.
-                who.mapped()->complete_all(asio::error::operation_aborted, false);
-        for (auto const& [number, who] : std::exchange(signals_, {}))
-            who->complete_all({}, true);
+        for (auto const& [number, who] : std::exchange(signals_, {})) // They may be too late.
+            who->complete_all(asio::error::operation_aborted, false);
         if (!loop_->attached())
             return;
         if (!running.empty())
