@@ -49,7 +49,8 @@ struct branches : simulated_group<> {
     /// Makes the branch on a machine.
     using maker = std::function<std::shared_ptr<branch<Money>>(branches&, world const&, member_id)>;
 
-    branches(std::uint64_t seed, maker const& make) : simulated_group(seed)
+    branches(std::uint64_t seed, maker const& make, simulation::options const& conditions = {})
+        : simulated_group(seed, conditions)
     {
         install(3, [this, make](world const& w, replicated_options const& o) {
             return make(*this, w, o.self);

@@ -9,6 +9,7 @@
 #include <perdure/transaction/replicated_transactions.hpp>
 
 #include <chrono>
+#include <cstddef>
 #include <memory>
 #include <string>
 #include <vector>
@@ -53,6 +54,37 @@ TEST_CASE(
         }
     CHECK(made > by_depth(10, 5, 0));
     CHECK(given_up > 0);
+}
+
+TEST_CASE("transaction group: settling does not flood a log that is slower than silence_max",
+          "[transaction][sim]")
+{
+    using money = basic_replicated_transactions<world>;
+    simulation::options narrow;
+    narrow.network.delay_min = 10ms;
+    narrow.network.stream_window = 2048;
+    auto const make = [](auto& c, world const& w, member_id id) {
+        return std::make_shared<branch<money>>(w, c.group(id, "a", 7000), c.group(id, "b", 7001),
+                                               c.group(id, "money", 7002),
+                                               transaction_options{.silence_max = 100ms});
+    };
+    branches<money> all(1, make, narrow);
+    all.until_open();
+    all.machines.run_for(1s);
+
+    // A coordinator stops before it has a vote, and leaves its promises to the others.
+    constexpr std::size_t count = 200;
+    auto const first = all.at(1), left = all.at(2);
+    for (std::size_t id = 0; id != count; ++id)
+        first->money.async_commit(std::to_string(id), first->a.change(1),
+                                  first->b.change(1))([](error_code, auto const&) {});
+    first->money.async_close([](error_code) {});
+    auto const before = left->money.status().applied;
+    all.until([&] { return !left->a.in_doubt().empty(); });
+    all.machines.run_for(30s);
+    CHECK(left->a.in_doubt().size() + left->b.in_doubt().size() == 0);
+    // Two members write a fence and a release for two participants. A few releases may repeat.
+    CHECK(left->money.status().applied - before < 12 * count);
 }
 
 TEST_CASE("transaction group: an id that is too large for the group leaves nothing in doubt",

@@ -180,9 +180,8 @@ public:
     /// asked once more.
     void forget(std::string const& key)
     {
-        if (!decisions().decided_to_commit(key))
+        if (!decisions().decided_to_commit(key) || !ending_.insert(key).second)
             return;
-        ending_.insert(key);
         write(decision_notes::finishing(commit_command::kind::end, key, ids_kept_),
               [this, key](error_code, commit_answer const&) { ending_.erase(key); });
     }
@@ -245,18 +244,34 @@ private:
                 ++s->report.under_way;
                 continue;
             }
-            s->waits_for.insert(name);
-            resolve(name, key, [this, s, name, key](error_code ec, bool commit, bool agreed) {
-                if (ec == errc::acknowledged_data_lost &&
-                    decision_notes::is_lost(decisions(), key)) {
-                    s->lost.insert(key);
-                    return settled(*s, name, {});
-                }
-                if (!ec && agreed)
-                    ++(commit ? s->report.committed : s->report.aborted);
-                settled(*s, name, ec);
-            });
+            resolve_once(s, name, key);
         }
+    }
+
+    /// Takes over from an earlier settlement that still waits for the log. Repeated writes would
+    /// slow the log further, until none of them finished in time.
+    void resolve_once(std::shared_ptr<settlement> const& s, std::string const& name,
+                      std::string const& key)
+    {
+        auto& entry = awaiting_log_[{name, key}];
+        if (entry) {
+            if (std::exchange(*entry, s) != s)
+                s->waits_for.insert(name);
+            return;
+        }
+        s->waits_for.insert(name);
+        auto const latest = entry = std::make_shared<std::shared_ptr<settlement>>(s);
+        resolve(name, key, [this, latest, name, key](error_code ec, bool commit, bool agreed) {
+            awaiting_log_.erase({name, key});
+            auto& owner = **latest;
+            if (ec == errc::acknowledged_data_lost && decision_notes::is_lost(decisions(), key)) {
+                owner.lost.insert(key);
+                return settled(owner, name, {});
+            }
+            if (!ec && agreed)
+                ++(commit ? owner.report.committed : owner.report.aborted);
+            settled(owner, name, ec);
+        });
     }
 
     /// An id that is too large for the group would stay prepared for ever. A fence needs only the
@@ -286,6 +301,7 @@ private:
 
     void tell(std::string const& name, std::string const& key, bool commit, told_function done)
     {
+        awaiting_log_.erase({name, key}); // A participant may never answer, so it is told again.
         participants_->decide(name, key, commit,
                               [self = shared_from_this(), key, commit,
                                done = std::move(done)](error_code ec, bool agreed) {
@@ -358,6 +374,9 @@ private:
     bool leftovers_ = true;
     /// Prepared changes of other members' transactions, with the time when each was first seen.
     std::map<std::string, time_point> doubts_;
+    /// By participant and key: the latest settlement that waits for the log to resolve that change.
+    std::map<std::pair<std::string, std::string>, std::shared_ptr<std::shared_ptr<settlement>>>
+        awaiting_log_;
     alarm<any_world> silence_, again_;
 };
 
