@@ -179,6 +179,25 @@ TEST_CASE("transaction: closing after a disk error releases the directory", "[tr
     CHECK(wait(second.async_open()) == error_code());
 }
 
+TEST_CASE("transaction: settling reports a disk error that no commit has met", "[transaction][sim]")
+{
+    bank city;
+    auto& far = city.now()->far;
+    basic_transactions<world> money(*city.here, {.directory = "other"});
+    money.add("far", far);
+    REQUIRE(!outcome(city, money.async_open()).first);
+    money.async_commit("1", transaction_part(far, {}))(
+        [](error_code, transaction_result const& r) { CHECK(r.committed); });
+    city.until([&] { return !money.untold().empty(); });
+
+    auto& disk = const_cast<simulation::disk_options&>(city.machines.options().disk);
+    disk.sync_error = 1; // For the record that ends the transaction.
+    city.machines.run_for(1s);
+    disk = {};
+    REQUIRE(money.untold().size() == 1);
+    CHECK(outcome(city, money.async_settle()).first == errc::log_failed);
+}
+
 TEST_CASE("transaction: closed while it opens, it does not become open", "[transaction][sim]")
 {
     int aborted = 0;

@@ -146,6 +146,8 @@ public:
      *  when a silent participant is back, or periodically.
      *
      *  @par Completion signature        void(error_code, transaction_report)
+     *  @par Errors                      errc::closed. errc::log_failed: the disk has failed, so
+     *                                   commits stay in untold() until a new object is opened.
      *  @par Per-operation cancellation  terminal, partial, total: the wait ends with
      *                                   `operation_aborted`, and settling continues.
      */

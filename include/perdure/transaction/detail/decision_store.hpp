@@ -5,6 +5,7 @@
 #define PERDURE_TRANSACTION_DETAIL_DECISION_STORE_HPP
 
 #include <perdure/durable/archive_command_codec.hpp>
+#include <perdure/durable/detail/command_log.hpp>
 #include <perdure/durable/detail/durable_types_of.hpp>
 #include <perdure/durable/detail/inner_state.hpp>
 #include <perdure/error.hpp>
@@ -29,6 +30,8 @@ public:
     using inner_state::inner_state;
 
     commit_log const& decisions() const { return state().value; }
+    /// Whether this coordinator's own log takes no more. It must be open.
+    bool has_failed() const { return !is_shared() && engine()->log()->has_failed(); }
     void write(commit_command c, std::function<void(error_code, commit_answer)> f)
     {
         execute(&c, std::move(f));

@@ -104,11 +104,8 @@ public:
     {
         if (!life_.is(phase::open))
             return who->complete_all(errc::closed, {});
-        commits_->recovery().settle_and_report(
-            [this, who](error_code ec, transaction_report report) {
-                report.storage = opened_;
-                who->complete_all(ec, report);
-            });
+        // No caller waits for the record that ends a transaction, so its error may be unreported.
+        settle_and_report(who, log_->has_failed() ? errc::log_failed : error_code());
     }
 
     void accept_disk(std::string const& name, waiting<transaction_report> const& who)
@@ -174,6 +171,15 @@ private:
         waiting<transaction_result> who;
     };
 
+    void settle_and_report(waiting<transaction_report> const& who, error_code failure = {})
+    {
+        commits_->recovery().settle_and_report(
+            [this, who, failure](error_code ec, transaction_report report) {
+                report.storage = opened_;
+                who->complete_all(ec ? ec : failure, report);
+            });
+    }
+
     decision_notes::start draw_start(std::uint64_t life)
     {
         // Eight digits keep keys short enough for PostgreSQL.
@@ -197,7 +203,7 @@ private:
                             [this, s](std::uint64_t) {
                                 life_.opened();
                                 commits_->start(*log_, s);
-                                settle(std::exchange(opener_, nullptr));
+                                settle_and_report(std::exchange(opener_, nullptr));
                             });
     }
     void write_while_opening(commit_command c, std::function<void(std::uint64_t life)> next)
