@@ -4,6 +4,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 source scripts/system.sh
+source scripts/toolchains.sh
 
 all_parts=(bytes ring placement availability world retry detector wal snapshot durable)
 usage() {
@@ -40,6 +41,7 @@ need x86_64-w64-mingw32-g++-posix g++-mingw-w64-x86-64-posix
 need wine wine
 need /usr/lib/wine wine64
 install_needed
+need_newest_clang
 
 build=build/windows
 mkdir -p "$build/include"
@@ -60,7 +62,11 @@ objects() {
         $compile "${@:2}" -c "$1" -o "$object" 2>"$object.log" || { echo "$1 does not compile:"; grep -m 5 error "$object.log"; exit 1; } >&2
     ' "$build" {} "$@"
 }
-link() { x86_64-w64-mingw32-g++-posix -static -o "$@" -lws2_32 -lmswsock; }
+# GNU ld needs minutes for a program with many templates. This GCC ignores -fuse-ld, so it only prints the arguments for lld.
+link() {
+    x86_64-w64-mingw32-g++-posix -static -o "$@" -lws2_32 -lmswsock -fno-use-linker-plugin '-###' 2>&1 |
+        sed -n 's|^ [^ ]*/collect2 ||p' | xargs "${newest_clang%/*}/ld.lld"
+}
 
 # Which parts have engines that are compiled once, and need Boost.Serialization.
 engines=() library=()
@@ -82,7 +88,7 @@ marked() { cat "tests/$part"/{CMakeLists.txt,*.cmake} 2>/dev/null | sed -nE "s|^
 run_tests() {
     local status
     for attempt in 1 2 3; do
-        wine "$build/$1.exe" "~[posix]~[derived]" >"$build/$1.log" 2>&1 && return
+        timeout 1200 wine "$build/$1.exe" "~[posix]~[derived]" >"$build/$1.log" 2>&1 && return
         status=$?
         if grep -qE 'Filters:|Catch|test cases:|Unhandled' "$build/$1.log"; then break; fi
         echo "attempt $attempt ended with status $status before any test: $(tail -n 2 "$build/$1.log")"
