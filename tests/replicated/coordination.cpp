@@ -525,7 +525,7 @@ TEST_CASE("coordination: a named state ends a lease that is granted during a clo
         CHECK((locks.state().revision() > 1) == (life == 1));
         CHECK(locks.state().leases().empty());
 
-        locks.async_lock("report")([&](error_code ec, auto) { done += ec == errc::closed; });
+        locks.async_lock("report")([&](error_code ec, auto const&) { done += ec == errc::closed; });
         if (closes_group)
             host.async_close([&](error_code) { ++done; });
         else

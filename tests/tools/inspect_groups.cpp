@@ -192,7 +192,7 @@ void tokens_after_alone(std::size_t bytes_kept)
     perdure::error_code error;
     auto const wait = [&](auto&& operation, auto& result) {
         bool done = false;
-        std::move(operation)([&](perdure::error_code ec, auto value) {
+        std::forward<decltype(operation)>(operation)([&](perdure::error_code ec, auto value) {
             error = ec;
             result = std::move(value);
             done = true;
