@@ -638,8 +638,12 @@ TEST_CASE("transaction: a failed opening holds nothing", "[transaction][sim]")
         CAPTURE(moment);
         bank city;
         basic_transactions<world> first(*city.here, {.directory = "other"});
+        first.add("a", city.now()->a); // The last write of the opening records its disk.
         std::optional<error_code> opened;
-        first.async_open([&](error_code ec, transaction_report const&) { opened = ec; });
+        first.async_open([&](error_code ec, transaction_report const& report) {
+            opened = ec;
+            CHECK((ec || report.silent.empty()));
+        });
         city.machines.run_for(moment * 500us);
         auto& disk = const_cast<simulation::disk_options&>(city.machines.options().disk);
         disk.sync_error = 1;

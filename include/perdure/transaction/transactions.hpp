@@ -167,7 +167,8 @@ public:
      *  @par Completion signature        void(error_code, transaction_report). If the report names
      *                                   the participant as silent, call it again.
      *  @par Errors                      errc::closed, asio::error::invalid_argument (no participant
-     *                                   has this name): it had no effect.
+     *                                   has this name): it had no effect. errc::log_failed: as
+     *                                   async_settle.
      *  @par Per-operation cancellation  as async_settle.
      */
     template <

@@ -262,7 +262,10 @@ private:
         s->waits_for.insert(name);
         auto const latest = entry = std::make_shared<std::shared_ptr<settlement>>(s);
         resolve(name, key, [this, latest, name, key](error_code ec, bool commit, bool agreed) {
-            awaiting_log_.erase({name, key});
+            // A participant's late answer may find the entry of a later call.
+            if (auto const at = awaiting_log_.find({name, key});
+                at != awaiting_log_.end() && at->second == latest)
+                awaiting_log_.erase(at);
             auto& owner = **latest;
             if (ec == errc::acknowledged_data_lost && decision_notes::is_lost(decisions(), key)) {
                 owner.lost.insert(key);

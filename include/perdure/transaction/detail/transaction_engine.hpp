@@ -104,8 +104,9 @@ public:
     {
         if (!life_.is(phase::open))
             return who->complete_all(errc::closed, {});
-        // No caller waits for the record that ends a transaction, so its error may be unreported.
-        settle_and_report(who, log_->has_failed() ? errc::log_failed : error_code());
+        settle_and_report([who](error_code ec, transaction_report const& report) {
+            who->complete_all(ec, report);
+        });
     }
 
     void accept_disk(std::string const& name, waiting<transaction_report> const& who)
@@ -122,12 +123,10 @@ public:
             if (ec || !life_.is(phase::open))
                 return who->complete_all(ec ? ec : errc::closed, {});
             participants_->accept_disk(name, true);
-            commits_->recovery().settle_and_report(
-                [this, name, who](error_code end, transaction_report r) {
-                    participants_->accept_disk(name, false);
-                    r.storage = opened_;
-                    who->complete_all(end, r);
-                });
+            settle_and_report([this, name, who](error_code end, transaction_report const& r) {
+                participants_->accept_disk(name, false);
+                who->complete_all(end, r);
+            });
         });
     }
 
@@ -140,12 +139,7 @@ public:
             return;
         if (life_.is(phase::opening)) // It may wait for a majority that never comes.
             return give_up_opening(asio::error::operation_aborted);
-        log_open_ = false;
-        commits_->stop(asio::error::operation_aborted);
-        log_->close([self = shared_from_this()](error_code ec) {
-            self->life_.closed();
-            self->closers_.complete_all(ec);
-        });
+        close_log(asio::error::operation_aborted, [] {});
     }
 
     void abandon()
@@ -171,13 +165,28 @@ private:
         waiting<transaction_result> who;
     };
 
-    void settle_and_report(waiting<transaction_report> const& who, error_code failure = {})
+    void settle_and_report(settler::report_function done)
     {
         commits_->recovery().settle_and_report(
-            [this, who, failure](error_code ec, transaction_report report) {
+            [this, done = std::move(done)](error_code ec, transaction_report report) {
+                // A settlement blames the participants for its failed writes, and no caller waits
+                // for the record that ends a transaction. So only this check names the cause.
+                if (!ec && (!log_open_ || log_->has_failed()))
+                    ec = errc::log_failed;
                 report.storage = opened_;
-                who->complete_all(ec ? ec : failure, report);
+                done(ec, report);
             });
+    }
+
+    void close_log(error_code why, std::function<void()> then)
+    {
+        log_open_ = false;
+        commits_->stop(why);
+        log_->close([self = shared_from_this(), then = std::move(then)](error_code ec) {
+            self->life_.closed();
+            then();
+            self->closers_.complete_all(ec);
+        });
     }
 
     decision_notes::start draw_start(std::uint64_t life)
@@ -203,8 +212,18 @@ private:
                             [this, s](std::uint64_t) {
                                 life_.opened();
                                 commits_->start(*log_, s);
-                                settle_and_report(std::exchange(opener_, nullptr));
+                                settle_first();
                             });
+    }
+    void settle_first()
+    {
+        settle_and_report([this, who = std::exchange(opener_, nullptr)](
+                              error_code ec, transaction_report const& report) {
+            // A failed opening holds nothing, so that a new object can open the directory.
+            if (ec != errc::log_failed || !log_open_ || life_.begin_closing())
+                return who->complete_all(ec, report);
+            close_log(ec, [who, ec, report] { who->complete_all(ec, report); });
+        });
     }
     void write_while_opening(commit_command c, std::function<void(std::uint64_t life)> next)
     {
