@@ -65,6 +65,10 @@ public:
     bool enters(job& j, long round, std::uint64_t seed)
     {
         j.round = std::max(j.round, round);
+        // A workflow that is terminated at once never enters, and takes its signals with it.
+        j.is_reborn |= j.seeds.empty() && j.may_be_terminated && may_start_again(j);
+        if (j.is_reborn && j.seeds.empty())
+            return false;
         if (j.seeds.try_emplace(round, seed).first->second == seed)
             return true;
         require(round == 0, "a replay has other random numbers; ", j.id);

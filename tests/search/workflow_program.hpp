@@ -246,9 +246,10 @@ inline perdure::workflow<long> interpret(perdure::steps& flow, long number, long
                                 co_await flow.sleep(i.takes);
                         }
                     } else if (i.what == verb::sleep) {
-                        auto const end = flow.now() + i.takes;
+                        auto end = flow.now();
                         for (int tries = 0; tries >= 0;) {
                             try {
+                                end = flow.now() + i.takes;
                                 co_await flow.sleep(i.takes);
                                 tries = -1;
                             } catch (std::exception const&) {
