@@ -64,6 +64,9 @@ public:
         options_.storage.log.mode = perdure::recovery_mode::tail;
         options_.storage.log.second_directory.clear();
         options_.directory = "money";
+        // Each start of the four logs takes a segment, and the disk is small enough to be filled.
+        if (auto& bytes = options_.storage.log.segment_bytes; !InGroup && r.drew("fill_disk"))
+            bytes = std::min<std::uint64_t>(bytes, 16'384);
         for (perdure::member_id id = 1; id <= (InGroup ? 3 : 1); ++id) {
             hosts_.push_back(&cluster_[text("m", id)]);
             branches_.push_back({*hosts_.back(), id});
