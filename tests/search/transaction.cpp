@@ -467,7 +467,7 @@ private:
     bool const shares_log_ = InGroup && !run_.has("separate_logs");
     duration short_patience_{};
     perdure::transaction_options options_;
-    transfer_model model_;
+    transfer_model model_{!shares_log_};
     std::deque<perdure::asio::cancellation_signal> signals_;
     std::deque<branch> branches_;
     cluster cluster_;

@@ -61,7 +61,11 @@ public:
         bool aborted = false;  ///< The latest call said so.
         bool voted_no = false; ///< An account has refused it.
         bool is_answered = false;
+        std::uint64_t settled_calls = 0; ///< All accounts have heard their outcome.
     };
+
+    /// A coordinator with its own log leaves a silent account's reservation to async_settle.
+    explicit transfer_model(bool keeps_failed_tries) : keeps_failed_tries_(keeps_failed_tries) {}
 
     /// A deposit, or money from one account to one or two others. It often takes all that is there.
     transfer& next(random_stream& random)
@@ -114,6 +118,7 @@ public:
         reached(result ? "committed" : "aborted");
         require(result.contradicted.empty(), "a decision is contradicted without an operator");
         t.is_answered = true;
+        t.settled_calls += !result.reason && result.late.empty();
         if (result) {
             t.committed = true;
             if (t.calls == 1 && result.late.empty())
@@ -164,14 +169,26 @@ private:
                 sum -= std::min<std::int64_t>(t.cents[from], 0);
         return sum;
     }
+    /// The most that the failed tries of other transfers may still hold besides.
+    std::int64_t left_over(std::size_t from, std::uint64_t but) const
+    {
+        std::int64_t sum = 0;
+        for (auto const& t : all_)
+            if (keeps_failed_tries_ && t.id != but && t.calls > 1)
+                sum -= std::min<std::int64_t>(t.cents[from], 0) *
+                       static_cast<std::int64_t>(std::min(t.calls - t.settled_calls, t.calls - 1));
+        return sum;
+    }
     bool may_lack_money(transfer const& t) const
     {
         for (std::size_t i = 0; i != accounts; ++i)
-            if (t.cents[i] < 0 && t.received_before[i] - claimed(i, t.id) + t.cents[i] < 0)
+            if (t.cents[i] < 0 &&
+                t.received_before[i] - claimed(i, t.id) - left_over(i, t.id) + t.cents[i] < 0)
                 return true;
         return false;
     }
 
+    bool keeps_failed_tries_;
     std::deque<transfer> all_;
     amounts received_{}; ///< Money that has certainly arrived.
 };
