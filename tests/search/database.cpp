@@ -121,9 +121,11 @@ private:
     }
     void supervise(node& n)
     {
-        if (auto& p = *n.now;
-            p.has_failed || std::ranges::count(p.state().problems(), perdure::problem_kind::stopped,
-                                               &perdure::health_problem::kind) != 0)
+        auto& p = *n.now;
+        // A standby that fails while it reopens its copy has no open state with a problem.
+        if (p.has_failed || (p.standby && p.standby->status().cause == errc::log_failed) ||
+            std::ranges::count(p.state().problems(), perdure::problem_kind::stopped,
+                               &perdure::health_problem::kind) != 0)
             open(n);
         n.at->post_after(500ms, [this, &n] { supervise(n); });
     }
@@ -355,9 +357,12 @@ private:
                 return;
         }
         std::string statuses;
-        for (auto const& other : nodes_)
+        for (auto const& other : nodes_) {
             if (other.now && other.now->member)
                 statuses += text(" [", other.now->member->status(), ']');
+            if (other.now && other.now->standby)
+                statuses += text(" [", other.now->standby->status(), ']');
+        }
         fail(what, " does not work after the faults; on ", n.at->name, statuses);
     }
 
