@@ -30,6 +30,7 @@ public:
     void start(server& s, job& j)
     {
         s.serve(j.set, [this, &s, &j](flows& f) {
+            ++j.start_calls;
             f.async_start(j.id, s.program(), j.number, 0L)(
                 s.handler<bool>("start " + j.id, [this, &j](error_code ec, bool began) {
                     if (!ec)

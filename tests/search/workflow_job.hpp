@@ -83,6 +83,7 @@ struct job {
     // -- the callers
     moment started = 0, cancelled = 0; ///< When the call was acknowledged.
     int starts = 0;                    ///< Calls that reported that it began now.
+    int start_calls = 0;               ///< All calls, with or without an answer.
     bool may_be_cancelled = false;
     std::set<std::string> given_up{}; ///< The steps and undos that async_give_up was called for.
     bool may_be_terminated = false;   ///< A call was made, and no other end is known.

@@ -66,7 +66,8 @@ public:
     {
         j.round = std::max(j.round, round);
         // A workflow that is terminated at once never enters, and takes its signals with it.
-        j.is_reborn |= j.seeds.empty() && j.may_be_terminated && may_start_again(j);
+        j.is_reborn |=
+            j.seeds.empty() && j.may_be_terminated && j.start_calls > 1 && may_start_again(j);
         if (j.is_reborn && j.seeds.empty())
             return false;
         if (j.seeds.try_emplace(round, seed).first->second == seed)

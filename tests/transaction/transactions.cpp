@@ -633,7 +633,7 @@ TEST_CASE("transaction: an id that is too large for the log changes nothing", "[
 
 TEST_CASE("transaction: a failed opening holds nothing", "[transaction][sim]")
 {
-    int failed = 0;
+    int failed = 0, failed_to_settle = 0;
     for (int moment = 0; moment != 50; ++moment) {
         CAPTURE(moment);
         bank city;
@@ -643,6 +643,7 @@ TEST_CASE("transaction: a failed opening holds nothing", "[transaction][sim]")
         first.async_open([&](error_code ec, transaction_report const& report) {
             opened = ec;
             CHECK((ec || report.silent.empty()));
+            failed_to_settle += !report.silent.empty();
         });
         city.machines.run_for(moment * 500us);
         auto& disk = const_cast<simulation::disk_options&>(city.machines.options().disk);
@@ -655,5 +656,6 @@ TEST_CASE("transaction: a failed opening holds nothing", "[transaction][sim]")
         basic_transactions<world> second(*city.here, {.directory = "other"});
         CHECK(outcome(city, second.async_open()).first == error_code());
     }
-    CHECK(failed != 0);
+    CHECK(failed > failed_to_settle);
+    CHECK(failed_to_settle != 0);
 }

@@ -87,8 +87,9 @@ public:
      *  participants are open.
      *
      *  @par Completion signature        void(error_code, transaction_report)
-     *  @par Errors                      as basic_durable::async_open. A silent participant is no
-     *                                   error: the report names it.
+     *  @par Errors                      as basic_durable::async_open. errc::log_failed: its own log
+     *                                   failed while it wrote; open a new object. A silent
+     *                                   participant is no error: the report names it.
      *  @par Per-operation cancellation  terminal, partial, total: the wait ends with
      *                                   `operation_aborted`, and the opening continues.
      */
@@ -146,8 +147,9 @@ public:
      *  when a silent participant is back, or periodically.
      *
      *  @par Completion signature        void(error_code, transaction_report)
-     *  @par Errors                      errc::closed. errc::log_failed: the disk has failed, so
-     *                                   commits stay in untold() until a new object is opened.
+     *  @par Errors                      errc::closed, also after a commit has reported a disk error.
+     *                                   errc::log_failed: its own log has failed, so commits stay
+     *                                   in untold() until a new object is opened.
      *  @par Per-operation cancellation  terminal, partial, total: the wait ends with
      *                                   `operation_aborted`, and settling continues.
      */

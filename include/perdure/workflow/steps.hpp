@@ -410,8 +410,8 @@ public:
     /// The function's version when the workflow began. Use `if (run.version() < 2)` to keep the old
     /// behaviour for old workflows.
     std::uint32_t version() const noexcept { return journal_->version; }
-    /// The time of the workflow's last event, since 1970. It can go back, because a signal or a
-    /// cancellation has the time of its call, which may precede the end of an earlier step.
+    /// The time of the workflow's last event, since 1970. It can go back: clocks differ, and a
+    /// signal or a cancellation has the time of its call, which may precede an earlier event.
     std::chrono::nanoseconds now() const noexcept { return std::chrono::nanoseconds(now_); }
     /// A deterministic random number: each replay gets the same sequence.
     std::uint64_t random() noexcept
