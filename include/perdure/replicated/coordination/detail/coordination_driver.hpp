@@ -213,6 +213,8 @@ private:
     struct observed_renewals {
         std::uint64_t renewals;
         time_point since;
+        /// A command to expire it is under way. Repetitions would only slow the group further.
+        bool is_expiring = false;
     };
 
     coordination_state const& state() const noexcept
@@ -257,8 +259,11 @@ private:
                 self->on_renewed(c, requested_at, r);
             if (ec == condition::transient && c.what == kind::renew)
                 self->renew_soon(c, requested_at);
-            if (ec != errc::too_large || c.leases.size() < 2 || self->stopped_by_)
+            if (ec != errc::too_large || c.leases.size() < 2 || self->stopped_by_) {
+                if (c.what == kind::expire)
+                    self->on_expiry_ended(c);
                 return; // After other errors, the timer repeats it.
+            }
             coordination_command half;
             half.what = c.what;
             while (half.leases.size() < c.leases.size())
@@ -513,6 +518,13 @@ private:
             execute_in_parts(std::move(c), at);
     }
 
+    void on_expiry_ended(coordination_command const& c)
+    {
+        for (auto const& [id, unused] : c.leases)
+            if (auto const seen = observed_.find(id); seen != observed_.end())
+                seen->second.is_expiring = false;
+    }
+
     void track_new_leases()
     {
         auto const& all = state().leases();
@@ -547,7 +559,8 @@ private:
             if (leader != self_)
                 timeout += ttl / 2;
             if (at >= seen.since + timeout) {
-                c.leases[id] = l.renewals;
+                if (!std::exchange(seen.is_expiring, true))
+                    c.leases[id] = l.renewals;
                 seen.since = at; // Repeats the command later if it has no effect.
             }
             next = (std::min)(next, seen.since + timeout);
