@@ -656,7 +656,8 @@ private:
             keep_busy(busy);
         // A slow disk with few messages in flight takes less than the load, so it may fall behind.
         // Its vote then comes later, because the entry that gives it waits behind the others.
-        for (int tries = may_lag ? 4 : 1; !settle(4s + 12 * options_.consensus.election_timeout);) {
+        for (int tries = may_lag || has_small_messages ? 4 : 1;
+             !settle(4s + 12 * options_.consensus.election_timeout);) {
             if (may_lag && last_trouble() == lagging)
                 break;
             if (--tries == 0)

@@ -181,6 +181,16 @@ protected:
             }
         return any_member(random);
     }
+    /// Whether these members would found a second group if they started empty, and heard from nobody.
+    bool may_found_again(std::vector<member*> const& empty) const
+    {
+        auto const is_empty = [&](perdure::member_address const& listed) {
+            return std::ranges::count(empty, listed.id, [](member* m) { return m->id; }) != 0;
+        };
+        return joins_ == 0 && keeps_lists_ && std::ranges::any_of(empty, [&](member const* m) {
+                   return std::ranges::all_of(m->options.members, is_empty);
+               });
+    }
     /// For the message of a failure.
     std::string statuses() const
     {

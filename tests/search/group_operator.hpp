@@ -114,6 +114,8 @@ protected:
         auto const is_calm = [&] {
             check();
             if (auto why = trouble(); !why.empty()) {
+                if (why != last_trouble_)
+                    note("  ", now(), ' ', why);
                 last_trouble_ = std::move(why);
                 since = now();
             }
@@ -473,12 +475,20 @@ private:
             auto const spare = spare_disks();
             auto const all = group();
             auto const first = random.chance(0.5) ? 0 : random.below(all.size());
-            for (std::size_t i = 0; i != spare; ++i) {
-                auto& m = *all[(first + i) % all.size()];
-                wipe(m);
+            std::vector<member*> lost;
+            for (std::size_t i = 0; i != spare; ++i)
+                lost.push_back(all[(first + i) % all.size()]);
+            // The group must contact such members while they wait, so no other fault may interfere.
+            auto const needs_contact = may_found_again(lost);
+            if (needs_contact && !settle(3s))
+                return;
+            for (auto* const m : lost) {
+                wipe(*m);
                 auto together = random;
-                cluster_.start_later(m.host, together);
+                needs_contact ? m->host.start() : cluster_.start_later(m->host, together);
             }
+            if (needs_contact)
+                settle(recovery_time());
         });
         add_mishap("rot", [this](member& m, random_stream& random) { rot(m, random); });
         add_mishap("garble", [this](member& m, random_stream& random) { garble(m, random); });
