@@ -89,7 +89,8 @@ public:
         require(!ec && done.damaged.empty() && done.records.last >= least &&
                     done.records.last <= to.last && done.unix_ms <= to.unix_ms,
                 "a restore breaks the promise of a status; ", ec, ", at ", done.records.last,
-                " for ", least, " to ", to.last, " and the time ", to.unix_ms);
+                " for ", least, " to ", to.last, ", and at the time ", done.unix_ms, " for ",
+                to.unix_ms, "; damaged objects: ", done.damaged.size());
         file_set files;
         for (auto const& path : scratch.paths())
             files.emplace(path, scratch.contents(path));

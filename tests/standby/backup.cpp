@@ -212,6 +212,40 @@ TEST_CASE("backup: a damaged snapshot does not take the place of what is sound",
     CHECK(r.values.size() == 1000);
 }
 
+TEST_CASE("backup: a snapshot that rots during its upload is not stored", "[standby][sim]")
+{
+    bool const is_incremental = GENERATE(false, true);
+    // The bit flips after each event, until the backup no longer notices it.
+    for (int events = 0, is_noticed = 1; is_noticed != 0; ++events) {
+        CAPTURE(is_incremental, events);
+        simulation::cluster cluster(1);
+        cluster.add("a", [](simulation::world const&) {});
+        auto const w = cluster.world_of("a");
+        durable_options options{.directory = "state"};
+        options.snapshots.incremental.enabled = is_incremental;
+        basic_durable<journal, std::uint64_t, simulation::world> state(w, options);
+        state.async_open([](error_code ec, durable_report const&) { CHECK(!ec); });
+        cluster.run_for(1s);
+        for (std::uint64_t i = 1; i <= 1000; ++i)
+            state.async_execute(i, [](error_code, std::uint64_t) {});
+        cluster.run_for(1s);
+        state.async_snapshot([](error_code ec, snapshot_info const&) { CHECK(!ec); });
+        cluster.run_for(1s);
+
+        auto const stored = std::make_shared<memory_objects>();
+        basic_backup<simulation::world> copy(w, state, memory_backend(stored));
+        copy.async_open([](error_code failed) { CHECK(!failed); });
+        int left = events;
+        REQUIRE(cluster.run_until([&] { return left-- == 0; }, 5s));
+        damage_snapshot(cluster.disk("a"), &directory_entry::size);
+        cluster.run_for(5s);
+        is_noticed = copy.status().cause == errc::checksum_mismatch ? 1 : 0;
+        auto const r = restore(stored);
+        CHECK(r.report.damaged.empty());
+        CHECK(r.values.size() == 1000);
+    }
+}
+
 TEST_CASE("backup: a snapshot is not sent during its trial load, nor after that has failed",
           "[standby][asio]")
 {

@@ -59,10 +59,13 @@ public:
             return nullptr;
         };
         snapshot_files::verify_chunks(frame_, local, ec);
-        for (auto const& c : frame_.chunks)
-            if (!files_.contains(c.pack) &&
-                !is_verified(contents, backup_reading::pack_of(snapshot.name, c.pack), c))
+        for (std::uint32_t i = 0; i != frame_.chunks.size(); ++i) {
+            auto const& c = frame_.chunks[i];
+            if (auto const own = files_.find(c.pack); own != files_.end())
+                own->second.chunks[c.offset + snapshot_format::frame_size + c.stored_size] = i;
+            else if (!is_verified(contents, backup_reading::pack_of(snapshot.name, c.pack), c))
                 shared_.push_back(c);
+        }
     }
 
     /// Whether the last error of send() lies in the snapshot's own files or in its stored packs.
@@ -82,10 +85,15 @@ public:
             return 0;
         }
         auto const id = files_.rbegin()->first;
-        auto& [object, file] = files_.rbegin()->second;
+        auto& local = files_.rbegin()->second;
+        auto const& object = local.object;
         std::vector<std::byte> piece(
             static_cast<std::size_t>((std::min<std::uint64_t>)(bytes_max, object.size - sent_)));
-        read_exactly(file, sent_, piece, ec);
+        read_exactly(local.file, sent_, piece, ec);
+        if (!ec)
+            verify_up_to(sent_ + piece.size(), local, ec);
+        if (!ec && id == 0 && sent_ + piece.size() == object.size)
+            read_frame(local.file, object.size, ec);
         is_unreadable_ = ec.failed();
         if (!ec && sent_ == 0)
             storage.begin_file(object.name, ec);
@@ -111,7 +119,21 @@ private:
     struct local_file {
         stored_object object;
         any_files::file file;
+        std::map<std::uint64_t, std::uint32_t> chunks; ///< Their numbers, by their ends.
     };
+
+    /// Verifies the chunks that end in the present piece. An upload may take hours, so they may
+    /// have rotted since prepare().
+    void verify_up_to(std::uint64_t end, local_file& f, error_code& ec) const
+    {
+        auto find = [&f](std::uint64_t, error_code&) { return &f.file; };
+        std::vector<std::byte> stored;
+        for (auto at = f.chunks.upper_bound(sent_); !ec && at != f.chunks.end() && at->first <= end;
+             ++at) {
+            stored.resize(frame_.chunks[at->second].stored_size);
+            chunk_reader(f.file, frame_, {}, find).read_stored(at->second, stored, ec);
+        }
+    }
 
     /// Whether the newest stored snapshot has this very chunk. Others are read from the storage.
     static bool is_verified(backup_contents const& contents, std::string const& pack,
