@@ -359,6 +359,8 @@ private:
         frequent_fault("image", 2, [this](random_stream& random) {
             if (!image_ || image_->history != model_.number()) {
                 auto& n = any_node(random);
+                if (&n == primary_ && !n.host.disk().exists("disk1/manifest"))
+                    return; // It would come back with another log.
                 note("  of ", n.host.name);
                 image_ = {&n, n.host.files("disk"), model_.number(), model_.length()};
                 return;
