@@ -287,7 +287,14 @@ private:
             return primary_->lead() && primary_->trouble() != errc::deposed;
         };
         for (auto& n : nodes_) {
-            if (&n == primary_ || cluster_.wait([&] { return leads() && has_caught_up(n); }, 60s))
+            if (&n == primary_)
+                continue;
+            auto const is_done = [&] { return leads() && has_caught_up(n); };
+            auto const last = [&] { return n.copy() ? n.copy()->status().last : 0; };
+            // Long commands on a narrow network take minutes.
+            for (auto before = last(); !cluster_.wait(is_done, 60s) && last() > before;)
+                before = last();
+            if (is_done())
                 continue;
             require(primary_->trouble() != errc::deposed,
                     "the primary is deposed without a promotion; ", primary_->status());

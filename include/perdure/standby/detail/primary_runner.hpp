@@ -331,7 +331,9 @@ private:
                 core_.on_read_failed(r.to);
                 return false;
             }
-            s.reader.emplace(*wal(), r.from, "standby " + std::to_string(r.to.member));
+            // The old reader may be all that keeps these records, so it goes after the new one holds.
+            s.reader.emplace(basic_log_follower<World>(*wal(), r.from,
+                                                       "standby " + std::to_string(r.to.member)));
             s.reader_of = r.to;
             ++s.readers;
         }
