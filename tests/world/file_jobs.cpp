@@ -498,6 +498,26 @@ TEST_CASE("file jobs: cancellation on a strand races with the work and stays tru
     CHECK(ran == succeeded);
 }
 
+TEST_CASE("file jobs: one that is cancelled before the thread wakes stops no later one",
+          "[world][asio]")
+{
+    asio::io_context io;
+    system_world const world(io);
+    for (int i = 0; i != 300; ++i) {
+        bool is_done = false;
+        asio::cancellation_signal stop;
+        world.async_file_job(
+            [](files&, error_code&) {},
+            asio::bind_cancellation_slot(stop.slot(), [&](error_code) { is_done = true; }));
+        if (i % 2 == 1)
+            stop.emit(asio::cancellation_type::terminal);
+        io.restart();
+        io.run_for(60s);
+        REQUIRE(is_done);
+        std::this_thread::sleep_for(1ms); // The thread falls asleep.
+    }
+}
+
 TEST_CASE("file jobs: a loop on threads is destroyed with jobs in flight", "[world][asio]")
 {
     for (int i = 0; i < 50; ++i) {

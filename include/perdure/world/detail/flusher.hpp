@@ -241,8 +241,10 @@ private:
             auto const rested = clock::now();
             if (soon)
                 look_out(lock, rested + patience);
-            awake_ = false;
-            wake_.wait(lock, [this] { return stopped_ || paused_ || !pending_.empty(); });
+            while (!stopped_ && !paused_ && pending_.empty()) {
+                awake_ = false; // Each time, because a cancellation may take the job that woke it.
+                wake_.wait(lock);
+            }
             awake_ = true;
             soon = clock::now() - rested < patience;
         }
