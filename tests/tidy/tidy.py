@@ -110,6 +110,12 @@ def check_decisions(path, text):
             breach(path, number, "two processes may not agree on this: " + code.strip())
 
 
+def check_min_and_max(path: pathlib.Path, text: str) -> None:
+    for number, line in enumerate(text.split("\n"), 1):
+        if re.search(r"(::|\.|->)(min|max)\s*\(", line.split("//")[0]) and not line.lstrip().startswith(("*", "/*")):
+            breach(path, number, "windows.h defines min and max as macros; write (std::min)(a, b)")
+
+
 def check_markdown(path, text):
     if sum(1 for line in outside_code(text) if line.startswith("# ")) != 1:
         breach(path, 1, "a page has exactly one heading of the first level")
@@ -200,6 +206,7 @@ for path in tracked("include/*.hpp", "tests/*.hpp", "tests/*.cpp", "examples/*.h
         check_includes(path, text)
         check_decisions(path, text)
         check_forward(path, text)
+        check_min_and_max(path, text)
         if qt_macros.mended(text) != text:
             breach(path, 1, "its shield against Qt's macros is missing or needless: python3 tests/tidy/qt_macros.py")
 for path in tracked("*.md"):

@@ -703,7 +703,7 @@ private:
     void watch(attempt_key const& key, attempt_ptr const& a)
     {
         auto const limit = a->work->retry.silence_max;
-        auto const slack = a->work->is_task && limit < limit.max() / 2 ? limit / 4 : limit.zero();
+        auto const slack = a->work->is_task && limit < (limit.max)() / 2 ? limit / 4 : limit.zero();
         auto const timer = std::make_shared<alarm<World>>(world_);
         a->watcher = timer;
         this->set(*timer, limit + slack,

@@ -90,7 +90,7 @@ public:
         auto const now = wall_time(o.storage);
         first_ =
             static_cast<log_index>((std::max)(floor<microseconds>(now), microseconds()).count());
-        auto const founder = std::ranges::min(o.members, {}, &member_address::id).id;
+        auto const founder = (std::ranges::min)(o.members, {}, &member_address::id).id;
         auto const refuse = [&](error_code ec, std::string const& text) {
             detail = is_alone_ ? "it must continue alone" : "it was restored from a backup";
             detail += ", but " + text;
