@@ -183,41 +183,15 @@ TEST_CASE("backup: the storage of another state is refused", "[standby][sim]")
     CHECK(first.objects_->objects.size() == theirs.objects.size());
 }
 
-TEST_CASE("backup: a damaged snapshot does not take the place of what is sound", "[standby][sim]")
-{
-    simulation::cluster cluster(1);
-    cluster.add("a", [](simulation::world const&) {});
-    auto const w = cluster.world_of("a");
-    durable_options options{.directory = "state"};
-    options.snapshots.incremental.enabled = GENERATE(false, true);
-    basic_durable<journal, std::uint64_t, simulation::world> state(w, options);
-    state.async_open([](error_code ec, durable_report const&) { CHECK(!ec); });
-    cluster.run_for(1s);
-    for (std::uint64_t i = 1; i <= 1000; ++i)
-        state.async_execute(i, [](error_code, std::uint64_t) {});
-    cluster.run_for(1s);
-    state.async_snapshot([](error_code ec, snapshot_info const&) { CHECK(!ec); });
-    cluster.run_for(1s);
-
-    damage_snapshot(cluster.disk("a"), &directory_entry::size);
-
-    auto const stored = std::make_shared<memory_objects>();
-    basic_backup<simulation::world> copy(w, state, memory_backend(stored));
-    copy.async_open([](error_code failed) { CHECK(!failed); });
-    cluster.run_for(5s);
-    CHECK(copy.status().cause == errc::checksum_mismatch);
-    CHECK(copy.status().failures > 0);
-    auto const r = restore(stored);
-    CHECK_FALSE(r.error);
-    CHECK(r.values.size() == 1000);
-}
-
-TEST_CASE("backup: a snapshot that rots during its upload is not stored", "[standby][sim]")
+TEST_CASE("backup: a snapshot that rots before or during its upload is not stored",
+          "[standby][sim]")
 {
     bool const is_incremental = GENERATE(false, true);
+    auto const place = GENERATE(as<std::string>(), "header", "middle", "end");
     // The bit flips after each event, until the backup no longer notices it.
-    for (int events = 0, is_noticed = 1; is_noticed != 0; ++events) {
-        CAPTURE(is_incremental, events);
+    int events = 0;
+    for (bool is_noticed = true; is_noticed; ++events) {
+        CAPTURE(is_incremental, place, events);
         simulation::cluster cluster(1);
         cluster.add("a", [](simulation::world const&) {});
         auto const w = cluster.world_of("a");
@@ -237,13 +211,22 @@ TEST_CASE("backup: a snapshot that rots during its upload is not stored", "[stan
         copy.async_open([](error_code failed) { CHECK(!failed); });
         int left = events;
         REQUIRE(cluster.run_until([&] { return left-- == 0; }, 5s));
-        damage_snapshot(cluster.disk("a"), &directory_entry::size);
+        error_code ec;
+        auto const file =
+            std::ranges::max(simulation::disk_files(cluster.disk("a")).list("state/snapshots", ec),
+                             {}, &directory_entry::size);
+        cluster.disk("a").flip(
+            "state/snapshots/" + file.name,
+            place == "header" ? 20 : file.size - (place == "end" ? 10 : file.size / 2));
         cluster.run_for(5s);
-        is_noticed = copy.status().cause == errc::checksum_mismatch ? 1 : 0;
+        is_noticed = copy.status().cause == condition::corruption && copy.status().failures > 0;
         auto const r = restore(stored);
+        CHECK_FALSE(r.error);
         CHECK(r.report.damaged.empty());
         CHECK(r.values.size() == 1000);
     }
+    CAPTURE(is_incremental, place);
+    CHECK(events > 2);
 }
 
 TEST_CASE("backup: a snapshot is not sent during its trial load, nor after that has failed",

@@ -9,6 +9,7 @@
 #include <perdure/world/files.hpp>
 
 #include <algorithm>
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <span>
@@ -60,18 +61,40 @@ snapshot_header header_of(File& file, error_code& ec)
     return snapshot_format::decode_header(front, size, damaged);
 }
 
-/// Verifies the checksums of a snapshot's chunks. `file_of(chunk)` returns the file that has the chunk, or null to skip it. It may set `ec`.
+template <class File>
+void verify_pack_header(File& file, std::uint64_t id, error_code& ec)
+{
+    std::array<std::byte, snapshot_format::pack_header_size> header{};
+    read_exactly(file, 0, header, ec);
+    if (!ec)
+        snapshot_format::check_pack_header(header, id, ec);
+}
+
+/// @param file  the snapshot or the pack that has the chunk
+template <class File>
+void verify_chunk(File& file, snapshot_frame const& frame, std::uint32_t number,
+                  std::vector<std::byte>& buffer, error_code& ec)
+{
+    auto find = [&file](std::uint64_t, error_code&) { return &file; };
+    buffer.resize(frame.chunks[number].stored_size);
+    chunk_reader(file, frame, {}, find).read_stored(number, buffer, ec);
+}
+
+/// Verifies the checksums of a snapshot's chunks, and the headers of their packs. `file_of(chunk)` returns the file that has the chunk, or null to skip it. It may set `ec`.
 template <class FileOf>
 void verify_chunks(snapshot_frame const& frame, FileOf file_of, error_code& ec)
 {
     std::vector<std::byte> stored;
+    std::vector<std::uint64_t> packs; // A snapshot has few.
     for (std::uint32_t i = 0; !ec && i != frame.chunks.size(); ++i) {
         auto* const file = file_of(frame.chunks[i]);
         if (ec || file == nullptr)
             continue;
-        auto find = [file](std::uint64_t, error_code&) { return file; };
-        stored.resize(frame.chunks[i].stored_size);
-        chunk_reader(*file, frame, {}, find).read_stored(i, stored, ec);
+        if (auto const pack = frame.chunks[i].pack;
+            pack != 0 && std::ranges::find(packs, pack) == packs.end())
+            verify_pack_header(*file, packs.emplace_back(pack), ec);
+        if (!ec)
+            verify_chunk(*file, frame, i, stored, ec);
     }
 }
 

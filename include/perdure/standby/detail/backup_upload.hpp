@@ -8,12 +8,14 @@
 #include <perdure/standby/detail/backup_contents.hpp>
 #include <perdure/standby/detail/backup_reading.hpp>
 #include <perdure/standby/detail/backup_storage.hpp>
+#include <perdure/standby/detail/sent_bytes.hpp>
 #include <perdure/world/any_files.hpp>
 
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <span>
 #include <string>
 #include <utility>
 #include <vector>
@@ -91,9 +93,7 @@ public:
             static_cast<std::size_t>((std::min<std::uint64_t>)(bytes_max, object.size - sent_)));
         read_exactly(local.file, sent_, piece, ec);
         if (!ec)
-            verify_up_to(sent_ + piece.size(), local, ec);
-        if (!ec && id == 0 && sent_ + piece.size() == object.size)
-            read_frame(local.file, object.size, ec);
+            verify_piece(id, local, piece, ec);
         is_unreadable_ = ec.failed();
         if (!ec && sent_ == 0)
             storage.begin_file(object.name, ec);
@@ -122,17 +122,28 @@ private:
         std::map<std::uint64_t, std::uint32_t> chunks; ///< Their numbers, by their ends.
     };
 
-    /// Verifies the chunks that end in the present piece. An upload may take hours, so they may
-    /// have rotted since prepare().
-    void verify_up_to(std::uint64_t end, local_file& f, error_code& ec) const
+    /// Verifies all that the piece completes. An upload may take hours, so the file may have
+    /// rotted since prepare().
+    void verify_piece(std::uint64_t id, local_file const& f, std::span<std::byte const> piece,
+                      error_code& ec)
     {
-        auto find = [&f](std::uint64_t, error_code&) { return &f.file; };
-        std::vector<std::byte> stored;
-        for (auto at = f.chunks.upper_bound(sent_); !ec && at != f.chunks.end() && at->first <= end;
-             ++at) {
-            stored.resize(frame_.chunks[at->second].stored_size);
-            chunk_reader(f.file, frame_, {}, find).read_stored(at->second, stored, ec);
-        }
+        if (sent_ == 0)
+            unverified_ = {};
+        unverified_.append(piece);
+        auto const end = sent_ + piece.size();
+        auto next = f.chunks.upper_bound(sent_);
+        for (std::vector<std::byte> buffer; !ec && next != f.chunks.end() && next->first <= end;
+             ++next)
+            snapshot_files::verify_chunk(unverified_, frame_, next->second, buffer, ec);
+        if (!ec && end == f.object.size && id == 0)
+            read_frame(unverified_, end, ec);
+        else if (!ec && end == f.object.size)
+            snapshot_files::verify_pack_header(unverified_, id, ec);
+        // Only a snapshot has something to verify behind its last chunk.
+        if (next != f.chunks.end())
+            unverified_.drop_before(frame_.chunks[next->second].offset);
+        else if (id != 0)
+            unverified_.drop_before(end);
     }
 
     /// Whether the newest stored snapshot has this very chunk. Others are read from the storage.
@@ -184,6 +195,7 @@ private:
     snapshot_frame frame_;
     std::map<std::uint64_t, local_file> files_; ///< The unsent packs by id, and the snapshot as 0.
     std::uint64_t sent_ = 0;                    ///< Of the last file.
+    sent_bytes unverified_;
     std::vector<snapshot_chunk>
         shared_;               ///< In stored packs. They are read before anything is sent.
     std::size_t verified_ = 0; ///< So many of them.
