@@ -240,6 +240,40 @@ TEST_CASE("opening: damage that a snapshot covers costs nothing", "[durable][sim
     }
 }
 
+TEST_CASE("opening: a snapshot with interrupted loads serves if the log has lost its commands",
+          "[durable][sim]")
+{
+    disk d;
+    fill(d);
+    {
+        process p(d);
+        REQUIRE(!p.open());
+        REQUIRE(!p.snapshot());
+        p.write(1);
+    }
+    auto const newest = paths_with(d, ".snap").back();
+    error_code ec;
+    for (auto const* const mark : {".attempt-1", ".attempt-2"})
+        disk_files(d).open(newest.substr(0, newest.rfind('.')) + mark, perdure::open_mode::create,
+                           ec);
+    REQUIRE(!ec);
+    bool const has_gap = GENERATE(false, true);
+    if (has_gap)
+        damage_entry(d, 22);
+    auto o = lenient(GENERATE(0, 1, 2));
+    o.log.verify_everything = GENERATE(false, true);
+    process p(d, o);
+    std::uint64_t replayed = 0;
+    REQUIRE(!p.wait([&](auto done) {
+        p.state.async_open([&, done](error_code failed, perdure::durable_report const& report) {
+            replayed = report.commands_replayed;
+            done(failed);
+        });
+    }));
+    CHECK(p.entries() == 31);
+    CHECK(replayed == (has_gap ? 1 : 11));
+}
+
 TEST_CASE("opening: damage brings back no commands that were cut off", "[durable][sim]")
 {
     disk d;

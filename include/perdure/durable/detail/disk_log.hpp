@@ -11,6 +11,7 @@
 #include <perdure/detail/invariant.hpp>
 #include <perdure/detail/new_shared.hpp>
 #include <perdure/detail/shared_function.hpp>
+#include <perdure/detail/shortage.hpp>
 #include <perdure/durable/detail/command_log.hpp>
 #include <perdure/durable/detail/durable_log.hpp>
 #include <perdure/durable/detail/recoverable.hpp>
@@ -126,6 +127,20 @@ public:
     std::uint64_t oldest_usable_snapshot() const override
     {
         return lost_ranges_ ? 0 : records_->first_position();
+    }
+    void find_gap(position next, shared_function<void(bool)> done) override
+    {
+        auto const all = extent();
+        if (lost_ranges_ || !wal() || next < all.first || next >= all.next)
+            return done(false);
+        auto const missing = new_shared<position>(all.next - next);
+        records_->replay(
+            next, [missing](position, std::span<std::byte const>) { --*missing; },
+            [self = this->shared_from_this(), missing, done = std::move(done)](error_code ec,
+                                                                               position) {
+                if (!self->stopped_)
+                    done(*missing != 0 && !is_shortage(ec));
+            });
     }
 
     void replay(log_owner& owner, durable_report& report, position next,

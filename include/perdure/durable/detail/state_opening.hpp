@@ -24,6 +24,7 @@
 
 #include <boost/system/errc.hpp>
 
+#include <algorithm>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -251,18 +252,48 @@ private:
         auto const log = parts_.log->id();
         parts_.options.snapshots.log_id = {log.high, log.low};
         parts_.snapshots = parts_.make_snapshots(parts_.options);
-        parts_.snapshots->log_starts_at(parts_.log->oldest_usable_snapshot());
-        parts_.snapshots->load([this, runner = runner_.lock()](error_code ec, durable_image* image,
-                                                               snapshot_info const& info,
-                                                               snapshot_report found) {
+        choose_snapshot(parts_.log->oldest_usable_snapshot());
+    }
+
+    void choose_snapshot(std::uint64_t log_start)
+    {
+        parts_.snapshots->log_starts_at(log_start);
+        parts_.snapshots->load([this, runner = runner_.lock(),
+                                log_start](error_code ec, durable_image* image,
+                                           snapshot_info const& info, snapshot_report found) {
             if (!parts_.log)
                 return;
             report_.snapshots = std::move(found);
             // Without a good snapshot, the log may still reach back to the beginning.
             if (ec && ec != errc::no_good_snapshot && ec != errc::no_snapshot)
                 return refuse_snapshots(ec);
+            // A standby gets lost commands from its primary.
+            if (image && !follows_ && info.position >= log_start && has_passed_suspect())
+                return confirm_fallback(new_shared<durable_image>(std::move(*image)), info);
             resume_from(image, info);
         });
+    }
+
+    bool has_passed_suspect() const
+    {
+        return std::ranges::any_of(report_.snapshots.passed, [](passed_over const& p) {
+            return p.crashed_before && !p.put_aside;
+        });
+    }
+
+    /// Interrupted loads prove nothing against a snapshot. So an older one may only replace it if
+    /// the log has all later commands, and the first scan has not read them.
+    void confirm_fallback(std::shared_ptr<durable_image> const& image, snapshot_info const& info)
+    {
+        parts_.log->find_gap(parts_.codec.next_position(info.position),
+                             [this, runner = runner_.lock(), image, info](bool has_gap) {
+                                 if (!parts_.log)
+                                     return;
+                                 if (!has_gap)
+                                     return resume_from(image.get(), info);
+                                 image->loaded = nullptr; // Two states may not fit into memory.
+                                 choose_snapshot(info.position + 1);
+                             });
     }
 
     void refuse_snapshots(error_code ec)
