@@ -407,7 +407,8 @@ TEST_CASE("history: a promotion that has failed deposes no primary later", "[sta
     CHECK(m.values(1) == commands{1, 2, 3});
 }
 
-TEST_CASE("history: async_reach ends when the standby stops following for good", "[standby][sim]")
+TEST_CASE("history: a standby that stops for good ends async_reach, and lists the problem",
+          "[standby][sim]")
 {
     std::optional<error_code> before, after;
     two_copies m;
@@ -421,4 +422,8 @@ TEST_CASE("history: async_reach ends when the standby stops following for good",
     m.at(1)->copy->async_reach(2, [&](error_code ec) { after = ec; });
     m.cluster.run_for(1s);
     CHECK((after == error_code(errc::wrong_log)));
+    auto const problems = m.at(1)->state()->problems();
+    REQUIRE(problems.size() == 1);
+    CHECK(problems[0].kind == problem_kind::stopped);
+    CHECK(problems[0].cause == errc::wrong_log);
 }

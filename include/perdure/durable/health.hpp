@@ -16,10 +16,12 @@ namespace perdure {
 
 /// The kind of a health_problem. Later releases may append kinds.
 enum class problem_kind : std::uint8_t {
-    disk_full,       ///< The log lacks space, file descriptors or memory.
-    disk_stalled,    ///< A write or sync has taken longer than wal_options::stall_after so far.
-    disk_failed,     ///< A write or sync has failed, so the state takes no more commands.
-    stopped,         ///< The state takes no more commands for another reason, such as an exception.
+    disk_full,    ///< The log lacks space, file descriptors or memory.
+    disk_stalled, ///< A write or sync has taken longer than wal_options::stall_after so far.
+    disk_failed,  ///< A write or sync has failed, so the state takes no more commands.
+    /// The state takes no more commands for another reason, such as an exception. For a standby,
+    /// it no longer follows its primary.
+    stopped,
     snapshot_failed, ///< The last snapshot has failed, or the trim after it, so the log grows.
     /// A continuous backup has failed in its last attempt, or lags by both a minute and ten times
     /// backup_options::every.

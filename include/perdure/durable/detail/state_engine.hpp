@@ -105,6 +105,8 @@ public:
     /// Adds the problems of another object, such as a backup. Returns false once that is gone.
     using problem_source = shared_function<bool(std::vector<health_problem>&)>;
     virtual void add_problem_source(problem_source) = 0;
+    /// Its standby has stopped for good. The list shows that even while this state is not open.
+    virtual void report_stop(std::optional<health_problem> const&) {}
 
     // -- for named states, which share this state's log
 

@@ -101,6 +101,11 @@ public:
         return update_health(has_health() ? log()->health() : health_findings());
     }
     void add_problem_source(problem_source s) override { problem_sources_.push_back(std::move(s)); }
+    void report_stop(std::optional<health_problem> const& stop) override
+    {
+        standbys_stop_ = stop;
+        check_health();
+    }
     proven_snapshot newest_snapshot() const override { return saver_.proven(); }
     void after_batches(shared_function<bool()> const& f) override { batch_listeners_.push_back(f); }
     bool follow(bool yes) override
@@ -337,9 +342,23 @@ private:
 
     std::vector<health_problem> update_health(health_findings found) const override
     {
-        if (!has_health())
+        if (has_health())
+            add_own_problems(found.problems);
+        else if (!standbys_stop_ || has_ended())
             return {};
-        auto& all = found.problems;
+        if (standbys_stop_)
+            found.problems.push_back(*standbys_stop_);
+        for (auto& change : problems_.update(std::move(found), world_.now()))
+            if (options().on_health)
+                run_on(executor_, [self = this->shared_from_this(), event = std::move(change)] {
+                    if (!self->has_ended())
+                        self->options().on_health(event);
+                });
+        return problems_.all();
+    }
+
+    void add_own_problems(std::vector<health_problem>& all) const
+    {
         checked_faults_ = own_faults();
         if (core_.halted() && !find_problem(all, problem_kind::disk_failed))
             all.push_back(make_problem(problem_kind::stopped, "has stopped" + why_stopped_,
@@ -350,13 +369,6 @@ private:
             all.push_back(std::move(*stall));
         for (auto s = problem_sources_.begin(); s != problem_sources_.end();)
             s = (*s)(all) ? s + 1 : problem_sources_.erase(s);
-        for (auto& change : problems_.update(std::move(found), world_.now()))
-            if (options().on_health)
-                run_on(executor_, [self = this->shared_from_this(), event = std::move(change)] {
-                    if (!self->has_ended())
-                        self->options().on_health(event);
-                });
-        return problems_.all();
     }
 
     std::pair<error_code, error_code> own_faults() const
@@ -779,6 +791,7 @@ private:
     mutable std::vector<problem_source> problem_sources_;
     mutable std::pair<error_code, error_code> checked_faults_; ///< own_faults() at the last check.
     std::string why_stopped_;
+    std::optional<health_problem> standbys_stop_;
 
     command_callers callers_{executor_, core_};
     fifo<callback> reads_, flushes_, barriers_;

@@ -192,6 +192,7 @@ private:
             *certificates_ = {};
         else if (certificates_->update(options_.network, options_.storage, at))
             state_->check_health();
+        report_stop();
         complete_reached();
         tell_watchers();
         if (auto const next = core_.deadline(); next == (time_point::max)())
@@ -199,6 +200,22 @@ private:
         else
             this->run_at(timer_time(world_, next));
         return false;
+    }
+
+    void report_stop()
+    {
+        auto const ec = core_.life().failure();
+        bool const has_stopped =
+            ec && (core_.is_active() || is_stop_reported_) && !core_.is_promoted();
+        if (has_stopped) {
+            auto const detail = core_.report().detail;
+            state_->report_stop(make_problem(problem_kind::stopped,
+                                             "has stopped following its primary" +
+                                                 (detail.empty() ? "" : ": " + detail),
+                                             "remove the cause, and restart", ec));
+        }
+        if (std::exchange(is_stop_reported_, has_stopped) && !has_stopped)
+            state_->report_stop(std::nullopt);
     }
 
     // -- the link
@@ -597,6 +614,7 @@ private:
     state_directory directory_;
     standby_core core_;
     bool has_ended_ = false;
+    bool is_stop_reported_ = false;
     error_code ended_by_;
     /// The result of async_changed. Unlike the copy's position, it never goes back.
     position number_ = 0;
