@@ -4,6 +4,11 @@
 // The declarations must agree with the definitions that follow.
 #include <perdure/fwd.hpp>
 
+// Protobuf's own headers do not compile behind the macros below.
+#if __has_include(<google/protobuf/message_lite.h>)
+#include <google/protobuf/message_lite.h>
+#endif
+
 // What defines min and max as macros, as <windows.h> does, often comes between the standard's headers and ours.
 #if __has_include(<bits/stdc++.h>)
 #include <bits/stdc++.h>
