@@ -12,6 +12,8 @@ endif()
 perdure_messages(grpc_messages stock GRPC ${PERDURE_GRPC_PLUGIN})
 target_link_libraries(grpc_messages PUBLIC PkgConfig::PERDURE_GRPC)
 perdure_program(grpc_server SOURCES server.cpp PARTS replicated snapshot_protobuf standby LINK grpc_messages)
+# gRPC's flags define macros that the precompiled headers lack.
+set_target_properties(grpc_server PROPERTIES DISABLE_PRECOMPILE_HEADERS ON)
 # Debian's own Python has Debian's modules.
 add_test(NAME example/3_advanced/grpc COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/client.py $<TARGET_FILE:grpc_server>
   $<TARGET_FILE:perdure-ctl>)
