@@ -107,7 +107,7 @@ def build(searches: set[str], jobs: int) -> None:
                   f"  level = {'-Og' if s.engines else '-O2 -UPERDURE_SEPARATE_COMPILATION'}",
                   f"build {s.program}: link {s.program}.o main.o " + " ".join(f"{e}.o" for e in ENGINES[: s.engines])]
     write_if_changed(BUILD / "build.ninja", "\n".join(rules) + "\n")
-    if subprocess.run(["ninja", "-C", BUILD, f"-j{jobs}", *sorted({SEARCHES[s].program for s in searches})]).returncode != 0:
+    if subprocess.run(["ninja", "-C", BUILD, f"-j{jobs}", "-k0", *sorted({SEARCHES[s].program for s in searches})]).returncode != 0:
         stop(3, "the searches cannot be built with the planted bugs")
 
 
