@@ -139,6 +139,8 @@ private:
             if (symptoms_.insert(o.symptom()).second) {
                 std::cout << describe(seed, shrink(play_, seed, o)) << '\n';
                 FAIL_CHECK("seed " << seed << ": " << o.symptom());
+            } else {
+                std::cout << "  seed " << seed << ": likewise, " << o.symptom() << '\n';
             }
             return;
         }

@@ -291,8 +291,9 @@ private:
                 continue;
             auto const is_done = [&] { return leads() && has_caught_up(n); };
             auto const last = [&] { return n.copy() ? n.copy()->status().last : 0; };
-            // Long commands on a narrow network take minutes.
-            for (auto before = last(); !cluster_.wait(is_done, 60s) && last() > before;)
+            // Long commands on a narrow network take minutes. A new session waits for the records
+            // that are under way for the old one, and then gets them again.
+            for (auto before = last(); !cluster_.wait(is_done, 120s) && last() > before;)
                 before = last();
             if (is_done())
                 continue;
