@@ -126,9 +126,7 @@ private:
                 if (!opened(of, ec, text(report)))
                     return;
                 note("  opened: ", report);
-                using enum perdure::recovery_outcome;
-                if (is_damaged_ &&
-                    (report.log.outcome == damaged || report.log.outcome == torn_tail))
+                if (excuses_loss(report.log))
                     forget_lost_commands();
                 model_.observe_current(state().state(), "the opened state");
                 check_snapshot(report);

@@ -79,8 +79,7 @@ private:
                 require(report.outcome != torn_tail || state().next_position() > proven_,
                         "a torn tail has records that later ones prove durable; ", proven_);
                 proven_ = std::min(proven_, state().next_position() - 1);
-                check_records(is_damaged_ &&
-                              (report.outcome == damaged || report.outcome == torn_tail));
+                check_records(excuses_loss(report));
             }));
     }
 

@@ -152,10 +152,23 @@ protected:
         damage();
         is_damaged_ = true;
         start_and_wait();
+        // A disk's error may end an opening after it has accepted a loss. The next one reports that.
+        auto const mode = log_options().mode;
+        owes_report_ |= last_error_ && is_disk_error(last_error_) &&
+                        (mode == perdure::recovery_mode::point_in_time ||
+                         mode == perdure::recovery_mode::salvage);
         machine_.cut_power();
         repair();
         is_damaged_ = false;
         machine_.start();
+    }
+
+    /// Whether this successful opening may lack acknowledged data. Call it once for each.
+    bool excuses_loss(perdure::recovery_report const& report)
+    {
+        using enum perdure::recovery_outcome;
+        return (std::exchange(owes_report_, false) || is_damaged_) &&
+               (report.outcome == damaged || report.outcome == torn_tail);
     }
 
     bool has_random_errors() const
@@ -316,7 +329,7 @@ private:
     bool const keeps_old_objects_;
     std::map<std::uint64_t, std::shared_ptr<void>> old_objects_; ///< By generation.
     std::uint64_t generation_ = 0, openings_ = 0;
-    bool is_closing_ = false, is_closed_ = false, has_opened_ = false;
+    bool is_closing_ = false, is_closed_ = false, has_opened_ = false, owes_report_ = false;
     error_code last_error_;
 };
 
