@@ -24,6 +24,7 @@ tests/evidence/bugs.sh build --search search/linearizability ${PERDURE_JOBS:+--j
 build=$PWD/build/evidence
 (cd tests/evidence/porcupine && go build -buildvcs=false -o "$build/porcupine" .) || exit 3
 
+cd "$build" # The search finds its data from there.
 rm -rf "$build/histories"
 mkdir "$build/histories"
 record() {
