@@ -467,17 +467,18 @@ TEST_CASE("coordination: cancelled waits for a lock do not pile up", "[replicate
     cancelled_waits_do_not_pile_up(g);
 }
 
-TEST_CASE("coordination: a slow group gets one command from each member to expire a lease",
-          "[replicated][sim]")
+TEST_CASE("coordination: a slow group gets few commands to expire many leases", "[replicated][sim]")
 {
     group g(13);
-    auto const kept = g.result<coordination_lease>(
-        1, [](any_coordination& m, auto done) { m.async_lease(100ms, done); });
+    std::vector<coordination_lease> kept;
+    for (auto ttl = 100ms; ttl != 130ms; ++ttl) // They expire at different times.
+        kept.push_back(g.result<coordination_lease>(
+            1, [ttl](any_coordination& m, auto done) { m.async_lease(ttl, done); }));
     auto const before = g.member_at(1)->status().applied;
     const_cast<simulation::disk_options&>(g.machines.options().disk).sync_min = 500ms;
     g.run_for(5s);
     CHECK(g.member_at(1)->state().leases().empty());
-    CHECK(g.member_at(1)->status().applied - before <= 6); // The holder also renews three times.
+    CHECK(g.member_at(1)->status().applied - before <= 30); // The holder also renews.
 }
 
 TEST_CASE("coordination: a late renewal does not bring back a lost lock", "[replicated][sim]")

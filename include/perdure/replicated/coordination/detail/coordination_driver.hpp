@@ -52,6 +52,7 @@ namespace perdure::detail {
  *  1. A holder trusts a lease for at most one time to live after it requested the last renewal.
  *  2. Only leases of this process are renewed.
  *  3. One chain of handlers sends the queued replies.
+ *  4. One command expires leases at a time, unless it had to be split.
  */
 template <class World>
 class coordination_driver final : public coordination_engine,
@@ -213,8 +214,6 @@ private:
     struct observed_renewals {
         std::uint64_t renewals;
         time_point since;
-        /// A command to expire it is under way. Repetitions would only slow the group further.
-        bool is_expiring = false;
     };
 
     coordination_state const& state() const noexcept
@@ -253,15 +252,19 @@ private:
     /// Renews or expires leases. A command that is too large for the group is split in halves.
     void execute_in_parts(coordination_command c, time_point requested_at)
     {
+        if (c.what == kind::expire)
+            ++expiries_under_way_;
         auto done = [self = this->shared_from_this(), c,
                      requested_at](error_code ec, coordination_result const& r) mutable {
+            if (c.what == kind::expire)
+                --self->expiries_under_way_;
             if (!ec && c.what == kind::renew)
                 self->on_renewed(c, requested_at, r);
             if (ec == condition::transient && c.what == kind::renew)
                 self->renew_soon(c, requested_at);
             if (ec != errc::too_large || c.leases.size() < 2 || self->stopped_by_) {
                 if (c.what == kind::expire)
-                    self->on_expiry_ended(c);
+                    self->send_expiries();
                 return; // After other errors, the timer repeats it.
             }
             coordination_command half;
@@ -410,7 +413,8 @@ private:
         renew(at);
         expire(at);
         while (auto const id = releases_.take(at).value_or(0))
-            end(id);
+            if (state().leases().contains(id))
+                end(id);
         set_timer();
     }
 
@@ -506,23 +510,28 @@ private:
 
     void expire(time_point at)
     {
-        coordination_command c;
-        c.what = kind::expire;
         auto const leader = group_.group->status().leader;
         while (auto const id = expiry_checks_.take(at).value_or(0))
             if (auto const l = state().leases().find(id); l != state().leases().end())
-                check_expiry(id, l->second, at, leader, c);
+                check_expiry(id, l->second, at, leader);
             else
                 observed_.erase(id);
-        if (!c.leases.empty())
-            execute_in_parts(std::move(c), at);
+        send_expiries();
     }
 
-    void on_expiry_ended(coordination_command const& c)
+    /// A command that has timed out still waits in the group. With one for each lease, the
+    /// repetitions would slow the group until none finished in time.
+    void send_expiries()
     {
-        for (auto const& [id, unused] : c.leases)
-            if (auto const seen = observed_.find(id); seen != observed_.end())
-                seen->second.is_expiring = false;
+        if (expiries_under_way_ != 0 || stopped_by_)
+            return;
+        coordination_command c;
+        c.what = kind::expire;
+        for (auto const& [id, renewals] : std::exchange(overdue_, {}))
+            if (state().leases().contains(id))
+                c.leases[id] = renewals;
+        if (!c.leases.empty())
+            execute_in_parts(std::move(c), now());
     }
 
     void track_new_leases()
@@ -531,10 +540,9 @@ private:
         auto l = all.upper_bound(newest_lease_); // Ids grow.
         if (l == all.end())
             return;
-        coordination_command none;
         auto const leader = group_.group->status().leader;
         for (auto const at = now(); l != all.end(); ++l) {
-            check_expiry(l->first, l->second, at, leader, none);
+            check_expiry(l->first, l->second, at, leader);
             newest_lease_ = l->first;
         }
         if (expiry_checks_.size() > 2 * all.size() + 64) { // Drops leases that ended early.
@@ -544,10 +552,10 @@ private:
         }
     }
 
-    /// While there is a leader, measures the time since a lease was last renewed, and adds the lease
-    /// to `c` once it has expired.
+    /// While there is a leader, measures the time since a lease was last renewed, and notes the lease
+    /// as overdue once it has expired.
     void check_expiry(std::uint64_t id, coordination_state::lease const& l, time_point at,
-                      member_id leader, coordination_command& c)
+                      member_id leader)
     {
         std::chrono::nanoseconds const ttl(l.ttl);
         auto next = at + ttl / 4;
@@ -559,13 +567,13 @@ private:
             if (leader != self_)
                 timeout += ttl / 2;
             if (at >= seen.since + timeout) {
-                if (!std::exchange(seen.is_expiring, true))
-                    c.leases[id] = l.renewals;
+                overdue_[id] = l.renewals;
                 seen.since = at; // Repeats the command later if it has no effect.
             }
             next = (std::min)(next, seen.since + timeout);
         } else {
             observed_.erase(id);
+            overdue_.erase(id);
         }
         expiry_checks_.set(id, (std::max)(next, at + std::chrono::milliseconds(1)));
     }
@@ -593,6 +601,8 @@ private:
     std::uint64_t newest_lease_ = 0;                      ///< The highest id that expiry has seen.
     sparse_deadline_heap expiry_checks_;                  ///< When to check each lease next.
     std::map<std::uint64_t, observed_renewals> observed_; ///< By the id of the lease.
+    std::map<std::uint64_t, std::uint64_t> overdue_;      ///< Unsent expiries: the renewals, by id.
+    std::size_t expiries_under_way_ = 0;
 };
 
 template <class World>
