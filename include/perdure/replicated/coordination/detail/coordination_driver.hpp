@@ -252,8 +252,7 @@ private:
     /// Renews or expires leases. A command that is too large for the group is split in halves.
     void execute_in_parts(coordination_command c, time_point requested_at)
     {
-        if (c.what == kind::expire)
-            ++expiries_under_way_;
+        bool const expires = c.what == kind::expire;
         auto done = [self = this->shared_from_this(), c,
                      requested_at](error_code ec, coordination_result const& r) mutable {
             if (c.what == kind::expire)
@@ -275,6 +274,8 @@ private:
             self->execute_in_parts(std::move(c), requested_at);
         };
         execute(std::move(c), std::move(done));
+        if (expires) // After an exception, no handler would count it down.
+            ++expiries_under_way_;
     }
 
     void on_change()
