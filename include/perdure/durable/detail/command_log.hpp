@@ -111,7 +111,10 @@ public:
     /// The lowest position in a snapshot's header from which this log can continue; 0 if unknown.
     virtual std::uint64_t oldest_usable_snapshot() const { return 0; }
     /// Reads the records from `next` on, and tells whether replay() would miss one. It applies none.
-    virtual void find_gap(position /*next*/, shared_function<void(bool)> done) { done(false); }
+    virtual void find_gap(position /*next*/, shared_function<void(bool)> const& done)
+    {
+        done(false);
+    }
     /// Continues from a state that holds all before `next`. `resume` comes from its snapshot.
     virtual void replay(log_owner&, durable_report&, position next,
                         std::vector<std::byte> const& resume, done_function) = 0;

@@ -128,7 +128,7 @@ public:
     {
         return lost_ranges_ ? 0 : records_->first_position();
     }
-    void find_gap(position next, shared_function<void(bool)> done) override
+    void find_gap(position next, shared_function<void(bool)> const& done) override
     {
         auto const all = extent();
         if (lost_ranges_ || !wal() || next < all.first || next >= all.next)
@@ -136,8 +136,7 @@ public:
         auto const missing = new_shared<position>(all.next - next);
         records_->replay(
             next, [missing](position, std::span<std::byte const>) { --*missing; },
-            [self = this->shared_from_this(), missing, done = std::move(done)](error_code ec,
-                                                                               position) {
+            [self = this->shared_from_this(), missing, done](error_code ec, position) {
                 if (!self->stopped_)
                     done(*missing != 0 && !is_shortage(ec));
             });
