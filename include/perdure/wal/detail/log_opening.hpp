@@ -382,7 +382,7 @@ private:
             header.allocated_bytes = segment_size(o_, 0);
             make();
         }
-        if (ec == errc::no_space && remove_unused_segment())
+        if (ec == errc::no_space && remove_unused_segments())
             make();
         if (ec == errc::no_space)
             out.report.detail = "a new segment in " + o_.directory + " needs " +
@@ -391,16 +391,18 @@ private:
         return made;
     }
 
-    // Some file systems cannot release a part of a file. No trim reaches the unused segment, so it
+    // Some file systems cannot release a part of a file. No trim reaches an unused segment, so it
     // could keep the disk full for good.
-    bool remove_unused_segment()
+    bool remove_unused_segments()
     {
-        auto const unused = reading_->unused_segment();
+        auto const unused = reading_->unused_segments();
         reading_->source().use(*fs_); // An open file would keep its space.
-        if (!unused)
+        if (unused.empty())
             return false;
         error_code ec;
-        directories().remove(*fs_, *unused, ec);
+        for (auto const sequence : unused)
+            if (!ec)
+                directories().remove(*fs_, sequence, ec);
         if (!ec)
             directories().sync(*fs_, ec);
         return !ec;
