@@ -220,7 +220,10 @@ private:
         }
         cluster_.simulator().run_for(1min);
         auto const segments = machine_.paths(perdure::wal_format::segment_suffix).size();
-        require(segments <= 5, "records outlive their age limit; ", segments, " segments");
+        if (segments <= 5)
+            return;
+        note_files();
+        fail("records outlive their age limit; ", segments, " segments");
     }
 
     void add_actions()

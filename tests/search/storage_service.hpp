@@ -171,6 +171,12 @@ protected:
                (report.outcome == damaged || report.outcome == torn_tail);
     }
 
+    void note_files() const
+    {
+        for (auto const& path : machine_.paths(""))
+            note("  ", path, ": ", machine_.disk().size(path), " bytes");
+    }
+
     bool has_random_errors() const
     {
         return disk_.write_error != 0 || disk_.sync_error != 0 || disk_.no_space != 0;
@@ -218,12 +224,6 @@ private:
     {
         return ec == errc::no_space || ec == errc::log_failed ||
                ec.category() != perdure::category();
-    }
-
-    void note_files() const
-    {
-        for (auto const& path : machine_.paths(""))
-            note("  ", path, ": ", machine_.disk().size(path), " bytes");
     }
 
     void end_process()
