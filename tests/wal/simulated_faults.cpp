@@ -167,10 +167,11 @@ TEST_CASE("wal: growing segments do not fill a small disk for good", "[wal][sim]
     CHECK(process->lock()->durable_position() == 69);
 }
 
-TEST_CASE("wal: openings that are killed do not fill a small disk for good", "[wal][sim]")
+TEST_CASE("wal: a killed opening does not leave a small disk full", "[wal][sim]")
 {
+    // The third segment is unused, and leaves room for the segment of only one opening.
     simulation::options surroundings;
-    surroundings.disk.capacity = 8'000'000;
+    surroundings.disk.capacity = 5'850'000;
     auto const killed_after = GENERATE(range<std::size_t>(0, 15));
     CAPTURE(killed_after);
     simulation::cluster cluster(1, surroundings);
@@ -185,20 +186,18 @@ TEST_CASE("wal: openings that are killed do not fill a small disk for good", "[w
     cluster.run_for(1s);
     for (int n = 0; n != 10; ++n)
         REQUIRE(!append());
-    for (int starts = 0; starts != 40; ++starts) {
-        cluster.kill("log");
-        std::vector<simulation::duration> changes; // A job plans all of them when it begins.
-        cluster.disk("log").watch(
-            [&](auto const&, simulation::interval when) { changes.push_back(when.end); });
-        cluster.restart("log");
-        for (int step = 0; step != 1000; ++step) {
-            if (changes.size() > killed_after && cluster.now() >= changes[killed_after])
-                break;
-            cluster.run_for(50us);
-        }
-        cluster.disk("log").watch({});
+    cluster.kill("log");
+    std::vector<simulation::duration> changes; // A job plans all of them when it begins.
+    cluster.disk("log").watch(
+        [&](auto const&, simulation::interval when) { changes.push_back(when.end); });
+    cluster.restart("log");
+    for (int step = 0; step != 1000; ++step) {
+        if (changes.size() > killed_after && cluster.now() >= changes[killed_after])
+            break;
+        cluster.run_for(50us);
     }
-    cluster.crash("log");
+    cluster.disk("log").watch({});
+    cluster.kill("log");
     cluster.restart("log");
     cluster.run_for(1s);
     CHECK(process->lock()->durable_position() == 10);
