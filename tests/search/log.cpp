@@ -74,6 +74,8 @@ private:
                 if (!opened(of, ec, text(report)) || !is_open_)
                     return;
                 note("  opened: ", report);
+                has_given_up_second_ |=
+                    report.detail.find("another log or history") != std::string::npos;
                 renew_hold();
                 using enum perdure::recovery_outcome;
                 require(report.outcome != torn_tail || state().next_position() > proven_,
@@ -219,7 +221,10 @@ private:
             must_work("an append", [this](auto const& done) { append(1, durability::disk, done); });
         }
         cluster_.simulator().run_for(1min);
-        auto const segments = machine_.paths(perdure::wal_format::segment_suffix).size();
+        auto const segments = std::ranges::count_if(
+            machine_.paths(perdure::wal_format::segment_suffix), [this](std::string const& path) {
+                return !has_given_up_second_ || !path.starts_with("disk2/");
+            });
         if (segments <= 5)
             return;
         note_files();
@@ -269,6 +274,7 @@ private:
     position trimmed_ = 0, held_from_ = 0;
     position proven_ = 0; ///< It was acknowledged before another acknowledged record was given.
     perdure::basic_log_hold<world> hold_;
+    bool has_given_up_second_ = false; ///< The segments in that directory are no longer the log's.
 };
 
 void one_log(run const& r)
