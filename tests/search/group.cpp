@@ -656,7 +656,9 @@ private:
             keep_busy(busy);
         // A slow disk with few messages in flight takes less than the load, so it may fall behind.
         // Its vote then comes later, because the entry that gives it waits behind the others.
-        for (int tries = may_lag || has_small_messages ? 4 : 1;
+        // A narrow link slows the catch-up too.
+        auto const is_narrow = run_.drew("network.stream_window");
+        for (int tries = may_lag || has_small_messages || is_narrow ? 4 : 1;
              !settle(4s + 12 * options_.consensus.election_timeout);) {
             if (may_lag && last_trouble() == lagging)
                 break;

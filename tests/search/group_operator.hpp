@@ -91,8 +91,13 @@ protected:
     {
         complete_change();
         // Small messages on a slow network need more time to bring a member up to date.
+        auto const is_catching_up = [this] {
+            return last_trouble_ == lagging ||
+                   (options_.consensus.message_bytes <= 1'000 &&
+                    last_trouble_ == text("a member stays ", member_role::joining));
+        };
         for (int tries = 4; !settle(recovery_time());)
-            if (last_trouble_ != lagging || --tries == 0)
+            if (!is_catching_up() || --tries == 0)
                 fail("the group does not recover: ", last_trouble_, ';', statuses());
     }
     void complete_change()

@@ -41,11 +41,11 @@ public:
         add_actions();
         play(100);
         machine_.post([this] { release(); });
-        must_work("an append", [this](auto const& done) { append(100, durability::disk, done); });
+        must_append();
         check_age_limit();
         machine_.cut_power();
         machine_.start();
-        must_work("an append", [this](auto const& done) { append(100, durability::disk, done); });
+        must_append();
         must_work("a trim", [this](auto const& done) { trim(state().durable_position(), done); });
         cluster_.finish(60s);
     }
@@ -164,6 +164,21 @@ private:
                 done(ec);
                 write_failed(of, ec);
             }));
+    }
+
+    /// Simulated files keep the space that a kill left unwritten, so many kills fill a small disk.
+    /// Only then does the program trim.
+    void must_append()
+    {
+        must_work("an append", [this](auto const& done) {
+            append(100, durability::disk, [this, done, of = generation()](error_code ec) {
+                auto const capacity = cluster_.simulator().options().disk.capacity;
+                if (ec == errc::no_space && machine_.disk().taken() > capacity / 2 &&
+                    of == generation())
+                    trim(state().durable_position(), [](error_code) {});
+                done(ec);
+            });
+        });
     }
 
     void replay()
