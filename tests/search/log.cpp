@@ -75,6 +75,7 @@ private:
                     return;
                 note("  opened: ", report);
                 has_given_up_second_ |=
+                    run_.drew("unmount") &&
                     report.detail.find("another log or history") != std::string::npos;
                 renew_hold();
                 using enum perdure::recovery_outcome;

@@ -167,15 +167,17 @@ TEST_CASE("wal: growing segments do not fill a small disk for good", "[wal][sim]
     CHECK(process->lock()->durable_position() == 69);
 }
 
-TEST_CASE("wal: a killed opening does not leave a small disk full", "[wal][sim]")
+TEST_CASE("wal: a kill during a trim or an opening does not leave the disk full", "[wal][sim]")
 {
-    // The third segment is unused, and leaves room for the segment of only one opening.
-    simulation::options surroundings;
-    surroundings.disk.capacity = 5'850'000;
+    auto const interrupts_trim = GENERATE(false, true);
+    auto const is_trimmed = GENERATE(false, true) && !interrupts_trim;
     auto const killed_after = GENERATE(range<std::size_t>(0, 15));
-    CAPTURE(killed_after);
+    CAPTURE(interrupts_trim, is_trimmed, killed_after);
+    simulation::options surroundings;
+    surroundings.disk.capacity = 8'000'000;
     simulation::cluster cluster(1, surroundings);
     auto const process = add_log(cluster);
+    auto& disk = cluster.disk("log");
     auto const append = [&] {
         error_code result = errc::closed;
         process->lock()->async_append(std::string(100'000, 'x'),
@@ -183,25 +185,48 @@ TEST_CASE("wal: a killed opening does not leave a small disk full", "[wal][sim]"
         cluster.run_for(1s);
         return result;
     };
+    auto const trim = [&] {
+        process->lock()->async_trim(process->lock()->durable_position(), [](error_code) {});
+    };
+    // The opening leaves a spare segment, and the trim leaves the first two segments.
+    position const records = interrupts_trim ? 14 : 10;
     cluster.run_for(1s);
-    for (int n = 0; n != 10; ++n)
+    for (position n = 0; n != records; ++n)
         REQUIRE(!append());
-    cluster.kill("log");
+    if (is_trimmed) {
+        trim();
+        cluster.run_for(1s);
+    }
+
     std::vector<simulation::duration> changes; // A job plans all of them when it begins.
-    cluster.disk("log").watch(
-        [&](auto const&, simulation::interval when) { changes.push_back(when.end); });
-    cluster.restart("log");
+    disk.watch([&](auto const&, simulation::interval when) { changes.push_back(when.end); });
+    if (interrupts_trim) {
+        trim();
+    } else {
+        cluster.kill("log");
+        cluster.restart("log");
+    }
     for (int step = 0; step != 1000; ++step) {
         if (changes.size() > killed_after && cluster.now() >= changes[killed_after])
             break;
         cluster.run_for(50us);
     }
-    cluster.disk("log").watch({});
+    disk.watch({});
     cluster.kill("log");
+
+    if (disk.taken() > 5'400'000) // The files are still there.
+        disk.put("others", std::vector<std::byte>(surroundings.disk.capacity - disk.taken()));
     cluster.restart("log");
     cluster.run_for(1s);
-    CHECK(process->lock()->durable_position() == 10);
+    if (interrupts_trim) { // The first one may have been lost.
+        trim();
+        cluster.run_for(1s);
+    }
     CHECK(!append());
+    cluster.crash("log");
+    cluster.restart("log");
+    cluster.run_for(1s);
+    CHECK(process->lock()->durable_position() == records + 1);
 }
 
 TEST_CASE("wal: a log survives a power cut although its first opening was killed", "[wal][sim]")

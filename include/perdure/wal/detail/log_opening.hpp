@@ -382,7 +382,9 @@ private:
             header.allocated_bytes = segment_size(o_, 0);
             make();
         }
-        if (ec == errc::no_space && remove_unused_segments())
+        if (ec == errc::no_space && remove_leftovers(log))
+            make();
+        if (ec == errc::no_space && remove_unused_segment())
             make();
         if (ec == errc::no_space)
             out.report.detail = "a new segment in " + o_.directory + " needs " +
@@ -391,18 +393,42 @@ private:
         return made;
     }
 
-    // Some file systems cannot release a part of a file. No trim reaches an unused segment, so it
-    // could keep the disk full for good.
-    bool remove_unused_segments()
+    // A kill can interrupt the removals of a trim or an opening. No later trim reaches those files,
+    // so they could keep the disk full for good. They may go once the newest segment and the front
+    // are durable. A log that is open already may still read them.
+    bool remove_leftovers(recovered_log const& log)
     {
-        auto const unused = reading_->unused_segments();
-        reading_->source().use(*fs_); // An open file would keep its space.
-        if (unused.empty())
+        if (is_postponed_ || log.readable.empty() ||
+            log.report.outcome == recovery_outcome::damaged)
+            return false;
+        auto older = log.obsolete;
+        std::erase_if(older, [&](auto n) { return n >= log.readable.back().header.sequence; });
+        if (older.empty())
             return false;
         error_code ec;
-        for (auto const sequence : unused)
-            if (!ec)
-                directories().remove(*fs_, sequence, ec);
+        make_durable(log, ec);
+        if (!ec && log.front > notes_.removed_before)
+            lock_->write_front(log.front, ec);
+        if (ec)
+            return false;
+        notes_.removed_before = (std::max)(notes_.removed_before, log.front);
+        reading_->source().use(*fs_); // An open file would keep its space.
+        for (auto const sequence : older)
+            directories().remove(*fs_, sequence, ec);
+        directories().sync(*fs_, ec);
+        return !ec;
+    }
+
+    // Some file systems cannot release a part of a file. No trim reaches the unused segment, so it
+    // could keep the disk full for good.
+    bool remove_unused_segment()
+    {
+        auto const unused = reading_->unused_segment();
+        reading_->source().use(*fs_); // An open file would keep its space.
+        if (!unused)
+            return false;
+        error_code ec;
+        directories().remove(*fs_, *unused, ec);
         if (!ec)
             directories().sync(*fs_, ec);
         return !ec;
@@ -424,17 +450,25 @@ private:
     // as the cache holds them.
     void rewrite_in_place(recovered_log const& log, error_code& ec)
     {
-        auto const& newest = log.readable.back();
-        log_mark const end{newest.used_bytes, newest.positions.last, newest.digest};
-        file f = directories().open(*fs_, newest.header.sequence, open_mode::read_write, ec);
-        if (!ec)
-            write_again(f, newest.header, log.proven, end, ec);
+        auto const end = make_durable(log, ec);
         if (!ec)
             out.proven = end;
         else if (is_shortage(ec))
             ec = {};
         else
-            out.report.detail = maker_->path(newest.header.sequence) + ": " + ec.message();
+            out.report.detail =
+                maker_->path(log.readable.back().header.sequence) + ": " + ec.message();
+    }
+
+    // Writes the unproven groups of the newest segment again, and returns their end.
+    log_mark make_durable(recovered_log const& log, error_code& ec)
+    {
+        auto const& newest = log.readable.back();
+        log_mark const end{newest.used_bytes, newest.positions.last, newest.digest};
+        file f = directories().open(*fs_, newest.header.sequence, open_mode::read_write, ec);
+        if (!ec)
+            write_again(f, newest.header, log.proven, end, ec);
+        return end;
     }
 
     // A segment that a crash has ended keeps its length, which is part of the proof, but not the space that was

@@ -9,7 +9,7 @@
 #include <perdure/wal/recovery.hpp>
 
 #include <cstddef>
-#include <cstdint>
+#include <optional>
 #include <span>
 #include <utility>
 #include <vector>
@@ -52,28 +52,17 @@ public:
     recovered_log& log() noexcept { return log_; }
     directory_source<Files>& source() noexcept { return source_; }
 
-    /// The obsolete segments that may go before the new segment is durable, because no link or
-    /// footer needs them.
-    std::vector<std::uint64_t> unused_segments()
+    /// The newest file, if it is a segment that was made in advance, and no footer names it yet.
+    std::optional<std::uint64_t> unused_segment()
     {
-        std::vector<std::uint64_t> out;
         if (log_.report.outcome == recovery_outcome::damaged || !recovery_.has_head())
-            return out;
-        // An opening has linked past these, and was killed before it removed them.
-        auto const& head = recovery_.head();
-        if ((head.header.optional_flags & wal_format::born_linked) != 0 && !log_.readable.empty())
-            for (auto const sequence : log_.obsolete)
-                if (log_.readable.front().header.sequence < sequence &&
-                    sequence < head.file.sequence)
-                    out.push_back(sequence);
-        // The newest file may have been made in advance.
+            return std::nullopt;
         auto const& newest = recovery_.items().back();
         auto const& footer = recovery_.head_scan_.footer;
-        if (&newest != &head && newest.damage == wal_damage::none &&
-            !(footer && footer->next_sequence == newest.file.sequence) &&
-            recovery_.survey_.is_blank(newest))
-            out.push_back(newest.file.sequence);
-        return out;
+        bool const is_unused = &newest != &recovery_.head() && newest.damage == wal_damage::none &&
+                               !(footer && footer->next_sequence == newest.file.sequence) &&
+                               recovery_.survey_.is_blank(newest);
+        return is_unused ? std::optional(newest.file.sequence) : std::nullopt;
     }
 
     /// As log_recovery's, for write_opening().
