@@ -169,10 +169,10 @@ TEST_CASE("wal: growing segments do not fill a small disk for good", "[wal][sim]
 
 TEST_CASE("wal: a kill during a trim or an opening does not leave the disk full", "[wal][sim]")
 {
-    auto const interrupts_trim = GENERATE(false, true);
-    auto const is_trimmed = GENERATE(false, true) && !interrupts_trim;
+    std::string const step = GENERATE("opening", "opening after a trim", "trim");
+    auto const interrupts_trim = step == "trim";
     auto const killed_after = GENERATE(range<std::size_t>(0, 15));
-    CAPTURE(interrupts_trim, is_trimmed, killed_after);
+    CAPTURE(step, killed_after);
     simulation::options surroundings;
     surroundings.disk.capacity = 8'000'000;
     simulation::cluster cluster(1, surroundings);
@@ -193,7 +193,7 @@ TEST_CASE("wal: a kill during a trim or an opening does not leave the disk full"
     cluster.run_for(1s);
     for (position n = 0; n != records; ++n)
         REQUIRE(!append());
-    if (is_trimmed) {
+    if (step == "opening after a trim") {
         trim();
         cluster.run_for(1s);
     }
