@@ -5,6 +5,7 @@
 
 #include "replicated/site.hpp"
 #include "support/catch.hpp"
+#include "support/kill_after.hpp"
 #include <perdure/durable/detail/committed_log.hpp>
 #include <perdure/replicated/replicated.hpp>
 #include <perdure/replicated/shared_log.hpp>
@@ -620,4 +621,32 @@ TEST_CASE("lost records: a write that has found no space does not pass for damag
     }
     // A few writes end within their seal, and the log finds no space to erase it either.
     CHECK(mistaken < 15);
+}
+
+TEST_CASE("lost records: a member that starts on a full disk repeats an interrupted trim")
+{
+    simulation::options o;
+    o.disk.capacity = 2'000'000;
+    std::string outcomes;
+    for (std::size_t changes = 1;; ++changes) {
+        site s(
+            1, [](replicated_options& r) { r.storage.log.segment_bytes = 32'768; }, o);
+        auto const snapshot = [&] { s[1].async_snapshot([](error_code, auto const&...) {}); };
+        for (int round = 0; round != 3; ++round) {
+            for (int i = 0; i != 20; ++i)
+                s.result(s.execute(1, 10'000));
+            if (round != 2)
+                snapshot();
+            s.pass(2s);
+        }
+        auto& disk = s.machines.disk("1");
+        if (!test::kill_after(s.machines, "1", changes, snapshot))
+            break;
+        auto const before = disk.taken();
+        disk.put("others", std::vector<std::byte>(o.disk.capacity - disk.taken()));
+        s.start(1);
+        s.pass(5s);
+        outcomes += std::to_string(before / 1000) + (s[1].status().no_space ? "F " : "ok ");
+    }
+    CHECK(outcomes == "");
 }

@@ -117,10 +117,12 @@ public:
         pool_.reset();
         make_pool();
         open();
-        host().post_after(100ms, [this, old = tasks_] {
+        auto const check = [this, old = tasks_] {
             for (auto const n : old)
                 require(!tasks_.contains(n), "a destroyed pool keeps its caller; task ", n);
-        });
+        };
+        // A freeze may outlast the first wait.
+        host().post_after(100ms, [this, check] { host().post_after(100ms, check); });
     }
 
     /// A coroutine of the program gives a task to the pool.

@@ -610,3 +610,24 @@ TEST_CASE("incremental snapshots: a new one needs no earlier compression", "[sna
     REQUIRE(loaded.ec == error_code());
     CHECK(loaded.state == zeros);
 }
+
+TEST_CASE("incremental snapshots: the pack of an unfinished save goes before the next one needs space",
+          "[snapshot][core]")
+{
+    using catalogue = perdure::snapshot_catalogue<perdure::memory_backend>;
+    auto const objects = std::make_shared<perdure::memory_objects>();
+    auto const state = random_bytes{std::mt19937_64(1)}(50'000);
+    auto c = std::make_optional<catalogue>(perdure::memory_backend(objects), options());
+    REQUIRE(save(*c, state));
+    error_code ec;
+    REQUIRE(c->begin(0, 3, 1, ec));
+    c->backend().create(catalogue::pack_of(2), ec).commit(ec);
+    REQUIRE(!ec);
+    if (GENERATE(false, true)) { // The process was killed.
+        c.reset();
+        c.emplace(perdure::memory_backend(objects), options());
+    }
+    REQUIRE(c->begin(0, 3, 1, ec));
+    CHECK(c->counters().packs_removed == 1);
+    CHECK(load(*c).state == state);
+}

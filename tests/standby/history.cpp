@@ -262,6 +262,36 @@ TEST_CASE("history: a damaged copy replaces nothing, and the standby gets anothe
     CHECK(m.wait([&] { return m.values(1) == m.values(0); }, 60s));
 }
 
+TEST_CASE("history: an unfinished copy does not keep its space", "[standby][sim]")
+{
+    two_copies m;
+    m.cluster.run_for(1s);
+    m.cluster.isolate("b");
+    m.cluster.run_for(30s);
+    m.at(0)->lead->wait_for(standbys::none);
+    REQUIRE(!m.execute(0, 0x4847464544434241));
+    // The primary cannot read this record, so it sends a copy.
+    auto const segment = "state/log/" + wal_format::segment_name(1);
+    m.cluster.disk("a").flip(segment,
+                             as_text(m.cluster.disk("a").contents(segment)).find("ABCDEFGH"));
+    m.cluster.heal();
+    auto const has_copy = [&] {
+        return std::ranges::any_of(m.cluster.disk("b").paths(), [](std::string const& path) {
+            return path.starts_with("state/copy/");
+        });
+    };
+    REQUIRE(m.wait(has_copy, 60s));
+    m.cluster.isolate("b");
+    m.cluster.crash("a");
+    if (GENERATE(false, true))
+        m.restart(1);
+    else
+        m.promote(1, [](error_code) {});
+    m.cluster.run_for(1s);
+    CHECK(!has_copy());
+    CHECK(m.values(1) == commands{1});
+}
+
 TEST_CASE("history: a standby that has lost its newest files waits for its primary",
           "[standby][sim]")
 {

@@ -4,6 +4,7 @@
 // A log on a simulated disk that is full or cannot be read. tests/search/log.cpp has the drawn faults.
 
 #include "support/catch.hpp"
+#include "support/kill_after.hpp"
 #include <perdure/simulation/cluster.hpp>
 #include <perdure/simulation/disk_files.hpp>
 #include <perdure/wal/basic_wal.hpp>
@@ -171,7 +172,7 @@ TEST_CASE("wal: a kill during a trim or an opening does not leave the disk full"
 {
     std::string const step = GENERATE("opening", "opening after a trim", "trim");
     auto const interrupts_trim = step == "trim";
-    auto const killed_after = GENERATE(range<std::size_t>(0, 15));
+    auto const killed_after = GENERATE(range<std::size_t>(1, 16));
     CAPTURE(step, killed_after);
     simulation::options surroundings;
     surroundings.disk.capacity = 8'000'000;
@@ -198,23 +199,15 @@ TEST_CASE("wal: a kill during a trim or an opening does not leave the disk full"
         cluster.run_for(1s);
     }
 
-    std::vector<simulation::duration> changes; // A job plans all of them when it begins.
-    disk.watch([&](auto const&, simulation::interval when) { changes.push_back(when.end); });
-    if (interrupts_trim) {
-        trim();
-    } else {
+    if (!interrupts_trim)
         cluster.kill("log");
-        cluster.restart("log");
-    }
-    for (int step = 0; step != 1000; ++step) {
-        if (changes.size() > killed_after && cluster.now() >= changes[killed_after])
-            break;
-        cluster.run_for(50us);
-    }
-    disk.watch({});
-    cluster.kill("log");
+    test::kill_after(cluster, "log", killed_after,
+                     [&] { interrupts_trim ? trim() : cluster.restart("log"); });
 
-    if (disk.taken() > 5'400'000) // The files are still there.
+    auto const has_leftovers =
+        disk.taken() > (step == "opening after a trim" ? 5'200'000 : 5'400'000);
+    REQUIRE((has_leftovers || killed_after != 1));
+    if (has_leftovers)
         disk.put("others", std::vector<std::byte>(surroundings.disk.capacity - disk.taken()));
     cluster.restart("log");
     cluster.run_for(1s);

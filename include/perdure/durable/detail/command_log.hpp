@@ -164,7 +164,7 @@ public:
     /// The last snapshot has failed, or was cancelled.
     virtual void snapshot_failed() {}
     /// A snapshot has found no space. Only a snapshot lets the log shrink, so the log gives way.
-    virtual void make_room() {}
+    virtual void make_room(kept_snapshots const&) {}
 
     // -- the end
 

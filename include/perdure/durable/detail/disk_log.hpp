@@ -287,17 +287,20 @@ public:
             return std::nullopt;
         return std::vector<std::byte>();
     }
-    /// The only place that deletes records.
     void snapshot_taken(position next, bool, kept_snapshots const& kept) override
     {
-        auto const first = first_needed(next, std::exchange(newest_snapshot_, next),
-                                        kept ? *kept : std::span<position const>(), extent());
-        if (!first)
+        if (!trim(next, std::exchange(newest_snapshot_, next),
+                  kept ? *kept : std::span<position const>()))
             stop_for_bug(PERDURE_BROKEN_INVARIANT);
-        else if (*first > records_->first_position())
-            records_->trim(*first - 1);
     }
-    void make_room() override { records_->release_spare(); }
+    /// A kill may have prevented the trim after the last snapshot. An opening cannot repeat it,
+    /// because standbys and backups have not renewed their holds by then.
+    void make_room(kept_snapshots const& kept) override
+    {
+        records_->release_spare();
+        if (kept && kept->size() > 1)
+            trim(newest_snapshot_, newest_snapshot_, *kept);
+    }
 
     // -- the end
 
@@ -347,6 +350,15 @@ private:
     };
 
     log_extent extent() const { return {records_->first_position(), records_->next_position()}; }
+
+    /// The only place that deletes records. Returns false if first_needed() refuses.
+    bool trim(position newest, position previous, std::span<position const> kept)
+    {
+        auto const first = first_needed(newest, previous, kept, extent());
+        if (first && *first > records_->first_position())
+            records_->trim(*first - 1);
+        return first.has_value();
+    }
 
     void stop_for_bug(error_code ec)
     {

@@ -77,6 +77,8 @@ public:
     virtual void release_spare() {}
     /// Whether it waits for space.
     virtual bool is_full() const { return false; }
+    /// The last record that is on disk for certain. 0 if the log does not tell.
+    virtual position durable_position() const { return 0; }
     /// See log_engine::trouble.
     virtual std::optional<wal_event> trouble() const { return std::nullopt; }
     /// Whether it has failed for good.
@@ -200,6 +202,7 @@ public:
     void stop_waiting_for_space() override { engine().stop_waiting_for_space(); }
     void release_spare() override { engine().release_spare(); }
     bool is_full() const override { return engine().is_full(); }
+    position durable_position() const override { return engine().durable(); }
     std::optional<wal_event> trouble() const override { return engine().trouble(); }
     bool has_failed() const override { return engine().failure().failed(); }
     latency_histogram sync_times() const override { return engine().sync_times(); }

@@ -252,6 +252,17 @@ public:
         }
     }
 
+    /// Frees the space of a copy that was given up. An error leaves the rest to begin_copy().
+    template <class Files>
+    void discard_copy(Files& files, error_code& ec) const
+    {
+        if (is_switching(files, ec))
+            return;
+        for (auto const& part : {copy().root(), copy().log(), copy().snapshots()})
+            if (!ec || is_missing(ec))
+                empty(files, part, ec);
+    }
+
     /// Gives the copy its manifest. It keeps this directory's commands, unless `m` has more.
     template <class Files>
     void write_copy_manifest(Files& files, manifest m, error_code& ec) const

@@ -293,8 +293,8 @@ private:
             parts_.log->snapshot_taken(info.position, whole, parts_.snapshots->kept());
         else
             parts_.log->snapshot_failed();
-        if (ec == boost::system::errc::no_space_on_device)
-            parts_.log->make_room();
+        if (ec == boost::system::errc::no_space_on_device && !core_.life().failure())
+            parts_.log->make_room(parts_.snapshots->kept());
         if (ec && ec != asio::error::operation_aborted && core_.is_running()) {
             info.detail = "state " + boost::core::demangle(parts_.codec.types.state->name()) +
                           (info.detail.empty() ? "" : ": ") + info.detail;

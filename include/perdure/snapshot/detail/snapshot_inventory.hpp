@@ -103,6 +103,8 @@ public:
         headers_[h.id] = h;
     }
 
+    bool has_surplus() const noexcept { return seen_.size() > options.generations; }
+
     // -- reading
 
     auto packs() { return open_packs(backend, &listing::pack_of); }
@@ -292,6 +294,21 @@ public:
         return {};
     }
 
+    /// Removes the packs that no snapshot needs.
+    void remove_packs()
+    {
+        error_code ec;
+        auto const all = contents_of(scan(ec));
+        if (ec)
+            return;
+        for (auto const pack : sharing.garbage(all, chunks_reader())) {
+            BOOST_ASSERT(pack > all.newest_aside);
+            backend.remove(listing::pack_of(pack), ec);
+            if (!ec)
+                ++counters.packs_removed;
+        }
+    }
+
 private:
     /// Whether a snapshot counts as one of the generations.
     bool counts(std::uint64_t id) const { return !unusable.contains(id) && !on_trial.contains(id); }
@@ -313,20 +330,6 @@ private:
         damaged.erase(id);
         seen_.erase(id);
         headers_.erase(id);
-    }
-
-    void remove_packs()
-    {
-        error_code ec;
-        auto const all = contents_of(scan(ec));
-        if (ec)
-            return;
-        for (auto const pack : sharing.garbage(all, chunks_reader())) {
-            BOOST_ASSERT(pack > all.newest_aside);
-            backend.remove(listing::pack_of(pack), ec);
-            if (!ec)
-                ++counters.packs_removed;
-        }
     }
 
     static chunk_sharing::contents contents_of(listing const& all)

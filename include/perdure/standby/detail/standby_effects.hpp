@@ -116,7 +116,9 @@ struct open_copy_log {
 /// on_copy_closed()
 struct close_copy {};
 /// No result of the copy may follow.
-struct drop_copy {};
+struct drop_copy {
+    bool is_complete = false; ///< Its files stay for switch_to_copy.
+};
 
 // -- callers
 

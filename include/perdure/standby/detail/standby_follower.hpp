@@ -290,7 +290,7 @@ public:
             return;
         if (!copy_->has_snapshot() || epochs_.newest().deposes(welcome_.epochs.newest()))
             return fail(PERDURE_BROKEN_INVARIANT, directory_ + "/copy");
-        drop_copy();
+        drop_copy({.is_complete = true});
         start_job(standby_effect::switch_to_copy{});
     }
     void on_copy_failed(error_code ec, std::string const& where)
@@ -522,10 +522,10 @@ private:
         session_.enter(stage::busy);
         effects_.emplace_back(standby_effect::close_copy{});
     }
-    void drop_copy()
+    void drop_copy(standby_effect::drop_copy how = {})
     {
         if (std::exchange(copy_, std::nullopt))
-            effects_.emplace_back(standby_effect::drop_copy{});
+            effects_.emplace_back(how);
     }
     void request_parts()
     {

@@ -338,6 +338,8 @@ private:
             std::shared_ptr(state_)->open(make_arriving<durable_report>(
                 input([this](error_code ec, durable_report const& report) {
                     is_state_open_ = !ec;
+                    if (is_state_open_) // Its lock shows that no other process fills `copy`.
+                        discard_copy();
                     state_end end;
                     if (auto const* const log = ec ? nullptr : state_log())
                         end = {log->id(), log->next_position() - 1};
@@ -547,10 +549,19 @@ private:
         }));
     }
 
-    void perform(standby_effect::drop_copy)
+    void perform(standby_effect::drop_copy e)
     {
         ++copies_;
         copy_log_.reset();
+        if (!e.is_complete)
+            discard_copy();
+    }
+
+    void discard_copy()
+    {
+        world_.file_job(
+            [in = directory_](any_files& files, error_code& ec) { in.discard_copy(files, ec); },
+            [](error_code) {});
     }
 
     // -- callers

@@ -82,8 +82,8 @@ struct salvage_settings {
  *
  *     take() --> read() --> write()
  *
- * Only write() changes files, and it undoes its changes if it fails. After a shortage, `out` is the
- * log without a segment to write to, and read() and write() may be repeated.
+ * Only write() changes the log, and it undoes that if it fails. After a shortage, `out` is the log
+ * without a segment to write to, and read() and write() may be repeated.
  */
 template <class Files>
 class log_opening {
@@ -405,13 +405,14 @@ private:
         std::erase_if(older, [&](auto n) { return n >= log.readable.back().header.sequence; });
         if (older.empty())
             return false;
+        auto const front = (std::max)(notes_.removed_before, log.front);
         error_code ec;
         make_durable(log, ec);
-        if (!ec && log.front > notes_.removed_before)
-            lock_->write_front(log.front, ec);
+        if (!ec)
+            lock_->write_front(front, ec);
         if (ec)
             return false;
-        notes_.removed_before = (std::max)(notes_.removed_before, log.front);
+        notes_.removed_before = front;
         reading_->source().use(*fs_); // An open file would keep its space.
         for (auto const sequence : older)
             directories().remove(*fs_, sequence, ec);

@@ -280,6 +280,7 @@ public:
     }
     /// The disk of a shared log may fill up while this member takes no steps.
     void on_disk_space(bool is_full) noexcept { voters_.set_full(is_full); }
+    void on_durable(position last) { writer_.note_durable(last); }
     /// A shared log cannot read this member's older records, and so cannot move them.
     void on_unreadable()
     {

@@ -185,7 +185,10 @@ private:
             admin_->step(now);
             recall_commit();
         }
-        auto const& todo = core_.step(now, parts_.disk_is_full());
+        auto const is_full = parts_.disk_is_full();
+        if (is_full)
+            core_.on_durable(parts_.log->durable_position());
+        auto const& todo = core_.step(now, is_full);
         bool const was_running = core_.takes_part();
         send(todo);
         write(todo);

@@ -45,6 +45,7 @@ public:
     void note_record(position at, std::size_t bytes)
     {
         auto const& log = replica_.log();
+        last_replayed_ = at;
         positions_.add(length_, at, bytes);
         if (log.snapshot() != snapshot_ || log.disk() != disk_)
             beginnings_.add(log.snapshot(), at);
@@ -111,15 +112,17 @@ public:
         }
         BOOST_ASSERT(!in_flight_.empty() || bytes_in_flight_ == 0);
         replica_.stored(on_disk(number));
-        has_written_ = true;
+        is_replay_durable_ = true;
         return {};
     }
+    /// A full disk takes no write, so the log must say how far it is durable.
+    void note_durable(position last) { is_replay_durable_ |= last >= last_replayed_; }
 
     /// Removes records from the disk, but none that the entries after `needed` depend on.
     void trim(log_index needed, group_effects& out)
     {
         // On a full disk, the records that the opening has found may not be durable yet.
-        if (auto const first = has_written_ ? beginnings_.trim(needed) : 0) {
+        if (auto const first = is_replay_durable_ ? beginnings_.trim(needed) : 0) {
             out.trim = first - 1;
             positions_.trim(first);
         }
@@ -148,7 +151,8 @@ private:
 
     entry_positions positions_;
     log_beginnings beginnings_;
-    bool has_written_ = false;
+    position last_replayed_ = 0;
+    bool is_replay_durable_ = false;
     fifo<pending_write> in_flight_;
     std::size_t bytes_in_flight_ = 0;
 };

@@ -1,0 +1,110 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+// A state frees what a kill has left behind before it gives up on a small disk.
+
+#include "support/catch.hpp"
+#include "support/kill_after.hpp"
+#include <perdure/durable/durable.hpp>
+#include <perdure/simulation/cluster.hpp>
+
+#include <chrono>
+#include <cstddef>
+#include <memory>
+#include <string>
+#include <vector>
+
+namespace {
+
+using namespace std::chrono_literals;
+using perdure::error_code;
+namespace simulation = perdure::simulation;
+
+struct ballast {
+    std::string weight = std::string(300'000, 'w');
+    int commands = 0;
+    void apply(std::string const&) { ++commands; }
+    void serialize(auto& archive, unsigned) { archive& weight& commands; }
+};
+
+struct small_server {
+    using state = perdure::basic_durable<ballast, std::string, simulation::world>;
+
+    /// The disk has room for three snapshots, and for the commands between them.
+    static simulation::options surroundings()
+    {
+        simulation::options o;
+        o.disk.capacity = 1'900'000;
+        return o;
+    }
+
+    small_server()
+    {
+        cluster.add("a", [this](simulation::world const& w) {
+            perdure::durable_options o{.directory = "state"};
+            o.log.segment_bytes = 32'768;
+            auto made = std::make_shared<state>(w, o);
+            made->async_open([](error_code ec, perdure::durable_report const&) { REQUIRE(!ec); });
+            process = made;
+            return made;
+        });
+        cluster.run_for(1s);
+    }
+    void execute(int count)
+    {
+        for (int i = 0; i != count; ++i) {
+            process.lock()->async_execute(std::string(10'000, 'c'),
+                                          [](error_code ec) { REQUIRE(!ec); });
+            cluster.run_for(100ms);
+        }
+    }
+    void begin_snapshot()
+    {
+        is_saved = false;
+        process.lock()->async_snapshot([this](error_code ec, auto const&...) { is_saved = !ec; });
+    }
+    bool snapshot()
+    {
+        begin_snapshot();
+        cluster.run_for(1s);
+        return is_saved;
+    }
+
+    std::weak_ptr<state> process;
+    bool is_saved = false;
+    simulation::cluster cluster{1, surroundings()};
+};
+
+} // namespace
+
+TEST_CASE("full disk: a kill after a snapshot leaves room for the next one", "[durable][sim]")
+{
+    int with_three_snapshots = 0;
+    for (std::size_t changes = 1;; ++changes) {
+        CAPTURE(changes);
+        small_server s;
+        for (int i = 0; i != 2; ++i) {
+            s.execute(40);
+            REQUIRE(s.snapshot());
+        }
+        s.execute(40);
+        if (!test::kill_after(s.cluster, "a", changes, [&] { s.begin_snapshot(); }))
+            break;
+        auto const& disk = s.cluster.disk("a");
+        if (!disk.exists("state/snapshots/snapshot-00000000000000000003.snap"))
+            continue;
+        auto const has_three = disk.exists("state/snapshots/snapshot-00000000000000000001.snap");
+        with_three_snapshots += has_three ? 1 : 0;
+        auto const more = has_three ? 0 : 30;
+
+        s.cluster.restart("a");
+        s.cluster.run_for(1s);
+        s.execute(more);
+        CHECK((s.snapshot() || s.snapshot()));
+        s.cluster.crash("a");
+        s.cluster.restart("a");
+        s.cluster.run_for(1s);
+        CHECK(s.process.lock()->state().commands == 120 + more);
+    }
+    CHECK(with_three_snapshots != 0);
+}
