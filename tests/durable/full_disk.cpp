@@ -70,6 +70,15 @@ struct small_server {
         return is_saved;
     }
 
+    std::vector<std::string> snapshots()
+    {
+        auto all = cluster.disk("a").paths();
+        std::erase_if(all, [](std::string const& path) {
+            return !path.starts_with("state/snapshots/snapshot-") || !path.ends_with(".snap");
+        });
+        return all;
+    }
+
     std::weak_ptr<state> process;
     bool is_saved = false;
     simulation::cluster cluster{1, surroundings()};
@@ -88,14 +97,15 @@ TEST_CASE("full disk: a kill after a snapshot leaves room for the next one", "[d
             REQUIRE(s.snapshot());
         }
         s.execute(40);
+        auto const before = s.snapshots();
         if (!test::kill_after(s.cluster, "a", changes, [&] { s.begin_snapshot(); }))
             break;
-        auto const& disk = s.cluster.disk("a");
-        if (!disk.exists("state/snapshots/snapshot-00000000000000000003.snap"))
+        auto const after = s.snapshots();
+        if (after.back() == before.back())
             continue;
-        auto const has_three = disk.exists("state/snapshots/snapshot-00000000000000000001.snap");
-        with_three_snapshots += has_three ? 1 : 0;
-        auto const more = has_three ? 0 : 30;
+        with_three_snapshots += after.size() == 3 ? 1 : 0;
+        // These commands take the room that the next snapshot needs, unless the log is trimmed.
+        auto const more = after.size() == 3 ? 15 : 30;
 
         s.cluster.restart("a");
         s.cluster.run_for(1s);

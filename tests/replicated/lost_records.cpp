@@ -628,6 +628,7 @@ TEST_CASE("lost records: a member that starts on a full disk repeats an interrup
     simulation::options o;
     o.disk.capacity = 2'000'000;
     std::string outcomes;
+    member_id const count = GENERATE(1U, 3U);
     for (std::size_t changes = 1;; ++changes) {
         site s(
             1, [](replicated_options& r) { r.storage.log.segment_bytes = 32'768; }, o);
@@ -645,8 +646,10 @@ TEST_CASE("lost records: a member that starts on a full disk repeats an interrup
         auto const before = disk.taken();
         disk.put("others", std::vector<std::byte>(o.disk.capacity - disk.taken()));
         s.start(1);
+        s.pass(2s);
+        snapshot();
         s.pass(5s);
-        outcomes += std::to_string(before / 1000) + (s[1].status().no_space ? "F " : "ok ");
+        outcomes += std::to_string(before / 100000) + (s[1].status().no_space ? "F " : "ok ");
     }
     CHECK(outcomes == "");
 }

@@ -611,23 +611,22 @@ TEST_CASE("incremental snapshots: a new one needs no earlier compression", "[sna
     CHECK(loaded.state == zeros);
 }
 
-TEST_CASE("incremental snapshots: the pack of an unfinished save goes before the next one needs space",
+TEST_CASE("incremental snapshots: a full disk frees the pack of a failed save, unless a snapshot is unproven",
           "[snapshot][core]")
 {
     using catalogue = perdure::snapshot_catalogue<perdure::memory_backend>;
     auto const objects = std::make_shared<perdure::memory_objects>();
     auto const state = random_bytes{std::mt19937_64(1)}(50'000);
-    auto c = std::make_optional<catalogue>(perdure::memory_backend(objects), options());
-    REQUIRE(save(*c, state));
+    catalogue c(perdure::memory_backend(objects), options());
+    REQUIRE(save(c, state));
     error_code ec;
-    REQUIRE(c->begin(0, 3, 1, ec));
-    c->backend().create(catalogue::pack_of(2), ec).commit(ec);
+    c.backend().create(catalogue::pack_of(3), ec).commit(ec);
+    std::string const unproven =
+        GENERATE(std::string(), catalogue::name_of(2), perdure::detail::snapshot_listing::mark_of(1, 1));
+    if (!unproven.empty())
+        c.backend().create(unproven, ec).commit(ec);
     REQUIRE(!ec);
-    if (GENERATE(false, true)) { // The process was killed.
-        c.reset();
-        c.emplace(perdure::memory_backend(objects), options());
-    }
-    REQUIRE(c->begin(0, 3, 1, ec));
-    CHECK(c->counters().packs_removed == 1);
-    CHECK(load(*c).state == state);
+    inventory_of(c).make_room();
+    CHECK(c.counters().packs_removed == (unproven.empty() ? 1 : 0));
+    CHECK(load(c).state == state);
 }

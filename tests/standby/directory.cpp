@@ -152,6 +152,17 @@ TEST_CASE("state directory: the switch of a released version is finished", "[sta
     CHECK(files_of_state(s.disk) == s.after);
 }
 
+TEST_CASE("state directory: a copy that was discarded replaces nothing", "[standby][sim]")
+{
+    replaced_state s;
+    simulation::disk_files files(s.disk);
+    error_code ec;
+    s.directory.discard_copy(files, ec);
+    s.directory.switch_to_copy(files, ec);
+    CHECK(ec == condition::corruption);
+    CHECK(files_of_state(s.disk) == s.before);
+}
+
 TEST_CASE("state directory: a switch spares a state that is open, and another log",
           "[standby][sim]")
 {

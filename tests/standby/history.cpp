@@ -282,6 +282,14 @@ TEST_CASE("history: an unfinished copy does not keep its space", "[standby][sim]
     };
     REQUIRE(m.wait(has_copy, 60s));
     m.cluster.isolate("b");
+    m.cluster.run_for(10ms);
+    {
+        // Another object on this directory deletes nothing.
+        std::remove_reference_t<decltype(*m.at(1)->copy)> const unopened(
+            m.cluster.world_of("b"), {.directory = "state", .primary = "10.0.0.1:7001", .self = 3});
+    }
+    m.cluster.run_for(10ms);
+    REQUIRE(has_copy());
     m.cluster.crash("a");
     if (GENERATE(false, true))
         m.restart(1);

@@ -88,17 +88,13 @@ public:
     /// Makes the back end ready. Every function does it first; again: no effect.
     void open(error_code& ec) { store_.open(ec); }
 
-    /// Begins a snapshot under the next id. It first completes the removals that a kill has interrupted, because
-    /// it may need their space.
+    /// Begins a snapshot under the next id.
     std::optional<writer> begin(std::uint64_t position, std::uint32_t codec,
                                 std::uint32_t codec_version, error_code& ec)
     {
         open(ec);
         if (!ec && store_.next_id > listing::id_max)
             ec = errc::too_large; // It would not be seen again.
-        // Only before the first save, because one that fails may leave a snapshot that is not durable.
-        if (!ec && !std::exchange(has_begun_, true) && store_.has_surplus())
-            ec = store_.remove_old();
         if (ec)
             return std::nullopt;
         snapshot_header h;
@@ -162,7 +158,6 @@ public:
             store_.counters.chunks_written += info.chunks;
         }
         BOOST_ASSERT(info.id != 0);
-        may_have_orphans_ = false;
         ++store_.counters.snapshots;
         store_.published(w.header_);
         if (options().trial_load) {
@@ -308,8 +303,6 @@ private:
         auto const all = store_.scan(ec);
         if (ec)
             return std::nullopt;
-        if (std::exchange(may_have_orphans_, true) && !all.packs.empty() && !all.snapshots().empty())
-            store_.remove_packs();
         h.id = store_.next_id++;
         BOOST_ASSERT(!all.ids.contains(h.id) && !all.packs.contains(h.id));
         BOOST_ASSERT(h.id > all.newest_aside);
@@ -331,8 +324,6 @@ private:
 
     detail::snapshot_inventory<Backend> store_;
     bool share_nothing_ = false; // in the next snapshot
-    bool has_begun_ = false;
-    bool may_have_orphans_ = true; // The last save may have left packs that no snapshot needs.
 };
 
 } // namespace perdure

@@ -293,8 +293,8 @@ public:
                   kept ? *kept : std::span<position const>()))
             stop_for_bug(PERDURE_BROKEN_INVARIANT);
     }
-    /// A kill may have prevented the trim after the last snapshot. An opening cannot repeat it,
-    /// because standbys and backups have not renewed their holds by then.
+    /// A kill may have prevented the trim after the last snapshot. It waits until space is short,
+    /// because standbys and backups renew their holds only after the opening.
     void make_room(kept_snapshots const& kept) override
     {
         records_->release_spare();

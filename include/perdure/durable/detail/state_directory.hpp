@@ -277,11 +277,14 @@ public:
     }
 
     /// Replaces the state with copy(), which must be complete and closed.
-    /// @par Errors  locked, or the system's. Call finish_switch() before the directory is used again.
+    /// @par Errors  locked, truncated, or the system's. Call finish_switch() before the directory is used again.
     template <class Files>
     void switch_to_copy(Files& files, error_code& ec) const
     {
         auto held = lock(files, ec);
+        // Another process may have emptied the copy while the lock was free. It begins with this file.
+        if (!ec && !exists(files, copy().path(manifest_name), ec) && !ec)
+            ec = errc::truncated;
         if (!ec) // finish_switch() recognises the log's disk by the lock file.
             files.sync_directory(log(), ec);
         if (!ec)

@@ -118,7 +118,8 @@ protected:
             return;
         if (given_up()) {
             if (!is_producing())
-                run(&chunked_save::drop, &chunked_save::dropped);
+                run(lacks_space(failed_) ? &chunked_save::drop_and_make_room : &chunked_save::drop,
+                    &chunked_save::dropped);
         } else if (!chunks_.empty()) {
             chunk_ = std::move(chunks_.front());
             chunks_.pop_front();
@@ -185,12 +186,23 @@ private:
             then{this->shared_from_this(), step});
     }
 
+    static bool lacks_space(error_code const& ec)
+    {
+        return ec == boost::system::errc::no_space_on_device;
+    }
+
     // -- each job, and its continuation on the loop
 
     void write(error_code& ec) { append(chunk_.bytes.bytes(), chunk_.partition, ec); }
 
     // Destroying the upload removes the bytes that it wrote.
     void drop(error_code&) { writer_->reset(); }
+    void drop_and_make_room(error_code& ec)
+    {
+        drop(ec);
+        state_->inventory().make_room();
+        find_kept();
+    }
     void dropped(error_code)
     {
         info_.detail = std::move(detail_);
@@ -202,6 +214,8 @@ private:
         BOOST_ASSERT(*writer_);
         info_ = state_->catalogue.commit(**writer_, ec);
         writer_->reset();
+        if (lacks_space(ec))
+            state_->inventory().make_room();
         if (ec || !trial_)
             find_kept();
     }

@@ -71,6 +71,7 @@ public:
         if (!ec)
             scan(ec);
         opened_ = !ec;
+        newest_durable_ = next_id - 1;
     }
 
     /// Lists the objects. A listing may be incomplete, so it is compared with the one before.
@@ -101,9 +102,8 @@ public:
     {
         seen_.insert(h.id);
         headers_[h.id] = h;
+        newest_durable_ = (std::max)(newest_durable_, h.id);
     }
-
-    bool has_surplus() const noexcept { return seen_.size() > options.generations; }
 
     // -- reading
 
@@ -294,19 +294,20 @@ public:
         return {};
     }
 
-    /// Removes the packs that no snapshot needs.
-    void remove_packs()
+    /// Call it when a save has found no space. A kill may have prevented the last remove_old(), and
+    /// a failed save may have left its pack. Nothing goes while a snapshot is unproven.
+    void make_room()
     {
-        error_code ec;
-        auto const all = contents_of(scan(ec));
-        if (ec)
+        if (!opened_ || broken_)
             return;
-        for (auto const pack : sharing.garbage(all, chunks_reader())) {
-            BOOST_ASSERT(pack > all.newest_aside);
-            backend.remove(listing::pack_of(pack), ec);
-            if (!ec)
-                ++counters.packs_removed;
-        }
+        error_code ec;
+        auto const all = scan(ec);
+        auto const is_unproven = [&](auto const& entry) {
+            auto const& [id, state] = entry;
+            return state.exists && (id > newest_durable_ || !state.marks.empty());
+        };
+        if (!ec && !seen_.empty() && std::none_of(all.ids.begin(), all.ids.end(), is_unproven))
+            remove_old();
     }
 
 private:
@@ -332,6 +333,20 @@ private:
         headers_.erase(id);
     }
 
+    void remove_packs()
+    {
+        error_code ec;
+        auto const all = contents_of(scan(ec));
+        if (ec)
+            return;
+        for (auto const pack : sharing.garbage(all, chunks_reader())) {
+            BOOST_ASSERT(pack > all.newest_aside);
+            backend.remove(listing::pack_of(pack), ec);
+            if (!ec)
+                ++counters.packs_removed;
+        }
+    }
+
     static chunk_sharing::contents contents_of(listing const& all)
     {
         chunk_sharing::contents result{all.packs, {}, all.newest_aside};
@@ -351,7 +366,8 @@ private:
 
     std::set<std::uint64_t> seen_; ///< The snapshots that exist, as far as is known.
     id_map<std::uint64_t, snapshot_header> headers_;
-    std::uint64_t newest_aside_ = 0; ///< In the last listing.
+    std::uint64_t newest_aside_ = 0;   ///< In the last listing.
+    std::uint64_t newest_durable_ = 0; ///< A failed save may leave a name that is not durable.
     error_code broken_;
     bool opened_ = false;
 };

@@ -117,7 +117,7 @@ struct open_copy_log {
 struct close_copy {};
 /// No result of the copy may follow.
 struct drop_copy {
-    bool is_complete = false; ///< Its files stay for switch_to_copy.
+    bool keeps_files = false;
 };
 
 // -- callers

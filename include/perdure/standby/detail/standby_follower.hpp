@@ -290,7 +290,7 @@ public:
             return;
         if (!copy_->has_snapshot() || epochs_.newest().deposes(welcome_.epochs.newest()))
             return fail(PERDURE_BROKEN_INVARIANT, directory_ + "/copy");
-        drop_copy({.is_complete = true});
+        drop_copy({.keeps_files = true});
         start_job(standby_effect::switch_to_copy{});
     }
     void on_copy_failed(error_code ec, std::string const& where)

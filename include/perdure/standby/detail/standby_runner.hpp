@@ -141,7 +141,8 @@ public:
         error_code const why = asio::error::operation_aborted;
         core_.abandon(why);
         perform(standby_effect::disconnect{});
-        perform(standby_effect::drop_copy{});
+        // The loop may be gone, and another object may own the directory.
+        perform(standby_effect::drop_copy{.keeps_files = true});
         repair_pause_.cancel();
         damaged_.reset();
         if (opening_)
@@ -338,7 +339,7 @@ private:
             std::shared_ptr(state_)->open(make_arriving<durable_report>(
                 input([this](error_code ec, durable_report const& report) {
                     is_state_open_ = !ec;
-                    if (is_state_open_) // Its lock shows that no other process fills `copy`.
+                    if (is_state_open_) // A kill may have left one.
                         discard_copy();
                     state_end end;
                     if (auto const* const log = ec ? nullptr : state_log())
@@ -553,7 +554,7 @@ private:
     {
         ++copies_;
         copy_log_.reset();
-        if (!e.is_complete)
+        if (!e.keeps_files)
             discard_copy();
     }
 

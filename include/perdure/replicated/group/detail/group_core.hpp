@@ -340,6 +340,7 @@ public:
         if (auto const ec = snapshots_.on_saved(kept))
             fail({ec, "the snapshot of this member"});
     }
+    void make_room(std::span<log_index const> kept) { snapshots_.make_room(kept); }
     void on_not_saved() noexcept { snapshots_.on_not_saved(); }
     void on_unusable_snapshot(error_code ec, time_point now) { snapshots_.on_unusable(ec, now); }
     /// See snapshot_points::on_fetched.

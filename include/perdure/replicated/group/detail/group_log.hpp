@@ -191,7 +191,12 @@ public:
         feed_.keep_unread();
         runner_->on_saved(whole, kept ? std::span(*kept) : std::span<log_index const>());
     }
-    void make_room(kept_snapshots const&) override { parts_.log->release_spare(); }
+    void make_room(kept_snapshots const& kept) override
+    {
+        parts_.log->release_spare();
+        if (kept)
+            runner_->make_room(*kept);
+    }
     void snapshot_failed() override
     {
         core_.on_not_saved();

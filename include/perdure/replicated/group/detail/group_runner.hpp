@@ -138,6 +138,13 @@ public:
         run_later();
     }
 
+    /// See command_log::make_room.
+    void make_room(std::span<log_index const> kept)
+    {
+        core_.make_room(kept);
+        run_later();
+    }
+
     void close(command_log::done_function done)
     {
         closed_ = std::move(done);

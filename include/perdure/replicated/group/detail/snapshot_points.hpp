@@ -75,6 +75,15 @@ public:
         return {};
     }
 
+    /// After a start, a lone voter keeps its whole log until the next snapshot. That may not fit.
+    void make_room(std::span<log_index const> kept)
+    {
+        if (kept.size() > 1)
+            needed_ =
+                first_needed(newest_.index, newest_.index, kept, {needed_, replica_.point().index})
+                    .value_or(needed_);
+    }
+
     /// A fetched snapshot is on disk, so the log may continue from it.
     /// @param resume  see begin_saving(); empty if the fetch has failed
     /// @returns its last entry if it must replace the state, else 0.
