@@ -79,6 +79,17 @@ struct small_server {
         return all;
     }
 
+    /// @returns snapshots()
+    std::vector<std::string> prepare_third_snapshot()
+    {
+        for (int i = 0; i != 2; ++i) {
+            execute(40);
+            REQUIRE(snapshot());
+        }
+        execute(40);
+        return snapshots();
+    }
+
     std::weak_ptr<state> process;
     bool is_saved = false;
     simulation::cluster cluster{1, surroundings()};
@@ -92,12 +103,7 @@ TEST_CASE("full disk: a kill after a snapshot leaves room for the next one", "[d
     for (std::size_t changes = 1;; ++changes) {
         CAPTURE(changes);
         small_server s;
-        for (int i = 0; i != 2; ++i) {
-            s.execute(40);
-            REQUIRE(s.snapshot());
-        }
-        s.execute(40);
-        auto const before = s.snapshots();
+        auto const before = s.prepare_third_snapshot();
         if (!test::kill_after(s.cluster, "a", changes, [&] { s.begin_snapshot(); }))
             break;
         auto const after = s.snapshots();
@@ -117,4 +123,29 @@ TEST_CASE("full disk: a kill after a snapshot leaves room for the next one", "[d
         CHECK(s.process.lock()->state().commands == 120 + more);
     }
     CHECK(with_three_snapshots != 0);
+}
+
+TEST_CASE("full disk: a log that fills after such a kill gets the space of the leftovers",
+          "[durable][sim]")
+{
+    int tried = 0;
+    for (std::size_t changes = 1;; ++changes) {
+        CAPTURE(changes);
+        small_server s;
+        auto const before = s.prepare_third_snapshot();
+        if (!test::kill_after(s.cluster, "a", changes, [&] { s.begin_snapshot(); }))
+            break;
+        if (s.snapshots().back() == before.back())
+            continue;
+        ++tried;
+        s.cluster.restart("a");
+        s.cluster.run_for(1s);
+        // Two snapshots and one interval of the log leave room for these. A few may be refused.
+        for (int i = 0; i != 80; ++i) {
+            s.process.lock()->async_execute(std::string(10'000, 'c'), [](error_code) {});
+            s.cluster.run_for(100ms);
+        }
+        CHECK(s.process.lock()->state().commands >= 120 + 75);
+    }
+    CHECK(tried != 0);
 }

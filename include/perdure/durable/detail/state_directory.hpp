@@ -256,8 +256,12 @@ public:
     template <class Files>
     void discard_copy(Files& files, error_code& ec) const
     {
-        if (is_switching(files, ec))
+        if (is_switching(files, ec) || ec)
             return;
+        // The manifest goes first, because switch_to_copy() takes it for a whole copy.
+        remove_files(
+            files, copy().root(), [](std::string const& name) { return name == manifest_name; },
+            ec);
         for (auto const& part : {copy().root(), copy().log(), copy().snapshots()})
             if (!ec || is_missing(ec))
                 empty(files, part, ec);
@@ -282,7 +286,7 @@ public:
     void switch_to_copy(Files& files, error_code& ec) const
     {
         auto held = lock(files, ec);
-        // Another process may have emptied the copy while the lock was free. It begins with this file.
+        // Another process may have emptied the copy while the lock was free.
         if (!ec && !exists(files, copy().path(manifest_name), ec) && !ec)
             ec = errc::truncated;
         if (!ec) // finish_switch() recognises the log's disk by the lock file.

@@ -94,6 +94,19 @@ public:
         awaits_turn_ = true;
     }
 
+    /// The log is full, so no snapshot becomes due. A kill may have prevented the removals after
+    /// the last one, and a save removes surplus snapshots even if it finds no space.
+    void free_leftovers()
+    {
+        if (!core_.may_save() || std::exchange(has_freed_leftovers_, true))
+            return;
+        auto const kept = parts_.snapshots->kept();
+        if (kept && kept->size() > parts_.options.snapshots.generations)
+            take(true);
+        else
+            parts_.log->make_room(kept);
+    }
+
     saving_status status() const
     {
         auto const retry = schedule_.retry_at();
@@ -318,6 +331,7 @@ private:
     snapshot_schedule schedule_;
     bool holds_commands_ = false; ///< See command_log::holds_commands_in_memory.
     bool awaits_turn_ = false;    ///< The members of a group save large states one after the other.
+    bool has_freed_leftovers_ = false;
     std::uint32_t checkpoints_owed_ = 0; ///< Until the store drops the newest copy.
     error_code error_;
     proven_snapshot proven_;

@@ -180,7 +180,7 @@ public:
             return std::nullopt;
         std::vector<std::uint64_t> sorted;
         for (auto const id : seen_) {
-            if (!counts(id))
+            if (!counts(id) || id > newest_durable_)
                 continue;
             error_code ec;
             if (auto const position = position_of(id, ec))
@@ -306,7 +306,7 @@ public:
             auto const& [id, state] = entry;
             return state.exists && (id > newest_durable_ || !state.marks.empty());
         };
-        if (!ec && !seen_.empty() && std::none_of(all.ids.begin(), all.ids.end(), is_unproven))
+        if (!ec && std::none_of(all.ids.begin(), all.ids.end(), is_unproven))
             remove_old();
     }
 

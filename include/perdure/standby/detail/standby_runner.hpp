@@ -414,6 +414,8 @@ private:
                 // The snapshot may have rotted after the primary's check, and the switch deletes ours.
                 auto snapshot = snapshot_files::open_newest(files, in.copy().snapshots(), ec);
                 snapshot_files::verify(snapshot, ec);
+                if (!ec && snapshot.empty())
+                    ec = errc::truncated;
                 snapshot.clear();
                 if (!ec)
                     in.switch_to_copy(files, ec);
