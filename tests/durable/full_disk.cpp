@@ -135,6 +135,7 @@ TEST_CASE("full disk: a log that fills after such a kill gets the space of the l
         auto const before = s.prepare_third_snapshot();
         if (!test::kill_after(s.cluster, "a", changes, [&] { s.begin_snapshot(); }))
             break;
+        printf("%zu %lu:", changes, s.cluster.disk("a").taken()); for (auto& x : s.snapshots()) printf(" %s", x.c_str()+40); puts("");
         if (s.snapshots().back() == before.back())
             continue;
         ++tried;

@@ -631,7 +631,7 @@ TEST_CASE("lost records: a member that starts on a full disk repeats an interrup
     member_id const count = GENERATE(1U, 3U);
     for (std::size_t changes = 1;; ++changes) {
         site s(
-            1, [](replicated_options& r) { r.storage.log.segment_bytes = 32'768; }, o);
+            count, [](replicated_options& r) { r.storage.log.segment_bytes = 32'768; }, o);
         auto const snapshot = [&] { s[1].async_snapshot([](error_code, auto const&...) {}); };
         for (int round = 0; round != 3; ++round) {
             for (int i = 0; i != 20; ++i)

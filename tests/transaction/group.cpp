@@ -271,3 +271,36 @@ TEST_CASE("transaction group: a member that opens late as restored leaves no new
     CHECK(all.at(2)->b.in_doubt().empty());
     CHECK(all.at(2)->a.state().cents + all.at(2)->b.state().cents == 20);
 }
+
+TEST_CASE("transaction group: a reported abort stops a call that waits behind another one",
+          "[transaction][sim]")
+{
+    using money = basic_replicated_transactions<world>;
+    branches<money> all(1, [](auto& c, world const& w, member_id id) {
+        return std::make_shared<branch<money>>(w, c.group(id, "a", 7000), c.group(id, "b", 7001),
+                                               c.group(id, "money", 7002));
+    });
+    all.until_open();
+    all.fill(10, 10);
+    int ended = 0, aborted = 0, committed = 0;
+    auto const commit = [&](member_id on) {
+        auto const b = all.at(on);
+        b->money.async_commit("1", b->a.change(-15),
+                              b->b.change(15))([&](error_code, transaction_result const& r) {
+            ++ended;
+            aborted += r.aborted ? 1 : 0;
+            committed += r.committed ? 1 : 0;
+        });
+    };
+    all.machines.isolate(all.name(1));
+    commit(1);
+    all.machines.run_for(std::chrono::seconds(GENERATE(range(1, 13))));
+    commit(1); // In some runs, the first call has proposed its abort by now.
+    commit(2);
+    all.until([&] { return aborted != 0; });
+    all.at(2)->a.async_change(5)([](error_code, bool) {});
+    all.machines.run_for(100ms);
+    all.machines.heal();
+    all.until([&] { return ended == 3; });
+    CHECK(committed == 0);
+}
