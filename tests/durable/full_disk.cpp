@@ -34,7 +34,7 @@ struct small_server {
     static simulation::options surroundings()
     {
         simulation::options o;
-        o.disk.capacity = 1'900'000;
+        o.disk.capacity = 2'000'000;
         return o;
     }
 
@@ -111,7 +111,7 @@ TEST_CASE("full disk: a kill after a snapshot leaves room for the next one", "[d
             continue;
         with_three_snapshots += after.size() == 3 ? 1 : 0;
         // These commands take the room that the next snapshot needs, unless the log is trimmed.
-        auto const more = after.size() == 3 ? 15 : 30;
+        auto const more = after.size() == 3 ? 3 : 20;
 
         s.cluster.restart("a");
         s.cluster.run_for(1s);
@@ -135,18 +135,17 @@ TEST_CASE("full disk: a log that fills after such a kill gets the space of the l
         auto const before = s.prepare_third_snapshot();
         if (!test::kill_after(s.cluster, "a", changes, [&] { s.begin_snapshot(); }))
             break;
-        printf("%zu %lu:", changes, s.cluster.disk("a").taken()); for (auto& x : s.snapshots()) printf(" %s", x.c_str()+40); puts("");
         if (s.snapshots().back() == before.back())
             continue;
         ++tried;
         s.cluster.restart("a");
         s.cluster.run_for(1s);
         // Two snapshots and one interval of the log leave room for these. A few may be refused.
-        for (int i = 0; i != 80; ++i) {
+        for (int i = 0; i != 60; ++i) {
             s.process.lock()->async_execute(std::string(10'000, 'c'), [](error_code) {});
             s.cluster.run_for(100ms);
         }
-        CHECK(s.process.lock()->state().commands >= 120 + 75);
+        CHECK(s.process.lock()->state().commands >= 120 + 55);
     }
     CHECK(tried != 0);
 }

@@ -644,12 +644,16 @@ TEST_CASE("lost records: a member that starts on a full disk repeats an interrup
         if (!test::kill_after(s.machines, "1", changes, snapshot))
             break;
         auto const before = disk.taken();
+        error_code ec; // A spare segment would make room for the first write.
+        for (auto const& path : disk.paths())
+            if (path.ends_with(".seg") && as_text(disk.contents(path)).find_first_not_of('\0', wal_format::page_bytes) == std::string_view::npos)
+                simulation::disk_files(disk).remove(path, ec);
         disk.put("others", std::vector<std::byte>(o.disk.capacity - disk.taken()));
         s.start(1);
         s.pass(2s);
-        snapshot();
+        s.execute(1, 50'000);
         s.pass(5s);
-        outcomes += std::to_string(before / 100000) + (s[1].status().no_space ? "F " : "ok ");
+        outcomes += std::to_string(before / 10000) + (s[1].status().no_space ? "F " : "ok ");
     }
     CHECK(outcomes == "");
 }

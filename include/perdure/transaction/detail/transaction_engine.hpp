@@ -93,11 +93,7 @@ public:
     {
         if (!life_.is(phase::open))
             return who->complete_all(errc::closed, {});
-        if (!commits_->needs_new_life())
-            return commits_->commit(std::move(id), std::move(parts), who);
-        held_.push_back({std::move(id), std::move(parts), who});
-        if (held_.size() == 1)
-            begin_new_life();
+        commit_or_hold({std::move(id), std::move(parts), who, commits_->beginning()});
     }
 
     void settle(waiting<transaction_report> const& who)
@@ -159,11 +155,14 @@ public:
     transaction_counters counters() const noexcept { return commits_->counters(); }
 
 private:
-    struct held_call {
-        std::string id;
-        std::vector<transaction_part> parts;
-        waiting<transaction_result> who;
-    };
+    void commit_or_hold(two_phase_commit::call c)
+    {
+        if (!commits_->needs_new_life())
+            return commits_->commit(std::move(c));
+        held_.push_back(std::move(c));
+        if (held_.size() == 1)
+            begin_new_life();
+    }
 
     void settle_and_report(settler::report_function done)
     {
@@ -266,10 +265,10 @@ private:
         if (ec == errc::result_forgotten) // That would say that the transaction has taken effect.
             ec = {};
         for (auto& c : std::exchange(held_, {}))
-            if (ec)
-                c.who->complete_all(ec, {});
+            if (ec || !life_.is(phase::open))
+                c.who->complete_all(ec ? ec : errc::closed, {});
             else
-                commit(std::move(c.id), std::move(c.parts), c.who);
+                commit_or_hold(std::move(c));
     }
 
     void give_up_opening(error_code why)
@@ -302,7 +301,7 @@ private:
     bool must_note_restore_;
     std::shared_ptr<participant_links> participants_;
     std::shared_ptr<two_phase_commit> commits_;
-    std::vector<held_call> held_; // They wait for a new life.
+    std::vector<two_phase_commit::call> held_; // They wait for a new life.
     waiting<transaction_report> opener_;
     waiter_queue<void(error_code)> closers_;
     durable_report opened_{};

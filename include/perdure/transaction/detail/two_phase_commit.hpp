@@ -58,6 +58,15 @@ namespace perdure::detail {
  */
 class two_phase_commit : public driver<two_phase_commit, any_world> {
 public:
+    /// A call of async_commit.
+    struct call {
+        std::string id;
+        std::vector<transaction_part> parts;
+        waiting<transaction_result> who;
+        std::uint64_t began =
+            0; ///< The result of beginning() at its arrival, however long it waits.
+    };
+
     /// `fail` is called if the coordinator cannot continue, and must call stop().
     two_phase_commit(any_world world, transaction_options const& options,
                      std::shared_ptr<participant_links> participants,
@@ -101,14 +110,21 @@ public:
         settler_->stop(why);
     }
 
-    /// `settled`: the report of the settlement that this call has waited for.
-    void commit(std::string id, std::vector<transaction_part> parts,
-                waiting<transaction_result> const& who, transaction_report const* settled = nullptr)
+    /// See commit_command::number.
+    std::uint64_t beginning() const
     {
+        return log_->is_shared() ? decisions().decisions() : commit_log::alone;
+    }
+
+    /// `settled`: the report of the settlement that this call has waited for.
+    void commit(call c, transaction_report const* settled = nullptr)
+    {
+        auto const& id = c.id;
+        auto const who = c.who;
         if (auto const same = running_.find(id); same != running_.end()) {
             // The group may have that abort already, and it stops no later call elsewhere.
             if (same->second->has_proposed_abort)
-                return same->second->next_calls.push_back({std::move(parts), who});
+                return same->second->next_calls.push_back(std::move(c));
             return same->second->who->take_all(*who);
         }
         if (decisions().committed(id))
@@ -121,7 +137,7 @@ public:
                 {});
 
         std::vector<std::string> names;
-        for (auto const& part : parts) {
+        for (auto const& part : c.parts) {
             auto const* const name = participants_->name_of(part.by());
             if (!name)
                 return who->complete_all(
@@ -143,20 +159,20 @@ public:
             // whose decision a restore has lost.
             if (settled)
                 return report_unknown(name, *settled, who);
-            return settler_->settle([this, id = std::move(id), parts = std::move(parts),
-                                     who](error_code ec, transaction_report const& report) {
-                if (ec || !log_)
-                    return who->complete_all(ec ? ec : errc::closed, {});
-                commit(id, parts, who, &report);
-            });
+            return settler_->settle(
+                [this, c = std::move(c)](error_code ec, transaction_report const& report) {
+                    if (ec || !log_)
+                        return c.who->complete_all(ec ? ec : errc::closed, {});
+                    commit(c, &report);
+                });
         }
 
         auto const t = std::make_shared<transaction>(world_, id, std::move(names), who);
-        t->parts = std::move(parts);
-        t->began = log_->is_shared() ? decisions().decisions() : commit_log::alone;
+        t->parts = std::move(c.parts);
+        t->began = c.began;
         t->called = world_.now();
         t->meets_leftovers = settler_->has_leftovers();
-        running_.emplace(std::move(id), t);
+        running_.emplace(std::move(c.id), t);
         prepare(t);
     }
 
@@ -172,11 +188,6 @@ private:
     /// Beyond this, callers of one-phase commits wait for the log too, so that tries do not pile up
     /// while its disk is full or stalls.
     static constexpr std::size_t early_answers_max = 10'000;
-
-    struct call {
-        std::vector<transaction_part> parts;
-        waiting<transaction_result> who;
-    };
 
     /// One try.
     struct transaction {
@@ -573,7 +584,7 @@ private:
         running_.erase(t->id);
         for (auto& next : std::exchange(t->next_calls, {}))
             if (log_)
-                commit(t->id, std::move(next.parts), next.who);
+                commit(std::move(next));
             else
                 next.who->complete_all(ec ? ec : errc::closed, {});
     }
