@@ -627,8 +627,8 @@ TEST_CASE("lost records: a member that starts on a full disk repeats an interrup
 {
     simulation::options o;
     o.disk.capacity = 2'000'000;
-    std::string outcomes;
     member_id const count = GENERATE(1U, 3U);
+    int resumed = 0; // After kills that came before the removal of any segment.
     for (std::size_t changes = 1;; ++changes) {
         site s(
             count, [](replicated_options& r) { r.storage.log.segment_bytes = 32'768; }, o);
@@ -641,19 +641,25 @@ TEST_CASE("lost records: a member that starts on a full disk repeats an interrup
             s.pass(2s);
         }
         auto& disk = s.machines.disk("1");
+        auto const paths = disk.paths();
+        auto const oldest =
+            *std::ranges::find_if(paths, [](auto const& path) { return path.ends_with(".seg"); });
         if (!test::kill_after(s.machines, "1", changes, snapshot))
             break;
-        auto const before = disk.taken();
+        auto const has_all_files = disk.exists(oldest);
         error_code ec; // A spare segment would make room for the first write.
         for (auto const& path : disk.paths())
-            if (path.ends_with(".seg") && as_text(disk.contents(path)).find_first_not_of('\0', wal_format::page_bytes) == std::string_view::npos)
+            if (path.ends_with(".seg") &&
+                as_text(disk.contents(path)).find_first_not_of('\0', wal_format::page_bytes) ==
+                    std::string_view::npos)
                 simulation::disk_files(disk).remove(path, ec);
         disk.put("others", std::vector<std::byte>(o.disk.capacity - disk.taken()));
         s.start(1);
         s.pass(2s);
         s.execute(1, 50'000);
         s.pass(5s);
-        outcomes += std::to_string(before / 10000) + (s[1].status().no_space ? "F " : "ok ");
+        resumed += has_all_files && !s[1].status().no_space ? 1 : 0;
     }
-    CHECK(outcomes == "");
+    // The log itself completes a trim whose seal is durable, which explains 2 and 4 of them.
+    CHECK(resumed > (count == 1 ? 2 : 4));
 }

@@ -49,6 +49,8 @@ public:
     virtual void stopped(error_code, std::string detail) = 0;
     /// The log could not remove the records that no snapshot needs.
     virtual void not_trimmed(error_code) = 0;
+    /// The log has found its disk full.
+    virtual void lacks_space() = 0;
 
     /// As state_engine::check_health, for a log that has just found its own problems. It calls no
     /// code of the program, so a log may call it at any time.

@@ -216,6 +216,8 @@ public:
     {
         if (stopped_)
             return;
+        if (ec == errc::no_space && owner_)
+            owner_->lacks_space();
         if (ec && count == 0)
             count = under_way_;
         if (count == 0)

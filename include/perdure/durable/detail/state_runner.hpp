@@ -568,6 +568,7 @@ private:
     {
         tell({durable_event_kind::read_failed, at, ec, options().directory + "/log", {}});
     }
+    void lacks_space() override { saver_.free_leftovers(); }
     void not_trimmed(error_code ec) override
     {
         saver_.not_trimmed(ec);
@@ -601,8 +602,6 @@ private:
             std::erase_if(batch_listeners_, [](auto const& f) { return !f(); });
         if (is_health_outdated())
             check_health();
-        if (!has_ended() && find_problem(problems_.all(), problem_kind::disk_full) != nullptr)
-            saver_.free_leftovers();
         tell_watchers();
         PERDURE_COSTLY_ASSERT(core_.check_invariants() == 0);
         return false;

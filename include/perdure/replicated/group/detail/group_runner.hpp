@@ -217,6 +217,8 @@ private:
         deliver(todo);
         if (core_.wants_snapshot())
             parts_.owner->save(true);
+        if (core_.takes_part() && is_full)
+            parts_.owner->lacks_space();
         if (core_.takes_part())
             take_turn(now);
         if (core_.takes_part())
