@@ -38,11 +38,12 @@ struct small_server {
         return o;
     }
 
-    small_server()
+    explicit small_server(bool waits_for_space = false)
     {
-        cluster.add("a", [this](simulation::world const& w) {
+        cluster.add("a", [this, waits_for_space](simulation::world const& w) {
             perdure::durable_options o{.directory = "state"};
             o.log.segment_bytes = 32'768;
+            o.log.waits_for_space = waits_for_space;
             auto made = std::make_shared<state>(w, o);
             made->async_open([](error_code ec, perdure::durable_report const&) { REQUIRE(!ec); });
             process = made;
@@ -128,10 +129,11 @@ TEST_CASE("full disk: a kill after a snapshot leaves room for the next one", "[d
 TEST_CASE("full disk: a log that fills after such a kill gets the space of the leftovers",
           "[durable][sim]")
 {
+    auto const waits_for_space = GENERATE(false, true);
     int tried = 0;
     for (std::size_t changes = 1;; ++changes) {
-        CAPTURE(changes);
-        small_server s;
+        CAPTURE(waits_for_space, changes);
+        small_server s(waits_for_space);
         auto const before = s.prepare_third_snapshot();
         if (!test::kill_after(s.cluster, "a", changes, [&] { s.begin_snapshot(); }))
             break;

@@ -230,6 +230,12 @@ public:
             settle(ec, first, count);
     }
 
+    void postponed() override
+    {
+        if (owner_)
+            owner_->lacks_space();
+    }
+
     /// Commits the next `count` records, or fails them.
     void settle(error_code ec, position first, std::size_t count)
     {

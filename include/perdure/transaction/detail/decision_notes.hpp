@@ -160,6 +160,12 @@ struct decision_notes {
         return (std::max)(number(id), number(released(id)));
     }
 
+    /// Whether the log would refuse to commit a call that began after so many decisions.
+    static bool is_stopped(commit_log const& log, std::string const& id, std::uint64_t began)
+    {
+        return began < log.last_decision(id);
+    }
+
     /// Whether a participant may not know that this id is committed.
     static bool is_untold(commit_log const& log, std::string const& id)
     {

@@ -129,6 +129,15 @@ public:
         }
         if (decisions().committed(id))
             return who->complete_all({}, known_commit(id));
+        // A try could only write another abort, which would stop the next call in turn.
+        if (decision_notes::is_stopped(decisions(), id, c.began)) {
+            ++counters_.unknown;
+            return who->complete_all(
+                explained(errc::timed_out,
+                          "async_commit: an earlier try of this id was aborted while this call "
+                          "waited; repeat the call with the same id"),
+                {});
+        }
         if (settler_->is_lost(id))
             return who->complete_all(
                 explained(errc::acknowledged_data_lost,

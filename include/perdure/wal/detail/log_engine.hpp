@@ -66,6 +66,8 @@ public:
     /// The next `count` records are on disk, starting at position `first`. After an error, these
     /// and all later records will never be.
     virtual void written(error_code, position first, std::size_t count) = 0;
+    /// The records wait for a shortage to end. This is called after each attempt.
+    virtual void postponed() {}
 
 protected:
     ~log_listener() = default;

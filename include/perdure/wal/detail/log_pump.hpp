@@ -393,6 +393,8 @@ private:
             if (again)
                 submit(std::move(*again));
         });
+        if (auto const to = listener_.lock())
+            to->postponed();
     }
     // The same for a thread that leads.
     std::optional<job> wait_here()

@@ -217,7 +217,7 @@ private:
         deliver(todo);
         if (core_.wants_snapshot())
             parts_.owner->save(true);
-        if (core_.takes_part() && is_full)
+        if (is_full && core_.takes_part() && may_save())
             parts_.owner->lacks_space();
         if (core_.takes_part())
             take_turn(now);
