@@ -63,8 +63,8 @@ public:
         std::string id;
         std::vector<transaction_part> parts;
         waiting<transaction_result> who;
-        std::uint64_t began =
-            0; ///< The result of beginning() at its arrival, however long it waits.
+        /// The result of beginning() at its arrival, however long it waits.
+        std::uint64_t began = 0;
     };
 
     /// `fail` is called if the coordinator cannot continue, and must call stop().
