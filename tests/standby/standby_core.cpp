@@ -164,6 +164,16 @@ TEST_CASE("standby core: it waits ever longer for an answer about lost records",
     }
 }
 
+TEST_CASE("standby core: a shortage does not pass for damage beyond repair", "[standby][core]")
+{
+    spare s;
+    s.follower().on_state_opened(errc::checksum_mismatch, {}, {});
+    REQUIRE(s.next<effect::examine>());
+    error_code const shortage = make_error_code(boost::system::errc::too_many_files_open);
+    s.follower().on_examined(shortage, {}, {});
+    CHECK(s.follower().failure() == shortage);
+}
+
 TEST_CASE("standby core: a state that lacks data is replaced, after its own records are put aside",
           "[standby][core]")
 {

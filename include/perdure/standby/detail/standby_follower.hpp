@@ -172,7 +172,8 @@ public:
     /// @param end  counts the records that only a snapshot still has
     void on_examined(error_code ec, recovery_report const& log, state_end end)
     {
-        if (!end_job())
+        // A shortage does not show that the damage is beyond repair.
+        if (!end_job(is_shortage(ec) ? ec : error_code(), directory_ + "/log"))
             return;
         bool const repairs = log.outcome == recovery_outcome::damaged && report_.mended == 0;
         bool const lacks_data = opening_error_ == errc::acknowledged_data_lost ||
