@@ -184,3 +184,28 @@ TEST_CASE("state directory: a switch spares a state that is open, and another lo
     CHECK(!ec);
     CHECK(files_of_state(s.disk).contains("second/" + s.segment_1));
 }
+
+TEST_CASE("state directory: damage after an interrupted cut asks for a copy", "[standby][sim]")
+{
+    simulation::disk disk;
+    simulation::disk_files files(disk);
+    detail::state_directory const directory("s");
+    detail::state_directory const aside("aside");
+    auto const options = directory.log_options({});
+    auto const records = [](auto&& add, error_code&) {
+        for (position at = 1; at != 4; ++at)
+            add(as_bytes(std::string_view("record")), at);
+    };
+    error_code ec;
+    write_log(files, options, {5, 6}, 1, 7, records, ec);
+    REQUIRE(!ec);
+    copy_log_end(files, options, 3, aside.log(), 8, ec);
+    REQUIRE(!ec);
+    auto const oldest = "s/log/" + wal_format::segment_name(1);
+    disk.flip(oldest, as_text(disk.contents(oldest)).find("record"));
+
+    auto const result = directory.cut_back(files, options, {3, 3}, false, aside, 100, ec);
+    CHECK(ec == error_code());
+    CHECK(!result.is_cut);
+    CHECK(result.kept == position_range{3, 3});
+}
