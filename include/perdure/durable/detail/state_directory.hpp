@@ -330,7 +330,7 @@ public:
     struct cut_result {
         position_range
             kept{};          ///< The records that were put aside. A snapshot there has the others.
-        bool is_cut = false; ///< Otherwise the state is unchanged, and a copy must replace it.
+        bool is_cut = false; ///< Otherwise the log is unchanged, and a copy must replace it.
     };
 
     /** Copies the end of the state's history to the directory `aside`, and then cuts it off.
@@ -371,6 +371,9 @@ public:
         if (can_cut && !ec)
             cut_log(files, options, end.first - 1, "", salt + 10, ec);
         out.is_cut = can_cut && !ec;
+        // The copy in `aside` may be older than the damage, so only the cut has met it.
+        if (can_cut && ec == errc::acknowledged_data_lost)
+            ec = {};
         return out;
     }
 
