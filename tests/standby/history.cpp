@@ -60,6 +60,19 @@ struct two_copies : machines<journal> {
             .async_open([](error_code ec, durable_report const&) { REQUIRE(!ec); });
         cluster.run_for(1s);
     }
+    /// The standby misses a record that the primary cannot read, so the primary sends a copy.
+    void cause_copy()
+    {
+        cluster.run_for(1s);
+        cluster.isolate("b");
+        cluster.run_for(30s);
+        at(0)->lead->wait_for(standbys::none);
+        REQUIRE(!execute(0, 0x4847464544434241));
+        auto& disk = cluster.disk("a");
+        auto const segment = "state/log/" + wal_format::segment_name(1);
+        disk.flip(segment, as_text(disk.contents(segment)).find("ABCDEFGH"));
+        cluster.heal();
+    }
     void close_standby()
     {
         at(1)->copy->async_close([](error_code) {});
@@ -236,16 +249,7 @@ TEST_CASE("history: a damaged copy replaces nothing, and the standby gets anothe
           "[standby][sim]")
 {
     two_copies m;
-    m.cluster.run_for(1s);
-    m.cluster.isolate("b");
-    m.cluster.run_for(30s);
-    m.at(0)->lead->wait_for(standbys::none);
-    REQUIRE(!m.execute(0, 0x4847464544434241));
-    // The primary cannot read this record, so it sends a copy.
-    auto const segment = "state/log/" + wal_format::segment_name(1);
-    m.cluster.disk("a").flip(segment,
-                             as_text(m.cluster.disk("a").contents(segment)).find("ABCDEFGH"));
-    m.cluster.heal();
+    m.cause_copy();
 
     auto& disk = m.cluster.disk("b");
     std::string snapshot;
@@ -265,16 +269,7 @@ TEST_CASE("history: a damaged copy replaces nothing, and the standby gets anothe
 TEST_CASE("history: an unfinished copy does not keep its space", "[standby][sim]")
 {
     two_copies m;
-    m.cluster.run_for(1s);
-    m.cluster.isolate("b");
-    m.cluster.run_for(30s);
-    m.at(0)->lead->wait_for(standbys::none);
-    REQUIRE(!m.execute(0, 0x4847464544434241));
-    // The primary cannot read this record, so it sends a copy.
-    auto const segment = "state/log/" + wal_format::segment_name(1);
-    m.cluster.disk("a").flip(segment,
-                             as_text(m.cluster.disk("a").contents(segment)).find("ABCDEFGH"));
-    m.cluster.heal();
+    m.cause_copy();
     auto const has_copy = [&] {
         return std::ranges::any_of(m.cluster.disk("b").paths(), [](std::string const& path) {
             return path.starts_with("state/copy/");

@@ -28,6 +28,14 @@ using perdure::error_code;
 using perdure::position;
 using log_type = perdure::basic_wal<simulation::world>;
 
+error_code append_large(simulation::cluster& cluster, log_type& log)
+{
+    error_code result = errc::closed;
+    log.async_append(std::string(100'000, 'x'), [&](error_code ec, position) { result = ec; });
+    cluster.run_for(1s);
+    return result;
+}
+
 /// Adds a machine whose process opens a log with the default options.
 std::shared_ptr<std::weak_ptr<log_type>> add_log(simulation::cluster& cluster)
 {
@@ -145,13 +153,7 @@ TEST_CASE("wal: growing segments do not fill a small disk for good", "[wal][sim]
     CAPTURE(crashes_after);
     simulation::cluster cluster(1, surroundings);
     auto const process = add_log(cluster);
-    auto const append = [&] {
-        error_code result = errc::closed;
-        process->lock()->async_append(std::string(100'000, 'x'),
-                                      [&](error_code ec, position) { result = ec; });
-        cluster.run_for(1s);
-        return result;
-    };
+    auto const append = [&] { return append_large(cluster, *process->lock()); };
     cluster.run_for(1s);
     for (int n = 1; n != 70; ++n) {
         if (append()) {
@@ -179,13 +181,7 @@ TEST_CASE("wal: a kill during a trim or an opening does not leave the disk full"
     simulation::cluster cluster(1, surroundings);
     auto const process = add_log(cluster);
     auto& disk = cluster.disk("log");
-    auto const append = [&] {
-        error_code result = errc::closed;
-        process->lock()->async_append(std::string(100'000, 'x'),
-                                      [&](error_code ec, position) { result = ec; });
-        cluster.run_for(1s);
-        return result;
-    };
+    auto const append = [&] { return append_large(cluster, *process->lock()); };
     auto const trim = [&] {
         process->lock()->async_trim(process->lock()->durable_position(), [](error_code) {});
     };
