@@ -476,6 +476,29 @@ TEST_CASE("operation: a command that has timed out does not come back after its 
     CHECK(s.result(s.execute(3, 1)) == 101);
 }
 
+TEST_CASE("operation: a key outlasts a copy of its command in a stalled connection")
+{
+    std::chrono::nanoseconds clock = 1000h;
+    site s(3, [&](replicated_options& o) {
+        o.patience = 500ms;
+        o.network.silence_max = 10s;
+        o.storage.sessions.keys_for = 1s;
+        o.storage.wall_clock = [&] { return clock.count(); };
+    });
+    s.pass(3s);
+    member_id const leader = s[1].status().leader, cut_off = leader == 3 ? 2 : 3;
+    s.machines.isolate(std::to_string(cut_off));
+    auto const stalled = s.once(cut_off, std::string("pay"), 100);
+    CHECK(s.result(s.once(leader, std::string("pay"), 100)) == 100);
+    CHECK(*s.wait(stalled).ec == errc::timed_out);
+    clock += 4s;
+    s.pass(3s);
+    s.result(s.once(leader, std::string("another"), 0));
+    s.machines.heal();
+    s.pass(5s);
+    CHECK(s.result(s.execute(leader, 1)) == 101);
+}
+
 TEST_CASE("operation: one wrong clock neither shortens nor prolongs the life of keys")
 {
     std::chrono::nanoseconds clock = 10'000h, error = 0h;

@@ -118,7 +118,8 @@ public:
      *                                   transaction's only participant also leaves the outcome
      *                                   unknown until then. errc::timed_out, errc::wrong_log: the
      *                                   outcome is unknown, because a participant that may have
-     *                                   made the change alone is silent, or has another disk.
+     *                                   made the change alone is silent, or has another disk, or
+     *                                   because another try of this id aborted during the call.
      *                                   errc::acknowledged_data_lost: the outcome is unknown,
      *                                   because a try of this id is in transaction_report::lost.
      *  @par Per-operation cancellation  terminal, partial, total: the wait ends with

@@ -175,10 +175,6 @@ inline replicated_options checked(replicated_options o)
     require(own != nullptr, "self", o.self, "one of members, which name this member too");
     o.storage.directory = o.directory;
     o.storage = checked(std::move(o.storage));
-    // A retry that is submitted in time must still find its key. A client may take one `patience`
-    // to deliver it, and a member two: see replica_core::expire.
-    if (auto& kept = o.storage.sessions.keys_for; kept < std::chrono::hours(24 * 365))
-        kept += std::chrono::ceil<std::chrono::milliseconds>(3 * o.patience);
 
     o.consensus.self = o.self;
     o.consensus.joins = o.joins;
@@ -200,6 +196,12 @@ inline replicated_options checked(replicated_options o)
     o.network.welcomes_strangers = true; // The log decides who is a member.
     validate(o.network);
     adjust_limits(o);
+
+    // A retry that is submitted in time must still find its key. A client may take one `patience`
+    // to send it, and a member two: see replica_core::expire. Both connections may then stall.
+    if (auto& kept = o.storage.sessions.keys_for; kept < std::chrono::hours(24 * 365))
+        kept += std::chrono::ceil<std::chrono::milliseconds>(3 * o.patience) +
+                2 * o.network.silence_max;
     return o;
 }
 
