@@ -495,6 +495,7 @@ private:
     void lose_all()
     {
         restore_promised(random_);
+        restart_client(); // It repeats its commands for longer than the members' patience.
         pass(options_.patience);
         perdure::position applied = 0;
         for (auto const* const m : group())
