@@ -854,6 +854,9 @@ private:
     /// shows any queue that collects heartbeats or repetitions.
     void check_level_memory(member const& faulty)
     {
+        // The client repeats a command whose key finds no room, and the log stores each refusal.
+        if (options_.storage.sessions.keys <= 10)
+            restart_client();
         // Attempts to connect take memory for seconds.
         auto const dials =
             !faulty.is_open || fault_ == lasting_fault::cut_off || !neighbours_.empty();
