@@ -744,8 +744,11 @@ private:
 
     void settled() override
     {
-        if (checks_version_ && !may_go_back())
-            workload_.version = 2;
+        if (!checks_version_ || may_go_back() || workload_.version == 2)
+            return;
+        // No status shows that the entry with the new version is still on its way.
+        pass(options_.consensus.election_timeout);
+        workload_.version = 2;
     }
     static bool reports_difference(member const& m)
     {
