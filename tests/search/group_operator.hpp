@@ -91,8 +91,11 @@ protected:
     {
         complete_change();
         // Small messages on a slow network need more time to bring a member up to date.
-        auto const is_catching_up = [this] {
-            return last_trouble_ == lagging ||
+        // On the slowest link, a heartbeat also waits an election timeout behind one long command.
+        auto const is_slowest = run_.drew("network.stream_window") &&
+                                cluster_.simulator().options().network.delay_tail >= 20ms;
+        auto const is_catching_up = [&] {
+            return is_slowest || last_trouble_ == lagging ||
                    (options_.consensus.message_bytes <= 1'000 &&
                     last_trouble_ == text("a member stays ", member_role::joining));
         };
