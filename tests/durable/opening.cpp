@@ -21,6 +21,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <filesystem>
@@ -87,7 +88,7 @@ struct process {
     using world = perdure::simulation::basic_disk_world<disk_files>;
 
     explicit process(disk_files const& files, durable_options const& o = options())
-        : state(world(io, files, ++lives), o)
+        : machine(io, files, ++lives), state(machine, o)
     {
     }
     explicit process(disk& d, durable_options const& o = options()) : process(disk_files(d), o) {}
@@ -97,7 +98,7 @@ struct process {
         error_code result = errc::timed_out;
         start([&result](error_code ec, auto const&...) { result = ec; });
         io.restart();
-        io.run();
+        io.poll();
         return result;
     }
     error_code open()
@@ -129,6 +130,7 @@ struct process {
 
     static inline std::uint64_t lives = 0;
     boost::asio::io_context io;
+    world machine;
     perdure::basic_durable<diary, entry, world> state;
 };
 
@@ -238,6 +240,58 @@ TEST_CASE("opening: damage that a snapshot covers costs nothing", "[durable][sim
         CHECK(p.entries() == entries);
         p.write(1);
     }
+}
+
+TEST_CASE("opening: damage behind the last command of a segment is no passing error",
+          "[durable][sim]")
+{
+    int const lives = GENERATE(1, 2);
+    int refusals = 0;
+    for (std::size_t from_end = 1; from_end < 300; from_end += 7) {
+        INFO("byte " << from_end << " from the end");
+        disk d;
+        auto o = options();
+        o.log.idle_seal_after = std::chrono::milliseconds(1); // A group without commands.
+        for (int life = 0; life != lives; ++life) {
+            process p(d, life == 0 ? o : options());
+            REQUIRE(!p.open());
+            p.write(1);
+            if (life != 0)
+                continue;
+            p.machine.advance(o.log.idle_seal_after);
+            p.wait([](auto) {});
+            REQUIRE(!p.close());
+        }
+        auto const first = paths_with(d, ".seg").front();
+        d.flip(first, perdure::as_text(d.contents(first)).find_last_not_of('\0') + 1 - from_end);
+        if (auto const ec = process(d).open()) {
+            CHECK(ec == perdure::condition::corruption);
+            refusals += ec.what().find("damaged after position 1;") != std::string::npos;
+        }
+        CHECK(!process(d, lenient(2)).open());
+    }
+    CHECK(refusals != 0);
+}
+
+TEST_CASE("opening: a last command that cannot be unpacked is no passing error", "[durable][sim]")
+{
+    disk d;
+    auto o = options();
+    o.log.packing.compression =
+        perdure::group_compressor{.kind = perdure::wal_format::compression_kind::lz4,
+                                  .bytes_min = 1,
+                                  .compress =
+                                      [](auto, auto out) {
+                                          out[0] = {};
+                                          return std::size_t{1};
+                                      },
+                                  .decompress = [](auto, auto) { return false; }};
+    {
+        process p(d, o);
+        REQUIRE(!p.open());
+        p.write(1);
+    }
+    CHECK(process(d, o).open() == errc::acknowledged_data_lost);
 }
 
 TEST_CASE("opening: a snapshot with interrupted loads serves if the log has lost its commands",

@@ -526,7 +526,7 @@ private:
         gaps_.begin(next);
         auto const first = (std::max)(next, records_->first_position());
         if (first == records_->next_position())
-            return replayed({});
+            return replayed({}, first);
         if (!owner_->progress(durable_progress::stage::replaying, records_->next_position()))
             return;
         // The records come on the loop, a piece at a time, so that it gets to its other work.
@@ -538,7 +538,9 @@ private:
                     self->gaps_.accept(at, record))
                     self->pass_on(at, record);
             },
-            [self = this->shared_from_this()](error_code ec, position) { self->replayed(ec); });
+            [self = this->shared_from_this()](error_code ec, position next) {
+                self->replayed(ec, next);
+            });
     }
 
     error_code continue_history(manifest const& stored, manifest& m, durable_report& report)
@@ -586,7 +588,7 @@ private:
             missed_ = owner_->decided({&one, 1});
     }
 
-    void replayed(error_code ec)
+    void replayed(error_code ec, position next)
     {
         if (!owner_)
             return;
@@ -596,6 +598,9 @@ private:
             return scan_again(ec, *report_, [self = this->shared_from_this()](error_code failed) {
                 failed ? self->started(failed) : self->replay_after_snapshot();
             });
+        if (ec == errc::acknowledged_data_lost && report_->detail.empty())
+            report_->detail = "the log is damaged after position " + std::to_string(next - 1) +
+                              "; the mode salvage opens it if no needed command is lost";
         if (ec)
             return started(ec);
         gaps_.finish(records_->next_position());

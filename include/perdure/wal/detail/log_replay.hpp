@@ -37,9 +37,10 @@ public:
           handler_(std::move(handler)),
           executor_(std::move(executor)),
           cuts_(log_->locked()->keeping().cuts()),
-          unproven_(log_->locked()->writing()),
-          reader_(log_->chain(), from, log_->packing()),
           unwritten_(log_->unwritten()),
+          unproven_(unwritten_ ? unproven_end(unwritten_->log())
+                               : unproven_end(log_->locked()->writing())),
+          reader_(log_->chain(), from, log_->packing()),
           next_(from)
     {
     }
@@ -87,6 +88,9 @@ private:
         if (ec || !unwritten_ || next_ > unwritten_->log().last)
             return false;
         salvaged_ = unwritten_->salvaged(files, next_, ec);
+        // Recovery has read these records, so only the system's cache held them.
+        if (ec == errc::checksum_mismatch)
+            ec = make_error_code(boost::system::errc::resource_unavailable_try_again);
         return true;
     }
 
@@ -111,9 +115,6 @@ private:
             next_ = uncut_ + 1;
             return finish({});
         }
-        // Only the system's cache held those records. The next opening ends before them.
-        if (ec == condition::corruption && unwritten_ && next_ > unwritten_->log().proven.last)
-            ec = make_error_code(boost::system::errc::resource_unavailable_try_again);
         if (!more || ec || !visitor_->wants_more())
             return finish(ec);
         log_->move_hold(hold_, next_);
@@ -142,9 +143,9 @@ private:
     asio::any_io_executor executor_;
     std::size_t cuts_;             // The number of truncations that reader_'s chain reflects.
     position uncut_ = ~position{}; // The last position that later ones have left.
+    std::shared_ptr<log_reading<any_files>> unwritten_; // Only between the steps of an opening.
     unproven_end unproven_;
     log_reader reader_;
-    std::shared_ptr<log_reading<any_files>> unwritten_; // Only between the steps of an opening.
     record_copies salvaged_;
     position next_; // After the last record that was passed on.
     log_holds::id hold_ = 0;

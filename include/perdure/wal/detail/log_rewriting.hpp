@@ -57,7 +57,7 @@ struct gap_filler {
 };
 
 /// Calls `f` with each unpacked group between two marks of a segment. Fails with checksum_mismatch
-/// if the segment now has other groups there.
+/// if the segment now has other groups there, and with malformed if one cannot be unpacked.
 template <class Source, class F>
 void read_again(Source& source, wal_format::segment_header const& segment, log_mark const& from,
                 log_mark const& to, group_unpacker& unpacker, F f, error_code& ec)
@@ -78,7 +78,7 @@ void read_again(Source& source, wal_format::segment_header const& segment, log_m
         auto group = scanner.group();
         unpacker.forget();
         if (!unpacker.unpack(segment, group))
-            return void(ec = errc::checksum_mismatch);
+            return void(ec = errc::malformed);
         f(group);
     }
     if (scanner.digest() != to.digest)

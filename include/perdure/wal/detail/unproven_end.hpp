@@ -8,6 +8,7 @@
 #include <perdure/wal/backward_reader.hpp>
 #include <perdure/wal/detail/log_writing.hpp>
 #include <perdure/wal/log_reader.hpp>
+#include <perdure/wal/recovered_log.hpp>
 
 #include <boost/system/errc.hpp>
 
@@ -15,7 +16,7 @@
 
 namespace perdure::detail {
 
-/* The groups that a read-only or full log could not write again when it was opened.
+/* The groups that an opening has not written again: not yet, or because the log is read-only or full.
  *
  * After a failed sync, only the system's cache may hold them. If they vanish, nothing proves that
  * they were acknowledged, so a replay asks for another opening, which judges the end anew.
@@ -24,27 +25,44 @@ class unproven_end {
 public:
     explicit unproven_end(log_writing const& log)
     {
-        if (log.is_begun() || log.durable_end().offset >= log.active().used_bytes)
-            return;
-        sequence_ = log.active().header.sequence;
-        offset_ = log.durable_end().offset;
+        if (!log.is_begun())
+            begin_at(log.active(), log.durable_end());
+    }
+    /// Between the two steps of an opening.
+    explicit unproven_end(recovered_log const& log)
+    {
+        if (!log.readable.empty())
+            begin_at(log.readable.back(), log.proven);
     }
 
     /// Corrects `ec`, the result of the reader's last advance(), if that failed in these groups.
     void judge(log_reader const& r, error_code& ec) const
     {
-        if (ec == errc::acknowledged_data_lost && r.chain_[r.at_].header.sequence == sequence_ &&
+        if (may_have_vanished(ec, r.damage()) && r.chain_[r.at_].header.sequence == sequence_ &&
             r.scanner_->offset() >= offset_)
             ec = make_error_code(boost::system::errc::resource_unavailable_try_again);
     }
     void judge(backward_reader const& r, error_code& ec) const
     {
-        if (ec == errc::acknowledged_data_lost && r.chain_.back().header.sequence == sequence_ &&
+        if (may_have_vanished(ec, r.damage()) && r.chain_.back().header.sequence == sequence_ &&
             r.end_ > offset_)
             ec = make_error_code(boost::system::errc::resource_unavailable_try_again);
     }
 
 private:
+    // A group that cannot be unpacked has the right checksum, so the next opening accepts it again.
+    static bool may_have_vanished(error_code const& ec, wal_damage damage)
+    {
+        return ec == errc::acknowledged_data_lost && damage != wal_damage::packed;
+    }
+    void begin_at(chain_segment const& newest, log_mark const& proven)
+    {
+        if (proven.offset >= newest.used_bytes)
+            return;
+        sequence_ = newest.header.sequence;
+        offset_ = proven.offset;
+    }
+
     std::uint64_t sequence_ = 0; // No segment has this number.
     std::uint64_t offset_ = 0;
 };
