@@ -95,7 +95,8 @@ protected:
         auto const is_slowest = run_.drew("network.stream_window") &&
                                 cluster_.simulator().options().network.delay_tail >= 20ms;
         auto const is_catching_up = [&] {
-            return is_slowest || last_trouble_ == lagging ||
+            return last_trouble_ == lagging ||
+                   (is_slowest && last_trouble_ == "an election is under way") ||
                    (options_.consensus.message_bytes <= 1'000 &&
                     last_trouble_ == text("a member stays ", member_role::joining));
         };

@@ -114,6 +114,7 @@ protected:
         has_opened_ |= !ec;
         if (!ec || is_closing_)
             return !ec;
+        was_warned_ |= is_damaged_ && detail.find("could not be undone") != std::string::npos;
         if (log_options().mode == perdure::recovery_mode::strict && ec != errc::locked &&
             !is_disk_error(ec))
             log_options().mode = perdure::recovery_mode::tail; // The report advises that.
@@ -167,8 +168,9 @@ protected:
     bool excuses_loss(perdure::recovery_report const& report)
     {
         using enum perdure::recovery_outcome;
-        return (std::exchange(owes_report_, false) || is_damaged_) &&
-               (report.outcome == damaged || report.outcome == torn_tail);
+        auto const may_report = std::exchange(owes_report_, false) || is_damaged_;
+        return std::exchange(was_warned_, false) ||
+               (may_report && (report.outcome == damaged || report.outcome == torn_tail));
     }
 
     void note_files() const
@@ -191,6 +193,7 @@ protected:
     bool is_damaged_ = false;
     bool has_disk_failed_ = false;
     bool has_rotted_ = false;
+    bool was_warned_ = false; ///< A failed opening has reported a loss that it could not undo.
 
     void reopen()
     {
