@@ -123,7 +123,7 @@ private:
         state().async_open(machine_.handler<perdure::durable_report>(
             "open",
             [this, of = generation()](error_code ec, perdure::durable_report const& report) {
-                if (!opened(of, ec, text(report)))
+                if (!opened(of, ec, report.log, text(report)))
                     return;
                 note("  opened: ", report);
                 if (excuses_loss(report.log))

@@ -71,7 +71,7 @@ private:
         state().async_open(machine_.handler<perdure::recovery_report>(
             "open",
             [this, of = generation()](error_code ec, perdure::recovery_report const& report) {
-                if (!opened(of, ec, text(report)) || !is_open_)
+                if (!opened(of, ec, report, text(report)) || !is_open_)
                     return;
                 note("  opened: ", report);
                 has_given_up_second_ |=

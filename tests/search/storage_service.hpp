@@ -103,7 +103,8 @@ protected:
     }
 
     /// Judges the result of an opening. Returns whether the object is open and still the present one.
-    bool opened(std::uint64_t of, error_code ec, std::string const& detail)
+    bool opened(std::uint64_t of, error_code ec, perdure::recovery_report const& log,
+                std::string const& detail)
     {
         if (of != generation_)
             return false;
@@ -111,7 +112,7 @@ protected:
         auto const* const history =
             std::exchange(last_error_, ec) ? "after a failed opening; " : "";
         is_open_ = !ec && !is_closing_;
-        has_opened_ |= !ec;
+        has_opened_ |= !ec && !log.no_space; // Only a new segment marks the second directory.
         if (!ec || is_closing_)
             return !ec;
         was_warned_ |= is_damaged_ && detail.find("could not be undone") != std::string::npos;
