@@ -397,7 +397,8 @@ private:
         });
         // A state survives the loss of one snapshot.
         cluster_.fault("rot_snapshot", 1, [this, rotten = false](random_stream& random) mutable {
-            auto const all = primary_->host.paths(".snap");
+            auto all = primary_->host.paths(".snap");
+            std::erase_if(all, [](auto const& path) { return path.find("/aside/") != path.npos; });
             if (all.size() > storage().snapshots.generations - 1 && !std::exchange(rotten, true))
                 primary_->host.rot(all.back(), random);
         });
