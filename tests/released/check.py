@@ -4,8 +4,8 @@
 """Checks released commits against today's headers; tests/released.sh calls it and says what it is for.
 
 Programs: the commit's examples and public tests, built by its own CMake files. A test is public if neither it nor a header
-beside it includes a detail/ header or names a namespace detail; single cases that do are left out. Those that are the same in the
-checkout are run by its own tests, and here only if --filter names them.
+beside it includes a detail/ header, or names a namespace detail or private members; single cases that do are left out. Those that
+are the same in the checkout are run by its own tests, and here only if --filter names them.
 Tools: the commit's tests of its tools, run on today's tools, so that flags and output stay.
 Data: each program of tests/released/data, built against the commit's headers, writes; built against today's, it reads. The other
 way round too, for those who go back a version: formats stay as the released commit wrote them. Programs named *_members run as three
@@ -45,6 +45,8 @@ short_history = (
     "backup: damage does not make a restore read objects again",
     "backup: a read error fails a restore or leaves its state the same",
 )
+# This case tries seeds until a process has died within a step. A seed gives another run in each release, so the case gets more seeds.
+rare_event = "workflow: all come to their end whatever befalls the machines"
 
 
 @dataclasses.dataclass(frozen=True)
@@ -135,7 +137,7 @@ def beside(source: pathlib.Path, tests: pathlib.Path) -> set[pathlib.Path]:
 
 
 def is_public(source: pathlib.Path, tests: pathlib.Path) -> bool:
-    private = r"#include <perdure/(\w+/)?detail/|\bdetail::|using namespace detail;"
+    private = r"#include <perdure/(\w+/)?detail/|\bdetail::|using namespace detail;|names its private members"
     unused = {tests / "standby/planted.hpp"} if source == tests / "standby/backup.cpp" else set()  # Its fixture only includes it.
     return not any(re.search(private, file.read_text()) for file in beside(source, tests) - unused)
 
@@ -155,7 +157,7 @@ def is_as_it_was(commit: str, tree: pathlib.Path, files: Iterable[pathlib.Path])
 
 
 def leave_out_cases(tests: pathlib.Path) -> None:
-    """Takes away cases that name what is private, or that hold a result which was corrected since. See also short_history."""
+    """Takes away cases that name what is private, or that hold a result which was corrected since. Adapts a few others."""
     corrected = re.findall(r"^([\w/]+): (.+) -- .+$", (root / "tests/released/corrected.txt").read_text(), re.M)
     for source in tests.glob("*/*.cpp"):
         program = source.relative_to(tests).with_suffix("").as_posix()
@@ -168,6 +170,8 @@ def leave_out_cases(tests: pathlib.Path) -> None:
                 return "\n" * case[0].count("\n")
             if any(f'"{name}"' in joined for name in short_history):
                 return re.sub(r"\bmachine (\w+)\(.*\);", r"\g<0> \1.backup_.keep_for = 0s;", case[0])
+            if f'"{rare_event}"' in joined:
+                return case[0].replace("seed <= 5 * last", "seed <= 50 * last")
             return case[0]
 
         text = source.read_text()
@@ -183,12 +187,13 @@ def check_programs(check: Check) -> Results:
     def is_asked(name: str) -> bool:
         return check.asks_for(name) and (check.named or not is_as_it_was(check.commit, tree, sources_of(name, tree)))
 
-    # Several tests are one program, which need not compile what is not run. What supports them, such as main, stays.
+    # Several tests are one program, which need not compile what is not run. Files without cases support the others, so they stay.
     sources = {source.relative_to(tests).with_suffix("").as_posix(): source
                for source in tests.glob("*/*.cpp") if source.parent.name != "support"}
     wanted = {name for name, source in sources.items() if is_public(source, tests) and is_asked(name)}
     for name in sources.keys() - wanted:
-        sources[name].write_text("")
+        if "TEST_CASE(" in sources[name].read_text():
+            sources[name].write_text("")
     # The programs of the quick run work with the compiled engines too, and build faster with them.
     return run_tests(check, tree, lambda name: name in wanted or name.startswith("example/") and is_asked(name),
                      f"-DHEADER_ONLY={check.is_header_only and not check.quick}")
