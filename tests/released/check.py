@@ -37,16 +37,22 @@ data_sources = root / "tests/released/data"
 quick = r"^data/|^example/1_tutorial/|/golden$"
 compiler_bytes = 4 << 30  # of memory, for the data programs of one release
 Results = dict[str, str]  # of a program: what is wrong, or nothing
-# These cases count a backup's objects, so they run with the option that keeps as little history as their release did.
-short_history = (
-    "backup: what lies before it is not given in its place",
-    "backup: damage fails a restore only if it needs the object",
-    "backup: a newer format fails a restore, unlike a damaged version",
-    "backup: damage does not make a restore read objects again",
-    "backup: a read error fails a restore or leaves its state the same",
-)
-# This case tries seeds until a process has died within a step. A seed gives another run in each release, so the case gets more seeds.
-rare_event = "workflow: all come to their end whatever befalls the machines"
+# Cases that run with a small edit, by their names: a regular expression, and its replacement.
+edits = {
+    # These cases count a backup's objects, so they get the option that keeps as little history as their release did.
+    **dict.fromkeys(("backup: what lies before it is not given in its place",
+                     "backup: damage fails a restore only if it needs the object",
+                     "backup: a newer format fails a restore, unlike a damaged version",
+                     "backup: damage does not make a restore read objects again",
+                     "backup: a read error fails a restore or leaves its state the same"),
+                    (r"\bmachine (\w+)\(.*\);", r"\g<0> \1.backup_.keep_for = 0s;")),
+    # A seed gives another run in each release. This case needs a rare event, so it gets more seeds.
+    "workflow: all come to their end whatever befalls the machines":
+        (r"seed <= last\b.*; \+\+seed", "seed <= last || (repeated == 0 && seed <= 50 * last); ++seed"),
+    # In 0.2.0, this case had one seed to provoke a planted mistake. Later releases try several.
+    "replica: what implementations get wrong is found":
+        (r"CHECK\(violation_of\(\[&\] \{ w\.scenario\(w\.mistake\);", r"if (w.mistake != planted::reused_ballot) \g<0>"),
+}
 
 
 @dataclasses.dataclass(frozen=True)
@@ -156,22 +162,25 @@ def is_as_it_was(commit: str, tree: pathlib.Path, files: Iterable[pathlib.Path])
     return subprocess.run(["git", "diff", "--quiet", "--no-renames", "--diff-filter=a", commit, "--", *paths], cwd=root).returncode == 0
 
 
+def corrected() -> list[tuple[str, str]]:
+    """Pairs of a test program and a case, or of an example and a release."""
+    return re.findall(r"^([\w/]+): (.+) -- .+$", (root / "tests/released/corrected.txt").read_text(), re.M)
+
+
 def leave_out_cases(tests: pathlib.Path) -> None:
-    """Takes away cases that name what is private, or that hold a result which was corrected since. Adapts a few others."""
-    corrected = re.findall(r"^([\w/]+): (.+) -- .+$", (root / "tests/released/corrected.txt").read_text(), re.M)
+    """Takes away cases that name what is private, or that hold a result which was corrected since. Applies the `edits`."""
     for source in tests.glob("*/*.cpp"):
         program = source.relative_to(tests).with_suffix("").as_posix()
-        names = [f'"{name}"' for of, name in corrected if of == program]
+        names = [f'"{name}"' for of, name in corrected() if of == program]
 
         def kept(case: re.Match[str]) -> str:
             joined = re.sub(r'"\s*\n\s*"', "", case[0])
             left_out = "detail::" in joined or any(name in joined for name in names)
             if left_out:
                 return "\n" * case[0].count("\n")
-            if any(f'"{name}"' in joined for name in short_history):
-                return re.sub(r"\bmachine (\w+)\(.*\);", r"\g<0> \1.backup_.keep_for = 0s;", case[0])
-            if f'"{rare_event}"' in joined:
-                return case[0].replace("seed <= 5 * last", "seed <= 50 * last")
+            for name, (pattern, replacement) in edits.items():
+                if f'"{name}"' in joined:
+                    return re.sub(pattern, replacement, case[0])
             return case[0]
 
         text = source.read_text()
@@ -185,6 +194,8 @@ def check_programs(check: Check) -> Results:
     tests = tree / "tests"
 
     def is_asked(name: str) -> bool:
+        if (name, check.version) in corrected():
+            return False
         return check.asks_for(name) and (check.named or not is_as_it_was(check.commit, tree, sources_of(name, tree)))
 
     # Several tests are one program, which need not compile what is not run. Files without cases support the others, so they stay.
