@@ -174,6 +174,19 @@ TEST_CASE("shared connections: groups have one connection for two processes, and
     CHECK(c.complaints.empty());
 }
 
+TEST_CASE("shared connections: keys outlast a stall of the connections that a group uses",
+          "[replicated][sim]")
+{
+    sharded c(1);
+    auto first = c.options(1, 8), second = c.options(1, 9);
+    first.connections = second.connections = std::make_shared<shared_connections>();
+    first.network.silence_max = 60s;
+    auto const with_own_limit = detail::checked(second).storage.sessions.keys_for;
+    shard const unopened(c.world_of(1), first);
+    CHECK(detail::checked(second).storage.sessions.keys_for - with_own_limit ==
+          2 * (60s - second.network.silence_max));
+}
+
 TEST_CASE("shared connections: a group that does not fit is refused by name", "[replicated][sim]")
 {
     sharded c(1);

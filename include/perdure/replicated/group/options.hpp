@@ -199,9 +199,11 @@ inline replicated_options checked(replicated_options o)
 
     // A retry that is submitted in time must still find its key. A client may take one `patience`
     // to send it, and a member two: see replica_core::expire. Both connections may then stall.
+    auto stall = o.network.silence_max;
+    if (o.connections && link_options_of(*o.connections))
+        stall = link_options_of(*o.connections)->silence_max;
     if (auto& kept = o.storage.sessions.keys_for; kept < std::chrono::hours(24 * 365))
-        kept += std::chrono::ceil<std::chrono::milliseconds>(3 * o.patience) +
-                2 * o.network.silence_max;
+        kept += std::chrono::ceil<std::chrono::milliseconds>(3 * o.patience) + 2 * stall;
     return o;
 }
 

@@ -12,6 +12,15 @@
 
 namespace perdure {
 
+class shared_connections;
+
+namespace detail {
+
+/// The options of the first group, which the connections use. Empty before there is a group.
+inline std::optional<peer_link_options> const& link_options_of(shared_connections const&) noexcept;
+
+} // namespace detail
+
 /** Multiplexes several groups (multi-Raft): they use one port, and one connection to each other
  *  process.
  *
@@ -43,9 +52,17 @@ public:
 private:
     template <class>
     friend class detail::link_share;
+    friend std::optional<peer_link_options> const&
+    detail::link_options_of(shared_connections const&) noexcept;
 
     detail::shared_connections_state state_;
 };
+
+inline std::optional<peer_link_options> const&
+detail::link_options_of(shared_connections const& c) noexcept
+{
+    return c.state_.options;
+}
 
 } // namespace perdure
 

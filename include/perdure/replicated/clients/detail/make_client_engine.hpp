@@ -140,8 +140,9 @@ private:
                                 .group = o.group,
                                 .network = o.network,
                                 .connections = o.connections};
-        auto const shared =
-            o.connections ? link_share<World>::options_of(*o.connections) : peer_link_options();
+        auto const shared = o.connections
+                                ? link_options_of(*o.connections).value_or(peer_link_options())
+                                : peer_link_options();
         link.self = o.id != 0 ? o.id : shared.self;
         while (link.self == 0 || (o.id == 0 && listed(link, link.self)))
             link.self = static_cast<member_id>(world_.entropy()) | first_guest_id;

@@ -87,11 +87,6 @@ public:
 
     /// @param c  a shared_connections
     static shared_connections_state const& contents_of(auto const& c) { return c.state_; }
-    /// The options of the first group; the defaults if there is none yet.
-    static peer_link_options options_of(auto const& c)
-    {
-        return contents_of(c).options.value_or(peer_link_options());
-    }
 
     asio::any_io_executor const& executor() const noexcept override { return executor_; }
     peer_link_options const& options() const noexcept override { return options_; }
