@@ -6,6 +6,7 @@
 Programs: the commit's examples and public tests, built by its own CMake files. A test is public if neither it nor a header
 beside it includes a detail/ header, or names a namespace detail or private members; single cases that do are left out. Those that
 are the same in the checkout are run by its own tests, and here only if --filter names them.
+Includes: each public header still brings the headers of Asio that it brought in the commit.
 Tools: the commit's tests of its tools, run on today's tools, so that flags and output stay.
 Data: each program of tests/released/data, built against the commit's headers, writes; built against today's, it reads. The other
 way round too, for those who go back a version: formats stay as the released commit wrote them. Programs named *_members run as three
@@ -30,11 +31,12 @@ import time
 import xml.etree.ElementTree
 from collections.abc import Callable, Iterable
 
+import includes
 import rolling_upgrade
 
 root = pathlib.Path(__file__).resolve().parents[2]
 data_sources = root / "tests/released/data"
-quick = r"^data/|^example/1_tutorial/|/golden$"
+quick = r"^includes$|^data/|^example/1_tutorial/|/golden$"
 compiler_bytes = 4 << 30  # of memory, for the data programs of one release
 Results = dict[str, str]  # of a program: what is wrong, or nothing
 # Cases that run with a small edit, by their names: a regular expression, and its replacement.
@@ -46,6 +48,8 @@ edits = {
                      "backup: damage does not make a restore read objects again",
                      "backup: a read error fails a restore or leaves its state the same"),
                     (r"\bmachine (\w+)\(.*\);", r"\g<0> \1.backup_.keep_for = 0s;")),
+    # A log whose segments are all gone tells the loss now. The other rows of the table stay.
+    "the table of faults and results is that of the page": (r"CHECK\(page\.find", r'if (fault != "all segments gone") \g<0>'),
     # A seed gives another run in each release. This case needs a rare event, so it gets more seeds.
     "workflow: all come to their end whatever befalls the machines":
         (r"seed <= last\b.*; \+\+seed", "seed <= last || (repeated == 0 && seed <= 50 * last); ++seed"),
@@ -208,6 +212,14 @@ def check_programs(check: Check) -> Results:
     # The programs of the quick run work with the compiled engines too, and build faster with them.
     return run_tests(check, tree, lambda name: name in wanted or name.startswith("example/") and is_asked(name),
                      f"-DHEADER_ONLY={check.is_header_only and not check.quick}")
+
+
+def check_includes(check: Check) -> Results:
+    if not check.asks_for("includes"):
+        return {}
+    extract(check.commit, check.work / "includes", "include")
+    lost = "".join(f"    {line}\n" for line in includes.lost(check.work / "includes/include", root / "include"))
+    return {"includes": lost and f"fails\n{lost}"}
 
 
 def check_tools(check: Check) -> Results:
@@ -387,6 +399,7 @@ def main() -> None:
     outcomes: list[str] = []
     for check in checks:
         results = show(check, check_data(check, built[check].result()))
+        results |= show(check, check_includes(check))
         results |= show(check, check_programs(check))
         results |= show(check, check_tools(check))
         print(f"{check.version}: {list(results.values()).count('')} of {len(results)} work with today's headers", flush=True)

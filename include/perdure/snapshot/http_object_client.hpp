@@ -4,10 +4,15 @@
 #ifndef PERDURE_SNAPSHOT_HTTP_OBJECT_CLIENT_HPP
 #define PERDURE_SNAPSHOT_HTTP_OBJECT_CLIENT_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/snapshot/detail/http_status.hpp>
 #include <perdure/snapshot/detail/http_text.hpp>
 #include <perdure/snapshot/object_backend.hpp>
 #include <perdure/world/detail/http_blocking.hpp>
+
+#include <boost/asio/connect.hpp> // Released programs may count on it.
 
 #include <algorithm>
 #include <chrono>
@@ -521,5 +526,7 @@ public:
 };
 
 } // namespace perdure
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_TRANSACTION_POSTGRESQL_HPP
 #define PERDURE_TRANSACTION_POSTGRESQL_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 // Needs libpq 14 or newer: link perdure::transaction_postgresql.
 
 #include <perdure/bytes/hash.hpp>
@@ -14,6 +17,7 @@
 #include <perdure/world/detail/explained.hpp>
 #include <perdure/world/detail/world_edge.hpp>
 
+#include <boost/asio/detached.hpp> // Released programs may count on it.
 #include <boost/system/errc.hpp>
 
 #include <any>
@@ -383,5 +387,7 @@ private:
 };
 
 } // namespace perdure
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif
