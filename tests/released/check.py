@@ -49,10 +49,11 @@ edits = {
                      "backup: a read error fails a restore or leaves its state the same"),
                     (r"\bmachine (\w+)\(.*\);", r"\g<0> \1.backup_.keep_for = 0s;")),
     # A log whose segments are all gone tells the loss now. The other rows of the table stay.
-    "the table of faults and results is that of the page": (r"CHECK\(page\.find", r'if (fault != "all segments gone") \g<0>'),
+    "the table of faults and results is that of the page":
+        (r"CHECK\(page\.find", r'if (fault != "all segments gone" || page.find("losses, loss not told") == page.npos) \g<0>'),
     # A seed gives another run in each release. This case needs a rare event, so it gets more seeds.
     "workflow: all come to their end whatever befalls the machines":
-        (r"seed <= last\b.*; \+\+seed", "seed <= last || (repeated == 0 && seed <= 50 * last); ++seed"),
+        (r"seed <= last\b.*; \+\+seed", "seed <= last || (!only && repeated == 0 && seed <= 50 * last); ++seed"),
     # In 0.2.0, this case had one seed to provoke a planted mistake. Later releases try several.
     "replica: what implementations get wrong is found":
         (r"CHECK\(violation_of\(\[&\] \{ w\.scenario\(w\.mistake\);", r"if (w.mistake != planted::reused_ballot) \g<0>"),
@@ -218,7 +219,8 @@ def check_includes(check: Check) -> Results:
     if not check.asks_for("includes"):
         return {}
     extract(check.commit, check.work / "includes", "include")
-    lost = "".join(f"    {line}\n" for line in includes.lost(check.work / "includes/include", root / "include"))
+    lost = "".join(f"    {line}\n" for compiled in sorted({False, not check.is_header_only})
+                   for line in includes.lost(check.work / "includes/include", root / "include", compiled))
     return {"includes": lost and f"fails\n{lost}"}
 
 
