@@ -1,6 +1,8 @@
 perdure_test(portable_archive.cpp PARTS snapshot LABELS core format ALONE)
 perdure_test(pointers.cpp PARTS snapshot LABELS core format large ALONE)
 perdure_test(boost_types.cpp PARTS snapshot LABELS core format large ALONE)
+# GCC 16 warns in the constructors of Boost.MultiIndex's hashed index, also in a program without perdure.
+set_source_files_properties(boost_types.cpp PROPERTIES COMPILE_OPTIONS $<$<CXX_COMPILER_ID:GNU>:-Wno-uninitialized>)
 perdure_test(format.cpp PARTS snapshot LABELS core format)
 perdure_test(golden.cpp PARTS snapshot LABELS core format)
 perdure_test(file.cpp PARTS snapshot LABELS core)
