@@ -135,3 +135,15 @@ TEST_CASE("load_little, store_little: any alignment", "[bytes][core]")
         CHECK(perdure::load_little<std::int8_t>(room.data() + at + 7) == 0x11);
     }
 }
+
+TEST_CASE("load_little, store_little: a bool and a negative number", "[bytes][core]")
+{
+    std::array<std::byte, 4> room{};
+    perdure::store_little(room.data(), true);
+    perdure::store_little(room.data() + 1, false);
+    perdure::store_little(room.data() + 2, std::int16_t{-2});
+    CHECK(hex(room) == "0100feff");
+    CHECK(perdure::load_little<bool>(room.data()));
+    CHECK_FALSE(perdure::load_little<bool>(room.data() + 1));
+    CHECK(perdure::load_little<std::int16_t>(room.data() + 2) == -2);
+}

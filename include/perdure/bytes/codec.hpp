@@ -38,11 +38,9 @@ inline Integer load_little(std::byte const* from) noexcept
     if constexpr (std::endian::native == std::endian::little) {
         std::memcpy(&value, from, sizeof value);
     } else {
-        std::make_unsigned_t<Integer> bits = 0;
-        for (std::size_t i = 0; i != sizeof(Integer); ++i)
-            bits = static_cast<decltype(bits)>(bits |
-                                               (static_cast<decltype(bits)>(from[i]) << (8 * i)));
-        value = static_cast<Integer>(bits);
+        auto* const native = reinterpret_cast<std::byte*>(&value);
+        for (std::size_t i = 0; i != sizeof value; ++i)
+            native[sizeof value - 1 - i] = from[i];
     }
     return value;
 }
@@ -54,9 +52,9 @@ inline void store_little(std::byte* to, Integer value) noexcept
     if constexpr (std::endian::native == std::endian::little) {
         std::memcpy(to, &value, sizeof value);
     } else {
-        auto const bits = static_cast<std::make_unsigned_t<Integer>>(value);
-        for (std::size_t i = 0; i != sizeof(Integer); ++i)
-            to[i] = static_cast<std::byte>(bits >> (8 * i));
+        auto const* const native = reinterpret_cast<std::byte const*>(&value);
+        for (std::size_t i = 0; i != sizeof value; ++i)
+            to[i] = native[sizeof value - 1 - i];
     }
 }
 
