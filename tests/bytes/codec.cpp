@@ -147,3 +147,14 @@ TEST_CASE("load_little, store_little: a bool and a negative number", "[bytes][co
     CHECK_FALSE(perdure::load_little<bool>(room.data() + 1));
     CHECK(perdure::load_little<std::int16_t>(room.data() + 2) == -2);
 }
+
+TEST_CASE("byte_reader: a length above 32 bits fails on every machine", "[bytes][core]")
+{
+    std::array<std::byte, 4> const message{};
+    auto const length = (std::uint64_t{1} << 32) + 1;
+    perdure::byte_reader reads(message), skips(message);
+    CHECK(reads.bytes(length).empty());
+    CHECK_FALSE(reads.ok());
+    skips.skip(length);
+    CHECK_FALSE(skips.ok());
+}

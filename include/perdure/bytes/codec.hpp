@@ -93,15 +93,15 @@ public:
         return value == 1;
     }
 
-    /// The next `n` bytes.
-    std::span<std::byte const> bytes(std::size_t n) noexcept
+    /// The next `n` bytes. `n` has 64 bits on every machine, so no stored length is truncated.
+    std::span<std::byte const> bytes(std::uint64_t n) noexcept
     {
         if (n > rest_.size() || failed_) {
             fail();
             return {};
         }
-        auto const front = rest_.first(n);
-        rest_ = rest_.subspan(n);
+        auto const front = rest_.first(static_cast<std::size_t>(n));
+        rest_ = rest_.subspan(static_cast<std::size_t>(n));
         return front;
     }
 
@@ -122,7 +122,7 @@ public:
     }
 
     /// Passes over `n` bytes; fails if fewer remain.
-    void skip(std::size_t n) noexcept { bytes(n); }
+    void skip(std::uint64_t n) noexcept { bytes(n); }
 
     /// Makes the reader fail: a field holds a value that its format forbids.
     void fail() noexcept

@@ -234,7 +234,7 @@ private:
         auto limits = detail::wanted_limits(rules_);
         limits.copies = limits_.copies;
         do
-            stages_.push_back({limits, detail::room(places, limits)});
+            stages_.push_back({limits, static_cast<std::size_t>(detail::room(places, limits))});
         while (detail::widen(limits, limits_));
         // Nodes of one zone exclude each other, and that is all there is to it.
         auto const& l = stages_.front().limits;
