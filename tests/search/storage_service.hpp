@@ -112,7 +112,8 @@ protected:
         auto const* const history =
             std::exchange(last_error_, ec) ? "after a failed opening; " : "";
         is_open_ = !ec && !is_closing_;
-        has_opened_ |= !ec && !log.no_space; // Only a new segment marks the second directory.
+        // Only an opening that makes a segment marks the second directory.
+        has_marked_second_ |= !ec && !log.no_space && !log_options().read_only;
         if (!ec || is_closing_)
             return !ec;
         was_warned_ |= is_damaged_ && detail.find("could not be undone") != std::string::npos;
@@ -304,7 +305,7 @@ private:
         });
         cluster_.fault("unmount", 2, [this](random_stream&) {
             // A first opening would create the second directory on the empty mount point.
-            if (log_options().second_directory.empty() || !has_opened_)
+            if (log_options().second_directory.empty() || !has_marked_second_)
                 return;
             file_set hidden;
             auto const unmount = [&] {
@@ -333,7 +334,7 @@ private:
     bool const keeps_old_objects_;
     std::map<std::uint64_t, std::shared_ptr<void>> old_objects_; ///< By generation.
     std::uint64_t generation_ = 0, openings_ = 0;
-    bool is_closing_ = false, is_closed_ = false, has_opened_ = false, owes_report_ = false;
+    bool is_closing_ = false, is_closed_ = false, has_marked_second_ = false, owes_report_ = false;
     error_code last_error_;
 };
 
