@@ -55,7 +55,8 @@ struct outcome {
 {
     for (int const number : {SIGABRT, SIGSEGV, SIGFPE, SIGILL, SIGINT, SIGTERM})
         std::signal(number, SIG_DFL); // Catch2 has handlers for them.
-    rlim_t const seconds = sanitized ? 120 : 10, bytes = rlim_t(2) << 30;
+    // A sound seed can take 10 seconds on a slow processor.
+    rlim_t const seconds = sanitized ? 120 : 30, bytes = rlim_t(2) << 30;
     rlimit const time{seconds, seconds + 1}, memory{bytes, bytes}, none{0, 0};
     ::setrlimit(RLIMIT_CPU, &time);
     ::setrlimit(RLIMIT_CORE, &none);
