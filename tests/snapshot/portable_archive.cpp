@@ -6,6 +6,7 @@
 #include "support/catch.hpp"
 #include <perdure/snapshot/portable_iarchive.hpp>
 #include <perdure/snapshot/portable_oarchive.hpp>
+#include <perdure/snapshot/slices.hpp>
 
 #include <boost/serialization/optional.hpp>
 #include <boost/serialization/split_member.hpp>
@@ -405,3 +406,32 @@ TEST_CASE("portable_archive: random values come back equal", "[snapshot][core]")
         CHECK(from_bytes<decltype(v)>(to_bytes(v)) == v);
     }
 }
+
+#if SIZE_MAX == UINT32_MAX // tests/foreign.sh armhf
+TEST_CASE("portable archive: a 32-bit machine refuses a count that it cannot hold",
+          "[snapshot][core]")
+{
+    // The start of an archive of 16 GiB.
+    struct huge_source final : perdure::byte_source {
+        std::vector<std::byte> start;
+        std::span<std::byte const> next() override { return start; }
+        std::uint64_t rest() const override { return std::uint64_t{1} << 34; }
+    };
+    auto const refuses = [](auto const& start, auto const& load) {
+        huge_source source;
+        source.start = to_bytes(start);
+        perdure::portable_iarchive ar(source);
+        CHECK_THROWS_WITH(load(ar), Catch::Contains("needs a 64-bit machine"));
+    };
+    auto const limit = std::uint64_t{1} << 32;
+    std::string text;
+    refuses(limit + 5, [&](auto& ar) { ar >> text; });
+    std::vector<bool> bits;
+    refuses(limit + 8, [&](auto& ar) { ar >> bits; });
+    // A slice of 16 bytes, and the count of another one. Only their sum is too large.
+    std::uint64_t const slices[] = {16, 0, 0, limit - 8};
+    std::vector<std::uint8_t> bytes;
+    refuses(slices, [&](auto& ar) { perdure::load_slices_of(ar, bytes); });
+    CHECK(bytes.size() == 16);
+}
+#endif

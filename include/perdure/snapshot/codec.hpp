@@ -195,7 +195,7 @@ struct bytes_codec {
     /// Reads a value that fills the source. Throws if the bytes are none.
     void decode(byte_source& source, std::vector<std::byte>& value) const
     {
-        value.resize(static_cast<std::size_t>(source.rest()));
+        value.resize(detail::checked_size(source.rest()));
         detail::copy_from(source, value);
     }
 };

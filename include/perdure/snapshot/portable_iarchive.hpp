@@ -255,7 +255,7 @@ private:
         auto const n = get_number<std::uint64_t>();
         if (n / 8 > remaining())
             detail::throw_archive_error(errc::too_large, "a count exceeds the bytes that remain");
-        v.assign(static_cast<std::size_t>(n), false);
+        v.assign(detail::checked_size(n), false);
         get_bits(v.size(), [&](std::size_t i) { v[i] = true; });
     }
 

@@ -25,6 +25,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 namespace perdure {
@@ -84,6 +85,8 @@ snapshot_frame read_frame(Object& object, std::uint64_t size, error_code& ec)
     result.footer = format::decode_footer(footer_bytes, size, ec, flags);
     if (!ec && result.footer.id != result.header.id)
         ec = errc::malformed;
+    if (!ec && !std::in_range<std::ptrdiff_t>(size - result.footer.index_offset))
+        ec = errc::too_large; // The index needs a 64-bit machine.
     if (ec)
         return {};
     auto const entries = result.footer.chunk_count * format::entry_size(flags);

@@ -513,7 +513,7 @@ void load_slices_of(portable_iarchive& ar, Container& elements)
                     detail::throw_archive_error(errc::too_large,
                                                 "a slice claims more elements than bytes");
                 auto const before = elements.size();
-                auto const wanted = before + static_cast<std::size_t>(n);
+                auto const wanted = detail::checked_size(before + n);
                 // Steps of twice the size would copy all of it once more. What follows may be something else.
                 if constexpr (requires { elements.reserve(elements.capacity()); })
                     if (wanted > elements.capacity())

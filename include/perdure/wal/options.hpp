@@ -79,6 +79,7 @@ struct wal_options {
      *  instead, and reuse its positions; a state accepts that only in salvage. After a clean close
      *  they lose nothing, and leave an empty directory unused, because it may be a mount point.
      *
+     *  Mount its disk before the first opening that writes, which creates and marks the directory.
      *  To drop or replace it, trim its records, close the log, and open it once without the option.
      */
     std::string second_directory{};

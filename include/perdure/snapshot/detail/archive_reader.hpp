@@ -76,7 +76,7 @@ public:
         auto const n = get_number<std::uint64_t>();
         if (n > remaining() / bytes_each)
             throw_archive_error(errc::too_large, "a count exceeds the bytes that remain");
-        return static_cast<std::size_t>(n);
+        return checked_size(n);
     }
 
     // How many elements may be reserved before they were read: no more memory than bytes remain.

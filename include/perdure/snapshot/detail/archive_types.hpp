@@ -31,6 +31,14 @@ namespace perdure::detail {
 [[noreturn]] PERDURE_DECL void throw_archive_error(errc e, char const* what);
 [[noreturn]] PERDURE_DECL void throw_too_deep(std::uint32_t depth_max);
 
+// A file can hold more than a 32-bit machine can count.
+inline std::size_t checked_size(std::uint64_t n)
+{
+    if (!std::in_range<std::size_t>(n))
+        throw_archive_error(errc::too_large, "a count needs a 64-bit machine");
+    return static_cast<std::size_t>(n);
+}
+
 // For people: in which object an archive stopped, and at which byte.
 PERDURE_DECL std::string archive_place(std::type_info const* object, std::uint64_t position);
 
