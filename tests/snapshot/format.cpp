@@ -284,3 +284,30 @@ TEST_CASE("snapshot format: lengths that lie are refused before memory is reserv
     read(file, ec);
     CHECK(ec == errc::malformed);
 }
+
+#if SIZE_MAX == UINT32_MAX // tests/foreign.sh armhf
+TEST_CASE("snapshot format: a 32-bit machine refuses an index that it cannot hold",
+          "[snapshot][core][format]")
+{
+    namespace format = perdure::snapshot_format;
+    // The header and the footer of a file with an index of more than 4 GiB.
+    struct huge_object {
+        bytes file = make({});
+        std::size_t read_at(std::uint64_t offset, std::span<std::byte> to, error_code& ec)
+        {
+            ec = {};
+            auto const from = std::span(file).subspan(offset == 0 ? 0 : format::header_size);
+            std::copy_n(from.begin(), std::min(from.size(), to.size()), to.begin());
+            return to.size();
+        }
+    } object;
+    auto const chunks = static_cast<std::uint32_t>(UINT32_MAX / format::entry_size(0) + 1);
+    auto const footer = std::span(object.file).last(format::footer_size);
+    perdure::store_little(&footer[24], chunks);
+    perdure::store_little(&footer[footer.size() - 4], perdure::crc32c(footer.first(footer.size() - 4)));
+    error_code ec;
+    perdure::detail::read_frame(
+        object, object.file.size() + std::uint64_t{chunks} * format::entry_size(0), ec);
+    CHECK(ec == boost::system::errc::not_enough_memory);
+}
+#endif

@@ -4,6 +4,7 @@
 #include "snapshot/support.hpp"
 #include "support/boost_unordered_map.hpp"
 #include "support/catch.hpp"
+#include <perdure/snapshot/codec.hpp>
 #include <perdure/snapshot/portable_iarchive.hpp>
 #include <perdure/snapshot/portable_oarchive.hpp>
 #include <perdure/snapshot/slices.hpp>
@@ -433,5 +434,12 @@ TEST_CASE("portable archive: a 32-bit machine refuses a count that it cannot hol
     std::vector<std::uint8_t> bytes;
     refuses(slices, [&](auto& ar) { perdure::load_slices_of(ar, bytes); });
     CHECK(bytes.size() == 16);
+
+    // A store must not take this for a snapshot to pass over.
+    huge_source source;
+    std::vector<std::byte> whole;
+    perdure::error_code ec;
+    perdure::detail::translate_decode([&] { perdure::bytes_codec{}.decode(source, whole); }, ec);
+    CHECK(ec == boost::system::errc::not_enough_memory);
 }
 #endif

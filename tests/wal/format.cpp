@@ -183,6 +183,18 @@ TEST_CASE("wal format: a group is seen whole or not at all, at every cut", "[wal
     }
 }
 
+TEST_CASE("wal format: the size of a decoded frame never wraps", "[wal][core]")
+{
+    for (std::uint32_t const size : {1u << 30, 1u << 31, 0xffffffe0u, 0xfffffff9u}) {
+        CAPTURE(size);
+        std::array<std::byte, wal_format::frame_bytes> bytes{};
+        encode(wal_format::frame_header{.size = size}, bytes.data());
+        auto const frame = wal_format::decode_frame(bytes.data());
+        CHECK(frame.has_value() == (sizeof(std::size_t) > 4 || size == 1u << 30));
+        CHECK((!frame || frame->frame_size() > size));
+    }
+}
+
 TEST_CASE("wal format: frame types that may be skipped are skipped, others stop the reader",
           "[wal][core]")
 {

@@ -86,7 +86,7 @@ snapshot_frame read_frame(Object& object, std::uint64_t size, error_code& ec)
     if (!ec && result.footer.id != result.header.id)
         ec = errc::malformed;
     if (!ec && !std::in_range<std::ptrdiff_t>(size - result.footer.index_offset))
-        ec = errc::too_large; // The index needs a 64-bit machine.
+        ec = make_error_code(boost::system::errc::not_enough_memory); // Only with 32 bits.
     if (ec)
         return {};
     auto const entries = result.footer.chunk_count * format::entry_size(flags);

@@ -22,6 +22,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <utility>
 
 // The bytes of a log, as docs/formats/wal.md describes them. A log is a chain of segments; a segment
 // is a header page followed by groups; a group is a run of frames that ends with a seal:
@@ -296,7 +297,7 @@ inline void encode(frame_header const& h, std::byte* to) noexcept
     store_little<std::uint32_t>(to + 28, crc32c({to, 28}));
 }
 
-/// The header at `from` (frame_bytes of them), if its own checksum holds.
+/// The header at `from` (frame_bytes of them), if its own checksum holds and its fields are in range.
 inline std::optional<frame_header> decode_frame(std::byte const* from) noexcept
 {
     if (load_little<std::uint32_t>(from + 28) != crc32c({from, 28}))
@@ -310,6 +311,9 @@ inline std::optional<frame_header> decode_frame(std::byte const* from) noexcept
     h.index = load_little<std::uint32_t>(from + 24);
     if ((load_little<std::uint32_t>(from + 4) & 0xffffff00u) != 0x01000000u ||
         h.at > position_limit)
+        return std::nullopt;
+    // On a 32-bit machine, frame_size() and the offsets behind such a frame would wrap.
+    if (!std::in_range<std::ptrdiff_t>(std::uint64_t{h.size} + 2 * frame_bytes))
         return std::nullopt;
     return h;
 }

@@ -31,11 +31,13 @@ namespace perdure::detail {
 [[noreturn]] PERDURE_DECL void throw_archive_error(errc e, char const* what);
 [[noreturn]] PERDURE_DECL void throw_too_deep(std::uint32_t depth_max);
 
-// A file can hold more than a 32-bit machine can count.
+// A file can hold more than a 32-bit machine can count. The error is a lack of memory, because a
+// store would fall back to an older snapshot after any other one.
 inline std::size_t checked_size(std::uint64_t n)
 {
     if (!std::in_range<std::size_t>(n))
-        throw_archive_error(errc::too_large, "a count needs a 64-bit machine");
+        throw boost::system::system_error(make_error_code(boost::system::errc::not_enough_memory),
+                                          "a count needs a 64-bit machine");
     return static_cast<std::size_t>(n);
 }
 
