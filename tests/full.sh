@@ -15,7 +15,7 @@ checks() {
         echo "$part | $part: long searches, examples and benchmarks | PERDURE_THOROUGH=1 tests/run.sh --all --without services '$part(\\b|_)'"
     done
     cat <<'CHECKS'
-searches replicated workflow retry | long searches across parts | PERDURE_THOROUGH=1 tests/run.sh evidence/
+searches replicated workflow retry | long searches across parts | PERDURE_THOROUGH=1 tests/run.sh --all evidence/
 searches wal | the search: logs | PERDURE_THOROUGH=1 tests/run.sh search/log
 searches replicated | the search: groups and coordination | PERDURE_THOROUGH=1 tests/run.sh search/{group,coordination}
 searches wal | log: 2 000 kills | PERDURE_CYCLES=2000 tests/run.sh wal/kill_soak
