@@ -60,7 +60,7 @@ OWN = [
     Bug("pool-keeps-program", "pool", "A coroutine that waits for a task keeps a destroyed work pool alive.",
         [("attempts_.clear(); // The next process", "if (!BUG) SAME")]),
     Bug("first-disk-lost", "operations", "A member that lists only itself founds a second group when it has lost its disk.",
-        [("options_.members.size() <= 2", "(BUG ? options_.members.size() == 2 : SAME)")]),
+        [("options_.members.size() <= 2", "(BUG ? options_.members.size() == 2 : SAME)")], stops=True),  # The two groups never agree.
     Bug("removes-itself", "operations", "A member that removes itself never hears that it has left.",
         [("peers.put_peer({p.peer, {}});", "{ if (BUG) peers.remove_peer(p.peer); else SAME }"),
          ("o.network.welcomes_strangers = true;", "o.network.welcomes_strangers = !BUG || o.members.size() == 1;")]),
