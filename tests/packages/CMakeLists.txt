@@ -66,3 +66,11 @@ set_tests_properties(packages/configured PROPERTIES LABELS packages FIXTURES_REQ
 add_test(NAME packages/tools COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/tools.sh ${there}/tools
   -DCMAKE_CXX_COMPILER=${CMAKE_CXX_COMPILER} -DCMAKE_CXX_COMPILER_LAUNCHER=${launcher})
 set_tests_properties(packages/tools PROPERTIES LABELS packages TIMEOUT 900)
+
+# Each of these must configure without the tests, whose functions and libraries are missing then.
+foreach(part IN ITEMS examples tools benchmarks)
+  string(TOUPPER ${part} option)
+  add_test(NAME packages/only_${part} COMMAND ${CMAKE_COMMAND} -S ${PROJECT_SOURCE_DIR} -B ${there}/only_${part} -G ${CMAKE_GENERATOR}
+    -DCMAKE_CXX_COMPILER=${CMAKE_CXX_COMPILER} "-DCMAKE_PREFIX_PATH=${CMAKE_PREFIX_PATH}" -DPERDURE_BUILD_${option}=ON)
+  set_tests_properties(packages/only_${part} PROPERTIES LABELS "packages;tools" TIMEOUT 300)
+endforeach()

@@ -11,4 +11,6 @@ set_tests_properties(system/store PROPERTIES LABELS "system" TIMEOUT 400
 add_test(NAME example/store_clients COMMAND python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/clients.py $<TARGET_FILE:store>)
 set_tests_properties(example/store_clients PROPERTIES LABELS "example" TIMEOUT 300)
 set_tests_properties(system/store example/store_clients PROPERTIES RESOURCE_LOCK store_ports)
-perdure_test(replies.cpp PARTS core LABELS example ALONE)
+if(PERDURE_BUILD_TESTS) # It needs Catch2.
+  perdure_test(replies.cpp PARTS core LABELS example ALONE)
+endif()
