@@ -441,5 +441,15 @@ TEST_CASE("portable archive: a 32-bit machine refuses a count that it cannot hol
     perdure::error_code ec;
     perdure::detail::translate_decode([&] { perdure::bytes_codec{}.decode(source, whole); }, ec);
     CHECK(ec == boost::system::errc::not_enough_memory);
+
+    // These counts fit into 32 bits, but not into their containers.
+    auto const lacks_memory = [&](auto value) {
+        source.start = to_bytes(std::uint64_t{value.max_size()} + 1);
+        perdure::portable_iarchive ar(source);
+        perdure::detail::translate_decode([&] { ar >> value; }, ec);
+        return ec == boost::system::errc::not_enough_memory;
+    };
+    CHECK(lacks_memory(std::string()));
+    CHECK(lacks_memory(std::vector<bool>()));
 }
 #endif

@@ -19,6 +19,7 @@
 #include <functional>
 #include <memory>
 #include <new>
+#include <stdexcept>
 #include <string>
 #include <system_error>
 #include <type_traits>
@@ -228,6 +229,10 @@ void translate_decode(Call&& call, error_code& ec) noexcept
                  : errc::cannot_decode;
     } catch (std::bad_alloc const&) {
         ec = make_error_code(boost::system::errc::not_enough_memory);
+    } catch (std::length_error const&) {
+        // The containers of a 32-bit machine refuse some lengths that a 64-bit machine can save.
+        ec = sizeof(std::size_t) < 8 ? make_error_code(boost::system::errc::not_enough_memory)
+                                     : error_code(errc::cannot_decode);
     } catch (...) {
         ec = errc::cannot_decode;
     }
