@@ -496,6 +496,9 @@ private:
                 }
                 next.broken = !next.broken;
             }
+            // Some keys have no quorum while two processes are down, which can last for any time.
+            if (up_count() + 2 <= nodes_at_start)
+                client_.renew_patience();
             co_await pause(20ms);
         }
         for (auto& [id, last] : plans)

@@ -31,7 +31,7 @@ struct forecast {
     /// From suspicion to replacement: copying is dear, and one that was only slow or restarted is soon back.
     static constexpr auto down_after = 500ms;
 
-    // How long a writer tries before a write counts as failed.
+    // How long a writer tries before a write counts as failed, with at most one process down.
     static constexpr std::chrono::seconds patience = 10s;
 
     // The fixed schedule, counted from the beginning of the load.

@@ -14,6 +14,7 @@
 #include <boost/asio/ip/tcp.hpp>
 #include <boost/asio/use_awaitable.hpp>
 
+#include <algorithm>
 #include <functional>
 #include <map>
 #include <memory>
@@ -190,11 +191,14 @@ public:
             if (co_await try_put(key, version, content, numbers))
                 co_return attempt;
             if (options_.give_up_after.count() != 0 &&
-                nodes_.world().now() - begin > options_.give_up_after)
+                nodes_.world().now() - std::max(begin, renewed_) > options_.give_up_after)
                 co_return 0;
             co_await pause();
         }
     }
+
+    /// Lets `give_up_after` begin anew for the writes that are under way.
+    void renew_patience() { renewed_ = nodes_.world().now(); }
 
     /// Tries until two owners have answered.
     asio::awaitable<versioned> get(std::string key)
@@ -251,6 +255,7 @@ private:
     peers<World>& nodes_;
     std::shared_ptr<shard_map const> map_;
     client_options options_;
+    perdure::time_point renewed_{};
     std::shared_ptr<std::uint64_t> stale_answers_ = std::make_shared<std::uint64_t>(0);
 };
 
