@@ -311,12 +311,11 @@ private:
                 auto& request = batch(work[id], danger_of(s), sources).request;
                 request.slots.emplace_back(static_cast<std::uint32_t>(i), s.epoch);
             }
+            // A request that comes during this repair needs another one.
+            m.needs_repair = false;
             auto const found = work.find(id);
-            if (found == work.end()) {
-                if (repairing || !options_.repair)
-                    m.needs_repair = false;
+            if (found == work.end())
                 continue;
-            }
             m.busy = true;
             asio::co_spawn(
                 nodes_.world().get_executor(),
@@ -384,8 +383,7 @@ private:
         }
         auto& m = members_.at(id);
         m.busy = false;
-        if (repairing && all_done)
-            m.needs_repair = false;
+        m.needs_repair |= repairing && !all_done;
         if (copied != 0)
             on_.tells("process " + std::to_string(id) + " pulled " + std::to_string(copied) +
                       " values that it lacked");

@@ -374,6 +374,8 @@ private:
                        [this] { return workload_->finished(); });
         ended_ = world_.now();
 
+        // A process repairs only the slots that it owns, so the moves must end first.
+        co_await until_settled();
         timeline_.say("comparing the copies once more, then reading every one of them back");
         coordinator_->repair_all();
         co_await pause(50ms);
