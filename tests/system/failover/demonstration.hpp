@@ -454,6 +454,13 @@ private:
         co_await pause(forecast::after);
     }
 
+    // Some keys have no quorum while two processes are down, which can last for any time.
+    void excuse_writers()
+    {
+        if (up_count() + 2 <= nodes_at_start)
+            client_.renew_patience();
+    }
+
     asio::awaitable<void> random_faults()
     {
         std::mt19937_64 random(options_.seed);
@@ -498,9 +505,7 @@ private:
                 }
                 next.broken = !next.broken;
             }
-            // Some keys have no quorum while two processes are down, which can last for any time.
-            if (up_count() + 2 <= nodes_at_start)
-                client_.renew_patience();
+            excuse_writers();
             co_await pause(20ms);
         }
         for (auto& [id, last] : plans)
@@ -513,8 +518,10 @@ private:
         last_fault_ = world_.now();
         if (first_fault_ == perdure::time_point{})
             first_fault_ = last_fault_;
-        co_await until("that all processes are up", 30s,
-                       [this] { return up_count() == nodes_at_start; });
+        co_await until("that all processes are up", 30s, [this] {
+            excuse_writers();
+            return up_count() == nodes_at_start;
+        });
         co_await until_settled();
         co_await pause(forecast::after);
     }
