@@ -18,8 +18,9 @@ target_link_libraries(perdure_test_main PUBLIC Catch2::Catch2 PRIVATE perdure_de
 target_compile_definitions(perdure_test_main PRIVATE PERDURE_TEST_DATA="${CMAKE_CURRENT_SOURCE_DIR}/data")
 # An unexpected exception fails and ends its test case. That saves a try block in every assertion.
 target_compile_definitions(perdure_test_main PUBLIC CATCH_CONFIG_FAST_COMPILE)
-if(Catch2_VERSION VERSION_LESS 3 AND CMAKE_CXX_COMPILER_ID STREQUAL "Clang" AND CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 22)
-  target_compile_options(perdure_test_main PUBLIC -Wno-c2y-extensions) # TEST_CASE uses __COUNTER__, which -Wpedantic reports.
+# TEST_CASE uses __COUNTER__, which Clang 22 reports under -Wpedantic. Catch2 3.16 silences the warning itself.
+if(Catch2_VERSION VERSION_LESS 3.16 AND CMAKE_CXX_COMPILER_ID STREQUAL "Clang" AND CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 22)
+  target_compile_options(perdure_test_main PUBLIC -Wno-c2y-extensions)
 endif()
 # Some of what benchmarks and tools are made of is tested, or tests with it.
 target_include_directories(perdure_test_main PUBLIC

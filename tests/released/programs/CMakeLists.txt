@@ -17,6 +17,9 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU") # GCC 12 sees faults in standard contai
     -Wno-stringop-overread -Wno-free-nonheap-object -Wno-interference-size -Wno-mismatched-new-delete)
 else()
   target_compile_options(perdure_develop INTERFACE -Wno-sign-conversion -Wno-deprecated-declarations)
+  if(CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 22) # Catch2's TEST_CASE uses __COUNTER__.
+    target_compile_options(perdure_develop INTERFACE -Wno-c2y-extensions)
+  endif()
 endif()
 
 function(perdure_link name)
