@@ -31,8 +31,8 @@ STOCK = 1_000_000
 CUSTOMERS = 3
 
 
-def wait_until(what: str, holds: Callable[[], object]) -> None:
-    end = time.monotonic() + 120
+def wait_until(what: str, holds: Callable[[], object], extra_seconds: float = 0) -> None:
+    end = time.monotonic() + 120 + extra_seconds
     while not holds():
         assert time.monotonic() < end, f"still not so: {what}"
         time.sleep(0.1)

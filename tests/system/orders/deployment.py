@@ -78,8 +78,9 @@ def alerts() -> dict[str, str]:
 class Deployment(Shop):
     seconds_between_orders = 2
 
-    def __init__(self, build: pathlib.Path, s3_port: int) -> None:
+    def __init__(self, build: pathlib.Path, s3_port: int, megabytes: int) -> None:
         super().__init__(pathlib.Path.cwd())
+        self.megabytes = megabytes  # The size of the state.
         self.build = build
         self.program = build / "tests/system/orders/orders_before"
         self.joins, self.history, self.authority = "", 1, "orders"

@@ -43,8 +43,8 @@ def stock_at(node: int, item: str) -> int:
 class Ballast:
     """Items with long random names, which give the state its size."""
 
-    def __init__(self, site: Deployment, megabytes: int) -> None:
-        self.site, self.count = site, megabytes * 1_000_000 // NAME_BYTES
+    def __init__(self, site: Deployment) -> None:
+        self.site, self.count = site, site.megabytes * 1_000_000 // NAME_BYTES
         with concurrent.futures.ThreadPoolExecutor(16) as pool:
             list(pool.map(self.add, range(self.count)))
 
@@ -215,6 +215,7 @@ def lost_majority(site: Deployment, writers: Writers) -> None:
         site.boot(node)
         site.ctl(f"member add {node} {HOST}:{7000 + node}")
     site.restart(left)
+    wait_for_backup(site)
 
 
 def restore(site: Deployment, writers: Writers) -> None:
@@ -235,6 +236,7 @@ def restore(site: Deployment, writers: Writers) -> None:
     site.joins, site.history = "", site.history + 1
     site.boot(*site.members)
     pin_identity(site)
+    wait_for_backup(site)
     assert stock_at(1, "mistake") == 0
     for item, writes in writers.writes.items():
         # The leader notes the time of a commit, which on a busy machine may be after a follower's answer.
@@ -245,9 +247,11 @@ def restore(site: Deployment, writers: Writers) -> None:
 
 
 def wait_for_backup(site: Deployment) -> None:
+    """A new history sends its whole state, and `health` reports the lag until then. A busy machine gets one second per megabyte."""
     chosen = site.status()["chosen"]
     wait_until("the backup is current", lambda: any(int(position) >= chosen for node in site.members for position in
-                                                    re.findall(r"backed up to position (\d+)", ask(node, "GET", "/status")[1])))
+                                                    re.findall(r"backed up to position (\d+)", ask(node, "GET", "/status")[1])),
+               extra_seconds=site.megabytes)
 
 
 DRILLS: dict[str, Callable[[Deployment, Writers], None]] = {
@@ -271,12 +275,13 @@ def run(site: Deployment, name: str) -> None:
 
 def main(build: str, s3_port: str, megabytes: str, *names: str) -> None:
     with (tempfile.TemporaryDirectory(dir=pathlib.Path.cwd()) as work, contextlib.chdir(work),
-          cleaned_up(site := Deployment(pathlib.Path(build), int(s3_port))), prometheus(site.members), contextlib.ExitStack() as customers):
+          cleaned_up(site := Deployment(pathlib.Path(build), int(s3_port), int(megabytes))), prometheus(site.members),
+          contextlib.ExitStack() as customers):
         print(f"founding a group, with a state of {megabytes} MB")
         site.boot(*site.members)
         pin_identity(site)
         assert site.call("DELETE", "/members/3")[0] == 403
-        ballast = Ballast(site, int(megabytes))
+        ballast = Ballast(site)
         site.expect(HEALTHY)
         customers.enter_context(under_load(site))
         for count, name in enumerate((name for name in DRILLS if name in names), 1):
