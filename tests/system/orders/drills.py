@@ -215,7 +215,7 @@ def lost_majority(site: Deployment, writers: Writers) -> None:
         site.boot(node)
         site.ctl(f"member add {node} {HOST}:{7000 + node}")
     site.restart(left)
-    wait_for_backup(site)
+    wait_for_backup(site, whole_state=True)
 
 
 def restore(site: Deployment, writers: Writers) -> None:
@@ -235,9 +235,9 @@ def restore(site: Deployment, writers: Writers) -> None:
     print("   ", site.ctl(f"restore {BACKUP} 1 --time {time.strftime('%Y-%m-%dT%H:%M:%SZ', time.gmtime(moment))}").strip())
     site.joins, site.history = "", site.history + 1
     site.boot(*site.members)
-    pin_identity(site)
-    wait_for_backup(site)
     assert stock_at(1, "mistake") == 0
+    wait_for_backup(site, whole_state=True)  # `health` may report a lag before this, and pin_identity() checks `health`.
+    pin_identity(site)
     for item, writes in writers.writes.items():
         # The leader notes the time of a commit, which on a busy machine may be after a follower's answer.
         least, most = sum(w.acknowledged < moment - 0.25 for w in writes), sum(w.sent < moment + 0.01 for w in writes)
@@ -246,12 +246,12 @@ def restore(site: Deployment, writers: Writers) -> None:
         del writes[stock:]
 
 
-def wait_for_backup(site: Deployment) -> None:
-    """A new history sends its whole state, and `health` reports the lag until then. A busy machine gets one second per megabyte."""
+def wait_for_backup(site: Deployment, whole_state: bool = False) -> None:
+    """Waits until the backup has all commits. A history's first backup uploads the whole state, and gets one more second per MB."""
     chosen = site.status()["chosen"]
     wait_until("the backup is current", lambda: any(int(position) >= chosen for node in site.members for position in
                                                     re.findall(r"backed up to position (\d+)", ask(node, "GET", "/status")[1])),
-               extra_seconds=site.megabytes)
+               extra_seconds=site.megabytes if whole_state else 0)
 
 
 DRILLS: dict[str, Callable[[Deployment, Writers], None]] = {
