@@ -235,6 +235,8 @@ TEST_CASE("S3: what the documents let a server say is understood", "[snapshot][a
     auto const stored = answer("200 OK", {}, "ETag: \"2\"\r\n");
     auto const begun = answer("200 OK", "<UploadId>1</UploadId>");
     auto const published = answer("200 OK", "  <R><ETag>&quot;3&quot;</ETag></R>");
+    auto const found = answer("206 Partial Content", "x", "ETag: \"3\"\r\n");
+    auto const missing = error("404 Not Found", "NoSuchKey");
     std::string const blanks(150, ' ');
     struct {
         std::string name;
@@ -293,15 +295,23 @@ TEST_CASE("S3: what the documents let a server say is understood", "[snapshot][a
          "Permission denied",
          {},
          "s3:ListBucket"},
-        {"an object of pieces", publish, {begun, stored, published}, "\"3\"", "<ETag>\"2\"</ETag>"},
+        {"an object of pieces", publish, {begun, stored, published, found}, "\"3\"", "bytes=0-0"},
+        {"an object that appears after its confirmation",
+         publish,
+         {begun, stored, published, missing, error("403 Forbidden", "AccessDenied"), found},
+         "\"3\""},
+        {"another object than the confirmed one",
+         publish,
+         {begun, stored, published, answer("206 Partial Content", "x", "ETag: \"4\"\r\n")},
+         "no answer came in time (passes)"},
         {"white space while it works",
          publish,
-         {begun, stored, {answer("200 OK", blanks + "<ETag>\"3\"</ETag>"), reply::slowly}},
+         {begun, stored, {answer("200 OK", blanks + "<ETag>\"3\"</ETag>"), reply::slowly}, found},
          "\"3\""},
         {"an error after the answer had begun",
          publish,
-         {begun, stored, answer("200 OK", "  <Error><Code>InternalError</Code></Error>"),
-          published},
+         {begun, stored, answer("200 OK", "  <Error><Code>InternalError</Code></Error>"), published,
+          found},
          "\"3\""},
         {"a conflict, after which the pieces are lost",
          publish,
@@ -325,7 +335,7 @@ TEST_CASE("S3: what the documents let a server say is understood", "[snapshot][a
          "?prefix=a%20b%2Fk&uploads="},
         {"a conflict that passes",
          publish,
-         {begun, stored, error("409 Conflict", "OperationAborted"), published},
+         {begun, stored, error("409 Conflict", "OperationAborted"), published, found},
          "\"3\""},
     };
     for (auto const& e : exchanges) {
@@ -402,6 +412,26 @@ TEST_CASE("S3: an error behind the status 200 is one", "[snapshot][asio][threads
     front.fail_publishing(1);
     CHECK(!save(c, 1));
     CHECK(load(c) == 1);
+}
+
+TEST_CASE("S3: a snapshot is not saved if its confirmed object never appears",
+          "[snapshot][asio][threads]")
+{
+    test::http_object_server server(
+        [front = test::s3_front()](auto const& r, auto const& store) mutable {
+            if (r.method() != boost::beast::http::verb::post ||
+                std::string(r.target()).find("?uploadId=") == std::string::npos)
+                return front(r, store);
+            return test::http_object_server::response(boost::beast::http::status::ok, 11,
+                                                      "<ETag>\"1\"</ETag>");
+        });
+    auto options = options_for(server);
+    options.call_timeout = std::chrono::seconds(5);
+    std::string told;
+    options.on_failure = [&](std::string_view line) { told += line; };
+    catalogue c(backend(small_client(options), {.part_bytes = 1000}), {});
+    CHECK(save(c, 1) == perdure::condition::transient);
+    CHECK(told.find("confirms the object, but does not return it") != std::string::npos);
 }
 
 TEST_CASE("S3: an object of a life before is not taken for its own", "[snapshot][asio][threads]")

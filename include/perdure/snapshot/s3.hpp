@@ -201,6 +201,9 @@ public:
 
     /** Makes it an object if there is none of its name.
      *
+     *  It succeeds only after it has read the object. It waits s3_options::call_timeout for one that
+     *  the server has confirmed, or an hour if that has no limit.
+     *
      *  After an error that equals condition::transient, the pieces may be lost, so start the upload
      *  again. The same applies to put_piece.
      */
@@ -224,26 +227,31 @@ public:
             wait_longer(std::chrono::seconds(p.bytes >> 26));
             auto const [answer, status, unsure] = exchange(asked, {200, 404, 412}, ec);
             // The answer may begin before the server knows how it ends.
-            if (auto const tags = detail::texts_in(answer, "ETag"); status == 200 && !tags.empty())
-                return {true, tags.front()};
+            auto const tags = detail::texts_in(answer, "ETag");
+            bool const confirmed = status == 200 && !tags.empty();
 
-            // An earlier attempt may have succeeded. Then the upload is gone, or the object
-            // conflicts with itself.
+            // Only the object is proof. After an attempt that succeeded, the upload is gone, or the
+            // object conflicts with itself. After an unfinished one, a server may confirm too early.
+            // versitygw does so even if it crashed during that attempt.
             error_code unread;
-            begin();
             auto const there =
-                exchange({verb::get, p.key, {}, "Range", "bytes=0-0"}, {200, 206, 403, 404}, unread)
-                    .message;
-            if (!unread && there[mark_header] == p.mark) {
+                look_up(p, confirmed ? assembly_max_ : std::chrono::seconds(), unread);
+            bool const seen = !unread && there.result_int() < 300;
+            if (seen && (there[mark_header] == p.mark ||
+                         (confirmed && there[field::etag] == tags.front()))) {
                 ec = {};
                 return {true, std::string(there[field::etag])};
             }
             // The conflicting object may be this one, and a refused caller may remove it.
-            bool const seen = !unread && there.result_int() < 300;
             if (status == 412 && !seen && (unsure || attempt != 1))
                 ec = unsure ? unsure : detail::error_of_status(500);
             if (ec || status == 412)
                 return {};
+            if (confirmed && !unread) {
+                ec = errc::timed_out; // The object may still appear.
+                tell(asked, "the server confirms the object, but does not return it");
+                return {};
+            }
             ec = unread ? unread : detail::error_of_status(status == 200 ? 500 : status);
             tell(asked, detail::text_of(answer));
             if (status != 200 || attempt == 3)
@@ -278,8 +286,24 @@ private:
     static constexpr std::string_view mark_header = "x-amz-meta-perdure";
 
     s3_client(s3_options const& o, detail::s3_protocol const& protocol)
-        : basic_http_object_client(http_options_of(o, protocol), protocol)
+        : basic_http_object_client(http_options_of(o, protocol), protocol),
+          assembly_max_(o.call_timeout.count() == 0 ? std::chrono::hours(1) : o.call_timeout)
     {
+    }
+
+    // Reads the headers of the object with this upload's key. Waits for it to appear.
+    response look_up(pieces const& p, std::chrono::seconds wait_max, error_code& ec)
+    {
+        request const asked = p.bytes == 0 ? request{verb::get, p.key}
+                                           : request{verb::get, p.key, {}, "Range", "bytes=0-0"};
+        for (auto const began = clock::now();;) {
+            begin();
+            auto there = exchange(asked, {200, 206, 403, 404}, ec).message;
+            auto const waited = std::chrono::floor<std::chrono::seconds>(clock::now() - began);
+            if (ec || there.result_int() < 300 || waited >= wait_max)
+                return there;
+            detail::blocking_http::pause(std::chrono::milliseconds(250));
+        }
     }
 
     static detail::s3_protocol protocol_of(s3_options o)
@@ -387,6 +411,10 @@ private:
         result.on_failure = o.on_failure;
         return result;
     }
+
+    // The longest wait for a confirmed object. It always has a limit, because the object may never
+    // appear.
+    std::chrono::seconds assembly_max_;
 };
 
 } // namespace perdure

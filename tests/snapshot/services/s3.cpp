@@ -5,8 +5,9 @@
  *
  *     s3 conform ENDPOINT       checks the back end
  *     s3 backup ENDPOINT        restores a running backup, and lets the restored state take its prefix
- *     s3 save ENDPOINT FILE     saves snapshots until it is killed, and notes in FILE which were acknowledged. First, and with
- *                               `s3 check ENDPOINT FILE` only, looks whether the last one is there and whole
+ *     s3 check ENDPOINT FILE    checks that the last snapshot that FILE lists as acknowledged is there and whole
+ *     s3 save ENDPOINT FILE     checks that too, then saves snapshots until it is killed, and lists the acknowledged ones
+ *     s3 once ENDPOINT FILE     the same, but ends after the first acknowledged one
  *     s3 large ENDPOINT GIB     saves so much, reads it back, and prints how much memory that took at most
  */
 
@@ -37,13 +38,15 @@ using backend = perdure::object_backend<perdure::s3_client>;
 using catalogue = perdure::snapshot_catalogue<backend>;
 
 backend open(std::string const& endpoint, std::string const& prefix, bool take_over = false,
-             std::size_t part_bytes = 1)
+             std::size_t part_bytes = 1,
+             std::chrono::seconds call_timeout = std::chrono::minutes(2))
 {
     return {perdure::s3_client(
                 {.endpoint = endpoint,
                  .bucket = "snapshots",
                  .access_key = "test",
                  .secret_key = "testtest",
+                 .call_timeout = call_timeout,
                  .on_failure = [](std::string_view line) { std::cerr << line << '\n'; }}),
             {.prefix = prefix, .part_bytes = part_bytes, .take_over = take_over}};
 }
@@ -104,22 +107,24 @@ error_code save(catalogue& c, std::uint64_t n)
     return ec;
 }
 
-int save(std::string const& endpoint, std::string const& file, bool only_check)
+int save(std::string const& endpoint, std::string const& file, std::uint64_t wanted)
 {
     auto const last = last_acknowledged(file);
     // It may be killed while it loads, which is no fault of the snapshot.
-    catalogue c(open(endpoint, "killed/", true), {.load_attempts = 1000});
+    // The short timeout ends the wait for an object that the killed server has lost.
+    catalogue c(open(endpoint, "killed/", true, 1, std::chrono::seconds(15)),
+                {.load_attempts = 1000});
     auto const found = load(c);
     std::cout << found << " is there, " << last << " was the last one acknowledged" << std::endl;
     if (found < last)
         return 1;
-    if (only_check)
-        return 0;
-    for (auto n = found + 1;; ++n)
-        if (auto const ec = save(c, n))
+    for (auto n = found + 1; wanted != 0; ++n)
+        if (auto const ec = save(c, n)) {
             std::cout << n << ": " << ec.message() << std::endl;
-        else
+        } else {
             std::ofstream(file, std::ios::app) << n << std::endl;
+            --wanted;
+        }
     return 0;
 }
 
@@ -230,12 +235,14 @@ int main(int argc, char** argv)
         std::cout << report << '\n';
         return !report.conforms();
     }
-    if ((what == "save" || what == "check") && argc == 4)
-        return save(argv[2], argv[3], what == "check");
+    if (what == "save" && argc == 4)
+        return save(argv[2], argv[3], std::uint64_t(-1));
+    if ((what == "once" || what == "check") && argc == 4)
+        return save(argv[2], argv[3], what == "once" ? 1 : 0);
     if (what == "backup")
         return back_up(argv[2]);
     if (what == "large" && argc == 4)
         return large(argv[2], std::strtoull(argv[3], nullptr, 10));
-    std::cerr << "usage: s3 conform|backup|save|check|large ENDPOINT [FILE|GIB]\n";
+    std::cerr << "usage: s3 conform|backup|check|save|once|large ENDPOINT [FILE|GIB]\n";
     return 2;
 }

@@ -22,7 +22,23 @@ if (( $# > 1 )); then "$program" large $endpoint "$2"; exit; fi
 "$program" backup $endpoint
 if [[ $server != versitygw ]]; then exit; fi
 : >acknowledged
-for (( round = 0; round != 5; ++round )); do
+
+# A server that was killed while it assembled an object confirms a repeated request, although the object does not exist.
+is_assembling() { local found=(data/snapshots/.sgwtmp/multipart/*/*.inprogress); [[ -e ${found[0]} ]]; }
+for (( tries = 1; ; ++tries )); do
+    rm -rf data/snapshots/.sgwtmp/multipart/*/*.inprogress # The last kill may have left one.
+    "$program" once $endpoint acknowledged >>out 2>&1 &
+    worker=$!
+    until is_assembling || ! kill -0 $worker 2>/dev/null; do :; done
+    "${server}_stop" KILL
+    "${server}_start" $port
+    wait $worker && "$program" check $endpoint acknowledged || { cat out; exit 1; }
+    if grep -q 'confirms the object' out; then break; fi
+    (( tries < 20 )) || { echo "none of $tries kills interrupted the assembly of an object"; exit 1; }
+done
+
+# A busy machine needs more rounds for enough snapshots.
+for (( round = 0; round < 5 || (round < 30 && $(wc -l <acknowledged) <= 5); ++round )); do
     "$program" save $endpoint acknowledged >>out 2>&1 &
     worker=$!
     disown

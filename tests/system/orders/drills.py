@@ -236,7 +236,7 @@ def restore(site: Deployment, writers: Writers) -> None:
     site.joins, site.history = "", site.history + 1
     site.boot(*site.members)
     assert stock_at(1, "mistake") == 0
-    wait_for_backup(site, whole_state=True)  # `health` may report a lag before this, and pin_identity() checks `health`.
+    wait_for_backup(site, whole_state=True)  # Until then, `health` may report a lag, which would fail pin_identity().
     pin_identity(site)
     for item, writes in writers.writes.items():
         # The leader notes the time of a commit, which on a busy machine may be after a follower's answer.
