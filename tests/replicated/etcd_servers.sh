@@ -15,6 +15,7 @@ PERDURE_ETCD_PORT=$((20000 + $$ % 1000 * 10)) # Another one for who runs this at
 export PERDURE_ETCD PERDURE_ETCD_PORT
 # Leases of 2 s must not depend on the disk's speed. The test kills only processes, and those lose nothing without syncs.
 export ETCD_UNSAFE_NO_FSYNC=true
+export ETCD_PRE_VOTE=true # The default since etcd 3.5. Without it, a restarted member can delay an election beyond a lease.
 export ETCD_BCRYPT_COST=4 # The fastest check of passwords.
 etcd_start $PERDURE_ETCD_PORT 3
 
