@@ -201,8 +201,8 @@ public:
 
     /** Makes it an object if there is none of its name.
      *
-     *  It succeeds only after it has read the object. It waits s3_options::call_timeout for one that
-     *  the server has confirmed, or an hour if that has no limit.
+     *  It succeeds only after it has found the object. It waits up to s3_options::call_timeout for
+     *  one that the server has confirmed, or up to an hour if that has no limit.
      *
      *  After an error that equals condition::transient, the pieces may be lost, so start the upload
      *  again. The same applies to put_piece.
@@ -231,8 +231,8 @@ public:
             bool const confirmed = status == 200 && !tags.empty();
 
             // Only the object is proof. After an attempt that succeeded, the upload is gone, or the
-            // object conflicts with itself. After an unfinished one, a server may confirm too early.
-            // versitygw does so even if it crashed during that attempt.
+            // object conflicts with itself. And versitygw confirms a repeated request even if a
+            // crash has ended the first one, and no object exists.
             error_code unread;
             auto const there =
                 look_up(p, confirmed ? assembly_max_ : std::chrono::seconds(), unread);
@@ -248,12 +248,14 @@ public:
             if (ec || status == 412)
                 return {};
             if (confirmed && !unread) {
-                ec = errc::timed_out; // The object may still appear.
-                tell(asked, "the server confirms the object, but does not return it");
+                ec = errc::timed_out;
+                tell(asked, "the server confirms the object, but does not return it: " +
+                                (seen ? "another one has its key" : detail::text_of(there)));
                 return {};
             }
             ec = unread ? unread : detail::error_of_status(status == 200 ? 500 : status);
-            tell(asked, detail::text_of(answer));
+            if (!confirmed)
+                tell(asked, detail::text_of(answer));
             if (status != 200 || attempt == 3)
                 return {};
         }
@@ -287,7 +289,7 @@ private:
 
     s3_client(s3_options const& o, detail::s3_protocol const& protocol)
         : basic_http_object_client(http_options_of(o, protocol), protocol),
-          assembly_max_(o.call_timeout.count() == 0 ? std::chrono::hours(1) : o.call_timeout)
+          assembly_max_(o.call_timeout.count() <= 0 ? std::chrono::hours(1) : o.call_timeout)
     {
     }
 
