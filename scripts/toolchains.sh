@@ -56,3 +56,17 @@ need_newest_etcd() {
             CGO_ENABLED=0 go build -ldflags '-s -w' -o etcd "$module"
     ) >&2 || { echo "building etcd $version failed; see the lines above" >&2; exit 3; }
 }
+
+prometheus_programs=$toolchains/prometheus/usr/bin
+
+# Puts prometheus and promtool on the PATH. They are only unpacked, because Debian would start a server that it installs.
+need_prometheus() {
+    PATH=$PATH:$prometheus_programs
+    if type prometheus promtool &>/dev/null; then return; fi
+    mkdir -p "$toolchains/prometheus"
+    (
+        cd "$toolchains/prometheus" &&
+            apt-get download prometheus $(offered promtool && echo promtool) &&
+            for package in *.deb; do dpkg --extract "$package" . || exit; done
+    )
+}

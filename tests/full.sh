@@ -5,6 +5,8 @@ set -uo pipefail
 cd "$(dirname "$0")/.."
 source scripts/system.sh
 source scripts/stages.sh
+source scripts/toolchains.sh
+PATH=$PATH:$prometheus_programs # Each stage has its own shell.
 
 parts=(bytes ring placement availability world detector retry repair wal snapshot durable replicated standby workflow transaction simulation)
 
@@ -87,17 +89,10 @@ install_servers() {
     refresh_package_lists
     need redis-server redis-server
     need etcd etcd-server
-    need prometheus prometheus
     need /usr/lib/postgresql postgresql
     need /usr/sbin/pgbouncer pgbouncer
     need curl curl
-    # Debian starts and enables the servers that it installs. The test starts its own Prometheus on 127.0.0.1, so keep the system's off.
-    systemctl_quietly() { $([[ $(id -u) == 0 ]] || echo sudo) systemctl "$@" >/dev/null 2>&1 || true; }
-    if [[ " ${perdure_packages[*]} " == *" prometheus "* ]] && command -v apt-get >/dev/null; then
-        systemctl_quietly mask --runtime prometheus.service
-        trap 'systemctl_quietly unmask --runtime prometheus.service; systemctl_quietly disable prometheus.service; systemctl_quietly stop prometheus.service' EXIT
-    fi
-    install_needed
+    install_needed && need_prometheus
 }
 
 list= asked=()

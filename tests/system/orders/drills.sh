@@ -39,12 +39,7 @@ need curl curl
 install_needed
 conda_packages drills seaweedfs=4.18
 seaweedfs=$toolchains/drills/bin/weed
-PATH=$PATH:$toolchains/prometheus/usr/bin
-if ! type prometheus promtool &>/dev/null; then ( # Only unpacked, because Debian would start a server that it installs.
-    mkdir -p "$toolchains/prometheus" && cd "$toolchains/prometheus"
-    apt-get download prometheus $(offered promtool && echo promtool)
-    for package in *.deb; do dpkg --extract "$package" .; done
-) fi
+need_prometheus
 promtool test rules examples/3_advanced/orders/alerts_test.yaml
 
 if [[ -z $build ]]; then
