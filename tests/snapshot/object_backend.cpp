@@ -10,7 +10,9 @@
 
 #include <map>
 #include <memory>
+#include <span>
 #include <string>
+#include <utility>
 
 namespace {
 
@@ -30,7 +32,7 @@ std::string text(perdure::conformance_report const& r)
     return all;
 }
 
-bool save(catalogue& c, std::uint64_t n)
+bool save(auto& c, std::uint64_t n)
 {
     error_code ec;
     auto writer = c.begin(n, 1, 1, ec);
@@ -43,7 +45,7 @@ bool save(catalogue& c, std::uint64_t n)
 }
 
 // The position of the newest good one, and how many were bad.
-std::uint64_t load(catalogue& c, error_code& ec, std::size_t* bad = nullptr)
+std::uint64_t load(auto& c, error_code& ec, std::size_t* bad = nullptr)
 {
     perdure::snapshot_report report;
     auto const info = c.load_newest(
@@ -99,6 +101,7 @@ TEST_CASE("object back end: whichever requests fail or lose their answers, what 
                         ++failed;
             }
             store->fail_at = 0;
+            store->repeat_removals();
             // The one that failed may have been the one that frees the storage.
             catalogue c(backend(local_client(store), {.part_bytes = 1000, .take_over = true}), {});
             error_code ec;
@@ -238,6 +241,63 @@ TEST_CASE("object back end: parts that others left are never taken for its own",
     std::size_t bad = 0;
     CHECK(load(c, ec, &bad) == 2);
     CHECK(bad == 0);
+}
+
+TEST_CASE("object back end: late removals spare the snapshots after a lost catalogue",
+          "[snapshot][core]")
+{
+    bool const has_old_copy = GENERATE(false, true);
+    CAPTURE(has_old_copy);
+    auto const store = std::make_shared<object_store>();
+    auto const open = [&] { return catalogue(backend(local_client(store)), {}); };
+    error_code ec;
+    {
+        auto c = open();
+        REQUIRE(save(c, 1));
+    }
+    auto const old_copy = store->objects.at("catalogue");
+    {
+        auto c = open();
+        for (std::uint64_t n = 2; n <= 6; ++n)
+            REQUIRE(save(c, n));
+    }
+    store->objects.erase("catalogue");
+    if (has_old_copy)
+        store->objects["catalogue"] = old_copy;
+
+    auto c = open();
+    for (std::uint64_t n = 7; n <= 12; ++n) {
+        REQUIRE(save(c, n));
+        store->repeat_removals();
+        REQUIRE(load(c, ec) == n);
+    }
+}
+
+TEST_CASE("object back end: a late removal spares the part that replaces a truncated one",
+          "[snapshot][core]")
+{
+    // Its first part is truncated, and that request fails.
+    struct truncating_client : local_client {
+        using local_client::local_client;
+        bool has_failed = false;
+
+        perdure::put_outcome put_new(std::string const& key, std::span<std::byte const> bytes,
+                                     error_code& ec)
+        {
+            if (key == "catalogue" || std::exchange(has_failed, true))
+                return local_client::put_new(key, bytes, ec);
+            local_client::put_new(key, bytes.first(bytes.size() / 2), ec);
+            ec = errc::timed_out;
+            return {};
+        }
+    };
+    auto const store = std::make_shared<object_store>();
+    perdure::snapshot_catalogue<perdure::object_backend<truncating_client>> c(
+        {truncating_client(store)}, {});
+    REQUIRE(save(c, 1));
+    store->repeat_removals();
+    error_code ec;
+    CHECK(load(c, ec) == 1);
 }
 
 TEST_CASE("object back end: what may have been published can be removed", "[snapshot][core]")

@@ -35,6 +35,14 @@ struct object_store {
     bool after_effect = false;
     bool refuses_removals = false;
     std::function<void(std::string const& key)> before_read{}; // Of a range.
+    std::vector<std::string> removed{};                        // The key of each removal.
+
+    // A client repeats a request that gets no answer, and the first one may still arrive.
+    void repeat_removals()
+    {
+        for (auto const& key : removed)
+            objects.erase(key);
+    }
 };
 
 class local_client {
@@ -93,7 +101,7 @@ public:
         if (store_->refuses_removals)
             ec = make_error_code(boost::system::errc::permission_denied);
         else
-            run(ec, [&] { store_->objects.erase(key); });
+            run(ec, [&] { store_->objects.erase(store_->removed.emplace_back(key)); });
     }
 
 private:

@@ -261,11 +261,14 @@ public:
             return;
         if (options.read_only)
             return read(ec);
-        while (owner_id_ == 0)
-            if (int const failed = detail::fill_random(&owner_id_, sizeof owner_id_); failed != 0) {
-                ec = error_code(failed, boost::system::system_category());
-                return;
-            }
+        std::uint32_t distance = 0;
+        int failed = detail::fill_random(&distance, sizeof distance);
+        while (failed == 0 && owner_id_ == 0)
+            failed = detail::fill_random(&owner_id_, sizeof owner_id_);
+        if (failed != 0) {
+            ec = error_code(failed, boost::system::system_category());
+            return;
+        }
         read(ec);
         // Some stores report a missing object as "permission denied" to clients that may not list
         // objects.
@@ -287,7 +290,14 @@ public:
         reserved_id = 0;
         abandoned_.clear();
         uploading.clear(); // They are pending, so their parts go.
-        update([&](object_catalogue& c, error_code&) { leftovers_ = c.pending; }, ec);
+        update(
+            [&](object_catalogue& c, error_code&) {
+                leftovers_ = c.pending;
+                // The catalogue may be new or an old copy, so its next ids may have been used. A
+                // random distance avoids their parts, and removals that are still on their way.
+                c.next_id += distance;
+            },
+            ec);
         if (ec) {
             owner = 0;
             return;

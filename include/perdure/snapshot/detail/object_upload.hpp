@@ -153,9 +153,8 @@ private:
         ec = sending_->failed;
         if (ec)
             return;
-        auto const put = [&] { return client->publish_pieces(sending_->to, ec); };
-        if (!put().stored && !ec)
-            replace(key, put, ec);
+        if (!client->publish_pieces(sending_->to, ec).stored && !ec)
+            ec = key_is_taken();
         if (!ec) {
             ++parts_;
             sending_.reset();
@@ -170,21 +169,28 @@ private:
         if (ec)
             stored = put().stored;
         if (!ec && !stored && !is_there(key, ec) && !ec)
-            replace(key, put, ec);
+            overwrite(key, ec);
         if (!ec) {
             ++parts_;
             buffer_.clear();
         }
     }
 
-    // Only this upload uses the key. So an existing object is a truncated write, or a leftover of a
-    // deleted catalogue.
-    template <class Put>
-    void replace(std::string const& key, Put const& put, error_code& ec)
+    // Replaces a truncated write. A removal is no way to do that: if the client repeats it, the
+    // first request may arrive after the new part.
+    void overwrite(std::string const& key, error_code& ec)
     {
-        storage_->client().remove(key, ec);
-        if (!ec && !put().stored && !ec) // file_exists would say that the object is published.
-            ec = make_error_code(boost::system::errc::resource_unavailable_try_again);
+        std::string tag;
+        storage_->client().get(key, tag, ec);
+        if (!ec && !storage_->client().put_if(key, tag, buffer_, ec).stored && !ec)
+            ec = key_is_taken();
+    }
+
+    // The next upload has other keys, so it may succeed.
+    static error_code key_is_taken()
+    {
+        // file_exists would say that the object is published.
+        return make_error_code(boost::system::errc::resource_unavailable_try_again);
     }
 
     // Whether the stored part equals the buffer. It usually does, because only the answer was lost.
