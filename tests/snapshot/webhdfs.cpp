@@ -104,3 +104,34 @@ TEST_CASE("webhdfs: a slow opener's empty directory does not hide the snapshots"
         "PUT /webhdfs/v1/a/free-1?user.name=perdure&op=RENAME&renameoptions=NONE"
         "&destination=/a/held-2 "));
 }
+
+TEST_CASE("webhdfs: no late request of a removal can hit a new file", "[snapshot][asio]")
+{
+    auto const done = answer("200 OK", R"({"boolean":true})");
+    auto const busy = answer("503 Service Unavailable", "");
+    auto const refused = exception("403 Forbidden", "AccessControlException");
+    test::scripted_http_server namenode({busy, done, refused, done, done, done, done, done});
+    hdfs::held_directory held(server_at(namenode), "/a", false);
+    held.owner = 1;
+    error_code ec;
+    held.remove("x", ec);
+    REQUIRE(ec == errc::permission_denied);
+    held.remove("x", ec);
+    REQUIRE(!ec);
+
+    auto const request = [](std::string const& verb, std::string const& name,
+                            std::string const& operation) {
+        return verb + " /webhdfs/v1/a/held-1/" + name + "?user.name=perdure&op=" + operation;
+    };
+    std::string const rename = "RENAME&renameoptions=NONE&destination=/a/held-1/";
+    std::vector<std::string> sent;
+    for (auto const& r : namenode.requests())
+        sent.push_back(r.substr(0, r.find(" HTTP/")));
+    CHECK(sent == std::vector{request("PUT", ".tmp-1", "MKDIRS"),
+                              request("PUT", ".tmp-2", "MKDIRS"),
+                              request("PUT", "x", rename + ".tmp-2/removed"),
+                              request("DELETE", ".tmp-2", "DELETE&recursive=true"),
+                              request("PUT", ".tmp-3", "MKDIRS"),
+                              request("PUT", "x", rename + ".tmp-3/removed"),
+                              request("DELETE", ".tmp-3", "DELETE&recursive=true")});
+}

@@ -76,6 +76,12 @@ until curl -s "http://127.0.0.1:$port/jmx?qry=Hadoop:service=NameNode,name=FSNam
 say "whether the back end keeps the promises of all"
 "$program" 127.0.0.1 $port /check --check
 
+say "whether HDFS refuses the late rename of a removal"
+ask() { curl -s -X PUT "http://127.0.0.1:$port/webhdfs/v1$1?user.name=perdure&$2"; }
+ask /late op=MKDIRS >/dev/null
+[[ $(ask /late 'op=RENAME&renameoptions=NONE&destination=/gone/removed') == *'destination parent'* ]] ||
+    { echo "HDFS renames into a directory that is gone"; exit 1; }
+
 say "saving for ${1:-90} s, while one after the other is killed"
 save() { "$program" 127.0.0.1 $port /accounts >>saved 2>>errors & pids[program]=$!; disown; }
 : >saved

@@ -35,6 +35,7 @@ public:
     std::string held(std::uint64_t n) const { return directory + "/held-" + std::to_string(n); }
     std::string path() const { return held(owner); }
     std::string path(std::string const& name) const { return path() + '/' + name; }
+    std::string new_temporary() { return path(temporary + std::to_string(++temporaries)); }
 
     struct place {
         std::uint64_t number = 0;
@@ -75,9 +76,30 @@ public:
             return;
         }
         owner = mine;
-        for (auto const& f : server.list(path(), ec)) // Left by abandoned uploads.
+        for (auto const& f : server.list(path(), ec)) // Left by abandoned uploads and removals.
             if (f.name.starts_with(temporary))
-                server.ask(verb::delete_, path(f.name), "op=DELETE", ec);
+                server.ask(verb::delete_, path(f.name), "op=DELETE&recursive=true", ec);
+    }
+
+    /// A backup writes a removed name again, and a late DELETE would hit the new file. So the file
+    /// moves into a directory, which is then deleted. A late RENAME has no destination, and fails.
+    void remove(std::string const& name, error_code& ec)
+    {
+        delete_trash(ec);
+        if (!ec)
+            trash = server.make_directory([this] { return new_temporary(); }, ec);
+        if (!ec)
+            server.move(path(name), trash + "/removed", ec);
+        if (!ec)
+            delete_trash(ec);
+    }
+    void delete_trash(error_code& ec)
+    {
+        ec = {};
+        if (!trash.empty())
+            server.ask(verb::delete_, trash, "op=DELETE&recursive=true", ec);
+        if (!ec)
+            trash.clear();
     }
 
     hdfs::server server;
@@ -85,6 +107,7 @@ public:
     bool take_over;
     std::uint64_t owner = 0; ///< 0: not taken yet.
     std::uint64_t temporaries = 0;
+    std::string trash; ///< The directory of an unfinished removal, or empty.
 };
 
 /** Keeps snapshots in a directory of HDFS; models perdure::snapshot_backend.
@@ -134,6 +157,8 @@ public:
                 if (ec && to_->server.length(pieces_[0], unknown) == static_cast<long>(sent_))
                     ec = {}; // An attempt took effect, and its answer was lost.
             }
+            if (!ec)
+                to_->delete_trash(ec); // A failed removal of this name may still arrive.
             if (!ec && to_->server.length(to_->path(name_) + aside, ec) >= 0)
                 ec = make_error_code(boost::system::errc::file_exists);
             else if (!ec)
@@ -150,9 +175,8 @@ public:
 
         void send(error_code& ec)
         {
-            pieces_.push_back(to_->server.create(
-                [this] { return to_->path(temporary + std::to_string(++to_->temporaries)); },
-                waiting_, ec));
+            pieces_.push_back(
+                to_->server.create([this] { return to_->new_temporary(); }, waiting_, ec));
             sent_ += waiting_.size();
             waiting_.clear();
         }
@@ -226,10 +250,7 @@ public:
         return {state_.get(), state_->path(name), static_cast<std::uint64_t>(std::max(size, 0L))};
     }
 
-    void remove(std::string const& name, error_code& ec)
-    {
-        state_->server.ask(verb::delete_, state_->path(name), "op=DELETE", ec);
-    }
+    void remove(std::string const& name, error_code& ec) { state_->remove(name, ec); }
 
     void put_aside(std::string const& name, error_code& ec)
     {

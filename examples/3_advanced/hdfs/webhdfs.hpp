@@ -5,6 +5,7 @@
  *
  * - An unfinished file looks complete. So write each attempt under its own name, check the length,
  *   and then rename it.
+ * - A deletion that got no answer may arrive after its name was written again.
  * - A refused rename has status 200, unless you pass `renameoptions=NONE`.
  * - A namenode that restarts refuses requests for half a minute, and it sends clients to a dead
  *   datanode for ten minutes.
@@ -127,6 +128,20 @@ public:
             if (ec || status != 201)
                 return is_refused(status, said, ec);
             return length(path, ec) == static_cast<long>(content.size()) && !ec;
+        });
+        return path;
+    }
+
+    /// Returns the name that the directory got. Each attempt has its own, so a late one cannot bring
+    /// back a deleted directory.
+    template <class Name>
+    std::string make_directory(Name new_name, error_code& ec)
+    {
+        std::string path;
+        again(ec, [&] {
+            path = new_name();
+            json::value said;
+            return status_is_final(call(verb::put, url(path, "op=MKDIRS"), {}, said, ec), said, ec);
         });
         return path;
     }
