@@ -243,6 +243,25 @@ TEST_CASE("object back end: parts that others left are never taken for its own",
     CHECK(bad == 0);
 }
 
+TEST_CASE("object back end: other bytes under the key of a part are replaced", "[snapshot][core]")
+{
+    auto const store = std::make_shared<object_store>();
+    backend b{local_client(store)};
+    error_code ec;
+    b.open(ec);
+    auto upload = b.create("a", ec);
+    auto const id =
+        perdure::decode_object_catalogue(store->objects.at("catalogue").bytes, ec).pending.at(0).id;
+    auto& part = store->objects["part-" + std::to_string(id) + "-0"];
+    part.bytes.resize(10);
+    std::vector<std::byte> const content(10, std::byte{1});
+    std::span<std::byte const> const whole = content;
+    upload.append({&whole, 1}, ec);
+    upload.commit(ec);
+    CHECK(!ec);
+    CHECK(part.bytes == content);
+}
+
 TEST_CASE("object back end: late removals spare the snapshots after a lost catalogue",
           "[snapshot][core]")
 {

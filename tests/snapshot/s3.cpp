@@ -449,6 +449,30 @@ TEST_CASE("S3: an object of a life before is not taken for its own", "[snapshot]
     CHECK(load(c) == 2);
 }
 
+TEST_CASE("S3: another object under the key of an upload fails that save alone",
+          "[snapshot][asio][threads]")
+{
+    test::s3_front front;
+    test::http_object_server server(front);
+    catalogue c(open(server), {});
+    error_code ec;
+    {
+        auto writer = c.begin(1, 1, 1, ec);
+        s3_client other(options_for(server));
+        std::string tag;
+        auto const bytes = other.get("of one/catalogue", tag, ec);
+        auto const id = perdure::decode_object_catalogue(bytes, ec).pending.at(0).id;
+        REQUIRE(other.put_new("of one/part-" + std::to_string(id) + "-0", bytes, ec).stored);
+        writer->append(std::vector<std::byte>(8000), ec);
+        if (!ec)
+            c.publish(*writer, ec);
+        CHECK(ec == boost::system::errc::resource_unavailable_try_again);
+    }
+    CHECK(server.objects() == 1); // The catalogue.
+    CHECK(!save(c, 2));
+    CHECK(load(c) == 2);
+}
+
 TEST_CASE("S3: a store of snapshots", "[snapshot][asio][threads]")
 {
     test::http_object_server server((test::s3_front()));
