@@ -34,7 +34,7 @@ services replicated | coordination by etcd | PERDURE_THOROUGH=1 tests/run.sh rep
 services replicated | coordination by the newest etcd | PERDURE_THOROUGH=1 tests/servers.sh --newest-etcd
 services transaction | transactions with PostgreSQL | tests/run.sh transaction/postgresql transaction_postgresql
 services workflow | traces in an OpenTelemetry Collector | scripts/collector_install.sh && tests/run.sh workflow_traces
-services world | metrics in Prometheus | source scripts/toolchains.sh && need_prometheus && tests/run.sh metrics/prometheus
+services world | metrics in Prometheus | . scripts/system.sh && . scripts/toolchains.sh && need_prometheus && tests/run.sh metrics/prometheus
 services snapshot | a task of Spark, whose processes are killed | examples/3_advanced/batch/spark.sh
 services snapshot | a task of MapReduce, whose processes are killed | examples/3_advanced/batch/mapreduce.sh
 services snapshot | snapshots in HDFS, whose processes are killed | examples/3_advanced/hdfs/hdfs.sh

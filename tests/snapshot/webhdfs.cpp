@@ -110,28 +110,68 @@ TEST_CASE("webhdfs: no late request of a removal can hit a new file", "[snapshot
     auto const done = answer("200 OK", R"({"boolean":true})");
     auto const busy = answer("503 Service Unavailable", "");
     auto const refused = exception("403 Forbidden", "AccessControlException");
-    test::scripted_http_server namenode({busy, done, refused, done, done, done, done, done});
-    hdfs::held_directory held(server_at(namenode), "/a", false);
-    held.owner = 1;
-    error_code ec;
-    held.remove("x", ec);
-    REQUIRE(ec == errc::permission_denied);
-    held.remove("x", ec);
-    REQUIRE(!ec);
-
-    auto const request = [](std::string const& verb, std::string const& name,
-                            std::string const& operation) {
-        return verb + " /webhdfs/v1/a/held-1/" + name + "?user.name=perdure&op=" + operation;
+    auto const listing = [](std::string const& name) {
+        return answer("200 OK", R"({"FileStatuses":{"FileStatus":[{"length":0,"pathSuffix":")" +
+                                    name + R"("}]}})");
     };
-    std::string const rename = "RENAME&renameoptions=NONE&destination=/a/held-1/";
+    test::scripted_http_server datanode({answer("201 Created", ""), answer("201 Created", "")});
+    auto const go_there =
+        answer("200 OK", R"({"Location":"http://127.0.0.1:)" + datanode.port() + R"(/"})");
+    auto const empty_file = answer("200 OK", R"({"FileStatus":{"length":0}})");
+
+    std::vector<test::reply> script;
+    std::vector<std::string> expected;
+    auto const expect = [&](std::string const& path, std::string const& operation,
+                            test::reply const& reply) {
+        expected.push_back("/webhdfs/v1/a" + path + "?user.name=perdure&op=" + operation);
+        script.push_back(reply);
+    };
+    std::string const rename = "RENAME&renameoptions=NONE&destination=/a/held-2";
+    std::string const delete_all = "DELETE&recursive=true";
+    std::string const create = "CREATE&overwrite=false&noredirect=true";
+    // A leftover that cannot be deleted does not stop the opening.
+    expect("", "LISTSTATUS", listing("free-1"));
+    expect("/free-1", rename, done);
+    expect("", "LISTSTATUS", listing("held-2"));
+    expect("/held-2", "LISTSTATUS", listing(".tmp-1-1"));
+    expect("/held-2/.tmp-1-1", delete_all, refused);
+    // An upload prepares the next removal, whose RENAME fails.
+    expect("/held-2/.tmp-2-1", "MKDIRS", busy);
+    expect("/held-2/.tmp-2-2", "MKDIRS", done);
+    expect("/held-2/x", rename + "/.tmp-2-2/removed", refused);
+    // Another name does not wait for that removal.
+    expect("/held-2/.tmp-2-3", create, go_there);
+    expect("/held-2/.tmp-2-3", "GETFILESTATUS", empty_file);
+    expect("/held-2/y.corrupt", "GETFILESTATUS", refused);
+    // The same name does.
+    expect("/held-2/.tmp-2-4", create, go_there);
+    expect("/held-2/.tmp-2-4", "GETFILESTATUS", empty_file);
+    expect("/held-2/.tmp-2-2", delete_all, refused);
+    // The next removal finishes it first.
+    expect("/held-2/.tmp-2-2", delete_all, done);
+    expect("/held-2/.tmp-2-5", "MKDIRS", done);
+    expect("/held-2/x", rename + "/.tmp-2-5/removed", done);
+    expect("/held-2/.tmp-2-5", delete_all, done);
+    script.push_back(done); // For the close.
+
+    test::scripted_http_server namenode(script);
+    hdfs::backend b(server_at(namenode), "/a");
+    error_code ec;
+    b.open(ec);
+    REQUIRE(!ec);
+    auto other = b.create("y", ec);
+    b.remove("x", ec);
+    REQUIRE(ec == errc::permission_denied);
+    other.commit(ec);
+    b.create("x", ec).commit(ec);
+    REQUIRE(ec == errc::permission_denied);
+    b.remove("x", ec);
+    CHECK(!ec);
+
     std::vector<std::string> sent;
-    for (auto const& r : namenode.requests())
-        sent.push_back(r.substr(0, r.find(" HTTP/")));
-    CHECK(sent == std::vector{request("PUT", ".tmp-1", "MKDIRS"),
-                              request("PUT", ".tmp-2", "MKDIRS"),
-                              request("PUT", "x", rename + ".tmp-2/removed"),
-                              request("DELETE", ".tmp-2", "DELETE&recursive=true"),
-                              request("PUT", ".tmp-3", "MKDIRS"),
-                              request("PUT", "x", rename + ".tmp-3/removed"),
-                              request("DELETE", ".tmp-3", "DELETE&recursive=true")});
+    for (auto const& r : namenode.requests()) {
+        auto const target = r.find('/');
+        sent.push_back(r.substr(target, r.find(" HTTP/") - target));
+    }
+    CHECK(sent == expected);
 }

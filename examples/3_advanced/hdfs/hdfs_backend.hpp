@@ -35,7 +35,11 @@ public:
     std::string held(std::uint64_t n) const { return directory + "/held-" + std::to_string(n); }
     std::string path() const { return held(owner); }
     std::string path(std::string const& name) const { return path() + '/' + name; }
-    std::string new_temporary() { return path(temporary + std::to_string(++temporaries)); }
+    /// Differs from the leftovers of earlier owners.
+    std::string new_temporary()
+    {
+        return path(temporary + std::to_string(owner) + '-' + std::to_string(++temporaries));
+    }
 
     struct place {
         std::uint64_t number = 0;
@@ -77,29 +81,38 @@ public:
         }
         owner = mine;
         for (auto const& f : server.list(path(), ec)) // Left by abandoned uploads and removals.
-            if (f.name.starts_with(temporary))
-                server.ask(verb::delete_, path(f.name), "op=DELETE&recursive=true", ec);
+            if (error_code ignored; f.name.starts_with(temporary))
+                server.ask(verb::delete_, path(f.name), "op=DELETE&recursive=true", ignored);
     }
 
-    /// A backup writes a removed name again, and a late DELETE would hit the new file. So the file
+    /// A removed name may be written again, and a late DELETE would hit the new file. So the file
     /// moves into a directory, which is then deleted. A late RENAME has no destination, and fails.
     void remove(std::string const& name, error_code& ec)
     {
-        delete_trash(ec);
+        finish_removal(ec);
         if (!ec)
-            trash = server.make_directory([this] { return new_temporary(); }, ec);
+            make_trash(ec);
+        if (ec)
+            return;
+        removing = name;
+        server.move(path(name), trash + "/removed", ec);
         if (!ec)
-            server.move(path(name), trash + "/removed", ec);
-        if (!ec)
-            delete_trash(ec);
+            finish_removal(ec);
     }
-    void delete_trash(error_code& ec)
+    void finish_removal(error_code& ec)
     {
         ec = {};
-        if (!trash.empty())
-            server.ask(verb::delete_, trash, "op=DELETE&recursive=true", ec);
+        if (removing.empty())
+            return;
+        server.ask(verb::delete_, trash, "op=DELETE&recursive=true", ec);
         if (!ec)
-            trash.clear();
+            removing = trash = "";
+    }
+    void make_trash(error_code& ec)
+    {
+        ec = {};
+        if (trash.empty())
+            trash = server.make_directory([this] { return new_temporary(); }, ec);
     }
 
     hdfs::server server;
@@ -107,7 +120,8 @@ public:
     bool take_over;
     std::uint64_t owner = 0; ///< 0: not taken yet.
     std::uint64_t temporaries = 0;
-    std::string trash; ///< The directory of an unfinished removal, or empty.
+    std::string trash;    ///< The directory for the next removal, or empty.
+    std::string removing; ///< The name whose removal is unfinished, or empty.
 };
 
 /** Keeps snapshots in a directory of HDFS; models perdure::snapshot_backend.
@@ -157,8 +171,8 @@ public:
                 if (ec && to_->server.length(pieces_[0], unknown) == static_cast<long>(sent_))
                     ec = {}; // An attempt took effect, and its answer was lost.
             }
-            if (!ec)
-                to_->delete_trash(ec); // A failed removal of this name may still arrive.
+            if (!ec && to_->removing == name_)
+                to_->finish_removal(ec); // Its RENAME may still arrive.
             if (!ec && to_->server.length(to_->path(name_) + aside, ec) >= 0)
                 ec = make_error_code(boost::system::errc::file_exists);
             else if (!ec)
@@ -238,7 +252,7 @@ public:
 
     upload create(std::string const& name, error_code& ec)
     {
-        ec = {};
+        state_->make_trash(ec); // Before uploads use up the quota of names.
         return {state_.get(), name};
     }
 

@@ -132,8 +132,8 @@ public:
         return path;
     }
 
-    /// Returns the name that the directory got. Each attempt has its own, so a late one cannot bring
-    /// back a deleted directory.
+    /// Returns the name that the directory got, or none after an error. Each attempt has its own,
+    /// so a late one cannot bring back a deleted directory.
     template <class Name>
     std::string make_directory(Name new_name, error_code& ec)
     {
@@ -143,7 +143,7 @@ public:
             json::value said;
             return status_is_final(call(verb::put, url(path, "op=MKDIRS"), {}, said, ec), said, ec);
         });
-        return path;
+        return ec ? "" : path;
     }
 
     /// False if there is no source, or the target exists.
