@@ -31,8 +31,10 @@ test::reply exception(std::string const& status, std::string const& name)
 
 hdfs::server server_at(test::scripted_http_server const& s)
 {
-    return hdfs::server(
-        {.host = "127.0.0.1", .port = s.port(), .patience = std::chrono::minutes(5)});
+    return hdfs::server({.host = "127.0.0.1",
+                         .port = s.port(),
+                         .silence = std::chrono::minutes(5),
+                         .patience = std::chrono::minutes(5)});
 }
 
 } // namespace
@@ -137,13 +139,15 @@ TEST_CASE("webhdfs: no late request of a removal can hit a new file", "[snapshot
     expect("/held-2/.tmp-1-1", delete_all, refused);
     // An upload prepares the next removal, whose RENAME fails.
     expect("/held-2/.tmp-2-1", "MKDIRS", busy);
+    expect("/held-2/.tmp-2-1", "DELETE", done);
     expect("/held-2/.tmp-2-2", "MKDIRS", done);
     expect("/held-2/x", rename + "/.tmp-2-2/removed", refused);
     // Another name does not wait for that removal.
     expect("/held-2/.tmp-2-3", create, go_there);
     expect("/held-2/.tmp-2-3", "GETFILESTATUS", empty_file);
     expect("/held-2/y.corrupt", "GETFILESTATUS", refused);
-    // The same name does.
+    // Each upload tries to finish it, and one of the same name must.
+    expect("/held-2/.tmp-2-2", delete_all, refused);
     expect("/held-2/.tmp-2-4", create, go_there);
     expect("/held-2/.tmp-2-4", "GETFILESTATUS", empty_file);
     expect("/held-2/.tmp-2-2", delete_all, refused);

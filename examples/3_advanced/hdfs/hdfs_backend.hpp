@@ -252,7 +252,9 @@ public:
 
     upload create(std::string const& name, error_code& ec)
     {
-        state_->make_trash(ec); // Before uploads use up the quota of names.
+        error_code later;
+        state_->finish_removal(later); // Its file is not listed, but may fill the space quota.
+        state_->make_trash(ec);        // Before uploads use up the quota of names.
         return {state_.get(), name};
     }
 

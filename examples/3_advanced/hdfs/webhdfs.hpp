@@ -139,8 +139,13 @@ public:
     {
         std::string path;
         again(ec, [&] {
-            path = new_name();
             json::value said;
+            if (!path.empty()) // The last attempt may have taken the last name of a quota.
+                if (!status_is_final(call(verb::delete_, url(path, "op=DELETE"), {}, said, ec),
+                                     said, ec))
+                    return false;
+            path = new_name();
+            ec = {};
             return status_is_final(call(verb::put, url(path, "op=MKDIRS"), {}, said, ec), said, ec);
         });
         return ec ? "" : path;
