@@ -123,6 +123,10 @@ private:
         state().async_open(machine_.handler<perdure::durable_report>(
             "open",
             [this, of = generation()](error_code ec, perdure::durable_report const& report) {
+                // The manifest follows the log's repair, so only this report names the dropped tail.
+                was_warned_ |= ec && is_damaged_ &&
+                               report.log.outcome == perdure::recovery_outcome::torn_tail &&
+                               report.detail.starts_with("disk1/manifest: ");
                 if (!opened(of, ec, report.log, text(report)))
                     return;
                 note("  opened: ", report);
