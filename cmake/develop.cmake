@@ -155,9 +155,15 @@ endif()
 
 # Compiled once for all programs but those that are HEADER_ONLY.
 include(${CMAKE_CURRENT_LIST_DIR}/perdure-compiled.cmake)
-target_link_libraries(perdure_compiled PRIVATE perdure_develop)
-set_target_properties(perdure_compiled PROPERTIES POSITION_INDEPENDENT_CODE "${CMAKE_POSITION_INDEPENDENT_CODE}") # As the precompiled headers.
-perdure_use_common_headers(perdure_compiled)
+list(TRANSFORM perdure_engines PREPEND perdure_compiled_ OUTPUT_VARIABLE PERDURE_ENGINE_LIBRARIES)
+foreach(library IN LISTS PERDURE_ENGINE_LIBRARIES ITEMS perdure_compiled)
+  target_link_libraries(${library} PRIVATE perdure_develop)
+  # The precompiled headers have this setting, and must be built first.
+  set_target_properties(${library} PROPERTIES POSITION_INDEPENDENT_CODE "${CMAKE_POSITION_INDEPENDENT_CODE}" OPTIMIZE_DEPENDENCIES OFF)
+  perdure_use_common_headers(${library})
+endforeach()
+add_library(perdure_engines INTERFACE) # CMake takes much longer if each program names the libraries.
+target_link_libraries(perdure_engines INTERFACE ${PERDURE_ENGINE_LIBRARIES})
 
 # perdure_program(<name> SOURCES <files> PARTS <parts> [LINK <more targets>] [HEADER_ONLY|OPTIMISED])
 function(perdure_program name)
@@ -181,6 +187,6 @@ function(perdure_link name)
   set(engines ${arg_PARTS})
   list(FILTER engines INCLUDE REGEX "^(detector|retry|wal|snapshot|durable|replicated|standby|workflow|transaction)")
   if(engines AND NOT arg_HEADER_ONLY)
-    target_link_libraries(${name} PRIVATE perdure_compiled)
+    target_link_libraries(${name} PRIVATE perdure_engines)
   endif()
 endfunction()

@@ -19,6 +19,7 @@ compilers and libraries on Debian and Ubuntu. CONTRIBUTING.md describes the slow
   --label LABEL          only the tests with this label, slow or not; may be repeated
   --with LABEL           also the slow tests with this label
   --without LABEL        no tests with this label
+  --list                 only prints the names of the chosen tests
   --sanitizer address    AddressSanitizer and UndefinedBehaviorSanitizer; pure arithmetic only with --all
   --sanitizer thread     ThreadSanitizer, on the tests that use threads
   --compiler NAME        such as clang++-16. newest-gcc and newest-clang come with the newest Boost and Catch2, and need micromamba
@@ -38,6 +39,7 @@ while (( $# )); do
         --compiler) compiler=$2; shift ;;
         --label|--with|--without) choice+=("$1=$2"); shift ;;
         --filter) choice+=("--name=$2"); shift ;; # The same as a name.
+        --list) choice+=(--list) ;;
         --quick) ;; # The same as nothing.
         --all) all=ON choice+=(--all) ;;
         --) shift; choice+=("${@/#/--argument=}"); break ;;
@@ -64,7 +66,6 @@ case $compiler in
 esac
 install_needed
 
-say "configuring $build"
+say "configuring $build" >&2
 log=$(cmake --preset "$preset" -B "$build" "${options[@]}" ${compiler:+"-DCMAKE_CXX_COMPILER=$compiler"} 2>&1) || { echo "$log"; exit 3; }
-say "building and testing"
 exec python3 tests/support/run.py "$build" "${choice[@]}"

@@ -32,6 +32,13 @@
 #define PERDURE_BODIES 0
 #endif
 
+// The bodies of snapshots need Boost.Serialization, so another file may compile them.
+#if !defined(PERDURE_SEPARATE_COMPILATION) || defined(PERDURE_COMPILE_PART_SNAPSHOT)
+#define PERDURE_SNAPSHOT_BODIES 1
+#else
+#define PERDURE_SNAPSHOT_BODIES 0
+#endif
+
 namespace boost::asio {} // namespace boost::asio
 
 namespace perdure {

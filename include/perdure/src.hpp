@@ -5,8 +5,8 @@
 #define PERDURE_SRC_HPP
 
 // For one source file of a program that defines PERDURE_SEPARATE_COMPILATION: compiles the engines.
-// Several files can share the work: each defines one of PERDURE_COMPILE_STORAGE, _STATE, _GROUP, _WORKFLOW and _CALLS first.
-// Two files can share _STORAGE, as _LOG and _SNAPSHOT.
+// Several files can share the work: each defines one PERDURE_COMPILE_PART_<NAME> first, and a program
+// leaves out the parts that it does not use. docs/packages.md lists them.
 
 #if defined(PERDURE_CONFIG_HPP)
 #error "Include <perdure/src.hpp> before any other header of perdure, in a file of its own."
@@ -17,7 +17,12 @@
     "Define PERDURE_SEPARATE_COMPILATION for all source files of the program, or do not include <perdure/src.hpp>."
 #endif
 
-#if !defined(PERDURE_COMPILE_STORAGE) && !defined(PERDURE_COMPILE_LOG) &&                          \
+#if !defined(PERDURE_COMPILE_PART_WORLD) && !defined(PERDURE_COMPILE_PART_DETECTOR) &&             \
+    !defined(PERDURE_COMPILE_PART_RETRY) && !defined(PERDURE_COMPILE_PART_WAL) &&                  \
+    !defined(PERDURE_COMPILE_PART_SNAPSHOT) && !defined(PERDURE_COMPILE_PART_DURABLE) &&           \
+    !defined(PERDURE_COMPILE_PART_LINK) && !defined(PERDURE_COMPILE_PART_REPLICATED) &&            \
+    !defined(PERDURE_COMPILE_PART_STANDBY) && !defined(PERDURE_COMPILE_PART_WORKFLOW) &&           \
+    !defined(PERDURE_COMPILE_STORAGE) && !defined(PERDURE_COMPILE_LOG) &&                          \
     !defined(PERDURE_COMPILE_SNAPSHOT) && !defined(PERDURE_COMPILE_STATE) &&                       \
     !defined(PERDURE_COMPILE_GROUP) && !defined(PERDURE_COMPILE_WORKFLOW) &&                       \
     !defined(PERDURE_COMPILE_CALLS)
@@ -28,15 +33,36 @@
 #define PERDURE_COMPILE_CALLS
 #endif
 
-// This share also compiles the code that all engines need: the system's World, and the body of
-// every PERDURE_DECL function.
+// Released programs divide the work with these macros.
 #if defined(PERDURE_COMPILE_STORAGE) || defined(PERDURE_COMPILE_SNAPSHOT)
+#define PERDURE_COMPILE_PART_WORLD
+#define PERDURE_COMPILE_PART_SNAPSHOT
+#endif
+#if defined(PERDURE_COMPILE_STORAGE) || defined(PERDURE_COMPILE_LOG)
+#define PERDURE_COMPILE_PART_WAL
+#endif
+#if defined(PERDURE_COMPILE_STATE)
+#define PERDURE_COMPILE_PART_DURABLE
+#define PERDURE_COMPILE_PART_STANDBY
+#endif
+#if defined(PERDURE_COMPILE_GROUP)
+#define PERDURE_COMPILE_PART_LINK
+#define PERDURE_COMPILE_PART_REPLICATED
+#endif
+#if defined(PERDURE_COMPILE_WORKFLOW)
+#define PERDURE_COMPILE_PART_WORKFLOW
+#endif
+#if defined(PERDURE_COMPILE_CALLS)
+#define PERDURE_COMPILE_PART_DETECTOR
+#define PERDURE_COMPILE_PART_RETRY
+#endif
+
+// All engines need this part: the system's World, and the functions under PERDURE_BODIES.
+#if defined(PERDURE_COMPILE_PART_WORLD)
 #define PERDURE_SOURCE
 #include <perdure/detail/streaming_copy.hpp>
-#include <perdure/durable/report.hpp>
-#include <perdure/snapshot/codec.hpp>
-#include <perdure/snapshot/detail/make_snapshot_engine.hpp>
 #include <perdure/wal/format.hpp>
+#include <perdure/wal/recovery_report.hpp>
 #include <perdure/world/detail/call_target.hpp>
 #include <perdure/world/detail/make_system_world.hpp>
 
@@ -46,13 +72,24 @@ template any_world make_system_world<system_world>(asio::any_io_executor);
 template std::shared_ptr<streams_inside const>
     make_system_streams<system_world>(asio::any_io_executor);
 template any_world make_system_datagrams<system_world>(asio::any_io_executor);
+
+} // namespace perdure::detail
+#endif
+
+#if defined(PERDURE_COMPILE_PART_SNAPSHOT)
+#include <perdure/durable/report.hpp>
+#include <perdure/snapshot/codec.hpp>
+#include <perdure/snapshot/detail/make_snapshot_engine.hpp>
+
+namespace perdure::detail {
+
 template std::shared_ptr<snapshot_engine> make_snapshot_engine(any_world const&, std::string,
                                                                snapshot_options);
 
 } // namespace perdure::detail
 #endif
 
-#if defined(PERDURE_COMPILE_STORAGE) || defined(PERDURE_COMPILE_LOG)
+#if defined(PERDURE_COMPILE_PART_WAL)
 #include <perdure/wal/detail/make_log_engine.hpp>
 
 namespace perdure::detail {
@@ -64,15 +101,27 @@ template struct log_view<any_world>;
 } // namespace perdure::detail
 #endif
 
-#if defined(PERDURE_COMPILE_STATE)
+#if defined(PERDURE_COMPILE_PART_DURABLE)
 #include <perdure/durable/detail/make_durable_engine.hpp>
+
+namespace perdure::detail {
+
+template std::shared_ptr<state_engine>
+make_state_engine(any_world const&, durable_options, durable_codec, std::shared_ptr<command_log>,
+                  snapshot_factory, std::shared_ptr<snapshot_trials>,
+                  std::shared_ptr<database_driver>);
+template std::shared_ptr<state_engine> make_durable_engine(any_world const&, durable_options&,
+                                                           durable_types const&, durable_parts*);
+
+} // namespace perdure::detail
+#endif
+
+#if defined(PERDURE_COMPILE_PART_STANDBY)
 #include <perdure/standby/detail/backup_runner.hpp>
 #include <perdure/standby/detail/make_standby_engines.hpp>
 
 namespace perdure::detail {
 
-template std::shared_ptr<state_engine> make_durable_engine(any_world const&, durable_options&,
-                                                           durable_types const&, durable_parts*);
 template std::shared_ptr<primary_engine>
 make_primary_engine(any_world const&, std::shared_ptr<state_engine> const&, primary_options&);
 template std::shared_ptr<standby_engine> make_standby_engine(any_world const&, standby_options&,
@@ -88,17 +137,25 @@ template std::shared_ptr<backup_engine> make_backup_engine(any_world const&,
 } // namespace perdure::detail
 #endif
 
-#if defined(PERDURE_COMPILE_GROUP)
-#include <perdure/replicated/clients/detail/make_client_engine.hpp>
-#include <perdure/replicated/coordination/detail/coordination_driver.hpp>
-#include <perdure/replicated/group/detail/make_group_founding.hpp>
-#include <perdure/replicated/group/detail/make_replicated_engine.hpp>
+#if defined(PERDURE_COMPILE_PART_LINK)
 #include <perdure/replicated/link/detail/make_peer_engine.hpp>
 
 namespace perdure::detail {
 
 template std::shared_ptr<peer_engine> make_peer_engine(any_world, peer_link_options,
                                                        peer_listener&);
+
+} // namespace perdure::detail
+#endif
+
+#if defined(PERDURE_COMPILE_PART_REPLICATED)
+#include <perdure/replicated/clients/detail/make_client_engine.hpp>
+#include <perdure/replicated/coordination/detail/coordination_driver.hpp>
+#include <perdure/replicated/group/detail/make_group_founding.hpp>
+#include <perdure/replicated/group/detail/make_replicated_engine.hpp>
+
+namespace perdure::detail {
+
 template std::shared_ptr<peer_engine> make_link_share(any_world const&, replicated_options const&,
                                                       peer_listener&);
 template std::unique_ptr<durable_log> make_log_share(any_world const&, replicated_options const&,
@@ -121,7 +178,7 @@ template std::shared_ptr<group_founding> make_group_founding(any_world const&, r
 } // namespace perdure::detail
 #endif
 
-#if defined(PERDURE_COMPILE_WORKFLOW)
+#if defined(PERDURE_COMPILE_PART_WORKFLOW)
 #include <perdure/workflow/detail/make_group_workflow_engine.hpp>
 #include <perdure/workflow/detail/make_workflow_engine.hpp>
 
@@ -138,12 +195,11 @@ template std::shared_ptr<workflow_engine> make_group_workflow_engine(any_world c
 } // namespace perdure::detail
 #endif
 
-#if defined(PERDURE_COMPILE_CALLS)
+#if defined(PERDURE_COMPILE_PART_DETECTOR)
 #include <perdure/detector/detail/make_detector_engine.hpp>
 #include <perdure/detector/detail/make_roster_engine.hpp>
 #include <perdure/detector/detail/make_sender_engine.hpp>
 #include <perdure/detector/phi_accrual.hpp>
-#include <perdure/retry/detail/make_retry_engine.hpp>
 
 namespace perdure::detail {
 
@@ -153,9 +209,29 @@ template std::shared_ptr<detector_engine>
     make_detector_engine(any_world, heartbeat_listener_options, std::unique_ptr<any_monitor>);
 template std::shared_ptr<sender_engine> make_sender_engine(any_world, heartbeat_sender_options);
 template std::shared_ptr<roster_engine> make_roster_engine(any_world const&, roster_parts);
+
+} // namespace perdure::detail
+#endif
+
+#if defined(PERDURE_COMPILE_PART_RETRY)
+#include <perdure/retry/detail/make_retry_engine.hpp>
+#include <perdure/world/any_world.hpp>
+
+namespace perdure::detail {
+
 template std::shared_ptr<retry_engine> make_retry_engine(any_world, retry_options);
 
 } // namespace perdure::detail
+#endif
+
+// A released program may define one of these macros without those of the engines below it.
+#if defined(PERDURE_COMPILE_GROUP)
+#include <perdure/durable/detail/state_runner.hpp>
+#endif
+#if defined(PERDURE_COMPILE_WORKFLOW)
+#include <perdure/durable/detail/make_durable_engine.hpp>
+#include <perdure/replicated/group/detail/make_replicated_engine.hpp>
+#include <perdure/replicated/link/detail/make_peer_engine.hpp>
 #endif
 
 #endif

@@ -158,11 +158,15 @@ def main() -> int:
     parser.add_argument("--with", action="append", default=[], dest="also")
     parser.add_argument("--without", action="append", default=[])
     parser.add_argument("--all", action="store_true")
+    parser.add_argument("--list", action="store_true")
     parser.add_argument("--argument", action="append", default=[], help="for the program of one file")
     asked = parser.parse_args()
     build = asked.build.resolve()
     tests, targets = tests_of(build), targets_of(build)
 
+    if asked.list:
+        print(*(test.name for test in chosen(tests, asked)), sep="\n")
+        return 0
     if len(asked.name) == 1 and (program := program_of_file(asked.name[0], tests)) in targets:
         compile_targets(build, {program})
         return int(subprocess.run([build / program, *asked.argument]).returncode != 0)

@@ -35,7 +35,7 @@ struct durable_report {
 
 /// On one line, for people.
 PERDURE_DECL std::ostream& operator<<(std::ostream& out, durable_report const& r);
-#if PERDURE_BODIES
+#if PERDURE_SNAPSHOT_BODIES
 PERDURE_DECL std::ostream& operator<<(std::ostream& out, durable_report const& r)
 {
     if (r.loaded.id != 0)

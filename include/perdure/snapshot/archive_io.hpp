@@ -96,7 +96,7 @@ private:
     std::span<std::byte const> bytes_;
 };
 
-#if PERDURE_BODIES
+#if PERDURE_SNAPSHOT_BODIES
 PERDURE_DECL std::span<std::byte> memory_sink::exchange(std::size_t filled)
 {
     size_ += filled;

@@ -8,7 +8,7 @@
 #include <perdure/bytes/crc32c.hpp>
 #include <perdure/bytes/hash128.hpp>
 #include <perdure/error.hpp>
-#if PERDURE_BODIES
+#if PERDURE_SNAPSHOT_BODIES
 #include <perdure/bytes/hash.hpp>
 #endif
 
@@ -350,7 +350,7 @@ PERDURE_DECL std::vector<std::byte> encode_end(std::span<snapshot_chunk const> c
                                                std::span<std::byte const> header, std::uint64_t id,
                                                std::uint64_t index_offset, std::uint32_t partitions = 1,
                                                std::uint32_t flags = 0, std::span<std::byte const> tag = {});
-#if PERDURE_BODIES
+#if PERDURE_SNAPSHOT_BODIES
 PERDURE_DECL std::vector<std::byte> encode_end(std::span<snapshot_chunk const> chunks,
                                                std::span<std::byte const> header, std::uint64_t id,
                                                std::uint64_t index_offset, std::uint32_t partitions,
@@ -455,7 +455,7 @@ inline footer decode_footer(std::span<std::byte const, footer_size> bytes, std::
 PERDURE_DECL std::vector<snapshot_chunk> decode_index(std::span<std::byte const> header,
                                                       std::span<std::byte const> index, footer const& f,
                                                       error_code& ec, std::uint32_t flags = 0);
-#if PERDURE_BODIES
+#if PERDURE_SNAPSHOT_BODIES
 PERDURE_DECL std::vector<snapshot_chunk> decode_index(std::span<std::byte const> header,
                                                       std::span<std::byte const> index, footer const& f,
                                                       error_code& ec, std::uint32_t flags)

@@ -11,7 +11,7 @@
 #include <perdure/snapshot/detail/serializer_map.hpp>
 #include <perdure/snapshot/detail/std_types.hpp>
 #include <perdure/snapshot/own_bytes.hpp>
-#if PERDURE_BODIES
+#if PERDURE_SNAPSHOT_BODIES
 #include <perdure/snapshot/detail/loaded_objects.hpp>
 #endif
 
@@ -791,7 +791,7 @@ private:
     std::vector<std::pair<pointer_serializer const*, std::uint32_t>> classes_;
 };
 
-#if PERDURE_BODIES
+#if PERDURE_SNAPSHOT_BODIES
 PERDURE_DECL portable_iarchive::portable_iarchive(byte_source& source, archive_limits limits)
     : base(boost::archive::no_header), detail::archive_reader(source), limits_(limits)
 {

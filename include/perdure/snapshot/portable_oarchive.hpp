@@ -11,7 +11,7 @@
 #include <perdure/snapshot/detail/std_types.hpp>
 #include <perdure/snapshot/detail/versioned_class.hpp>
 #include <perdure/snapshot/own_bytes.hpp>
-#if PERDURE_BODIES
+#if PERDURE_SNAPSHOT_BODIES
 #include <perdure/snapshot/detail/saved_objects.hpp>
 #endif
 
@@ -622,7 +622,7 @@ private:
     std::shared_ptr<detail::saved_pointers> pointers_;
 };
 
-#if PERDURE_BODIES
+#if PERDURE_SNAPSHOT_BODIES
 PERDURE_DECL portable_oarchive::portable_oarchive(byte_sink& sink, archive_limits limits)
     : base(boost::archive::no_header), sink_(&sink), limits_(limits)
 {

@@ -71,8 +71,8 @@ std::shared_ptr<state_engine> make_durable_engine(World const& world, durable_op
     auto const snapshots = [parts, codec](durable_options const& o) {
         return parts->make_snapshots(state_directory(o.directory).snapshots(), o.snapshots, codec);
     };
-    std::shared_ptr<state_engine> state = new_shared<state_runner<World>>(
-        world, std::move(options), codec, log, snapshots, trials, database);
+    std::shared_ptr<state_engine> state =
+        make_state_engine(world, std::move(options), codec, log, snapshots, trials, database);
     *watcher = state;
     return state;
 }

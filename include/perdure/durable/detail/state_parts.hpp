@@ -35,12 +35,13 @@
 
 namespace perdure::detail {
 
+using snapshot_factory =
+    shared_function<std::unique_ptr<durable_snapshots>(durable_options const&)>;
+
 /// The objects that a state consists of. state_opening fills them, and state_runner runs them.
 /// `Types` is durable_types, so that merely including this header costs nothing.
 template <class Types>
 struct state_parts {
-    using snapshot_factory =
-        shared_function<std::unique_ptr<durable_snapshots>(durable_options const&)>;
 
     /// @param t  see try_snapshots
     state_parts(durable_options o, durable_codec c, std::shared_ptr<command_log> l,
@@ -224,6 +225,13 @@ struct state_parts {
     std::optional<std::uint32_t>
         own_versions; ///< sum_of_versions of this program, once it is needed.
 };
+
+/// Makes the engine of a state on any log. state_runner.hpp defines it.
+template <class World>
+std::shared_ptr<state_engine> make_state_engine(World const&, durable_options, durable_codec,
+                                                std::shared_ptr<command_log>, snapshot_factory,
+                                                std::shared_ptr<snapshot_trials>,
+                                                std::shared_ptr<database_driver>);
 
 } // namespace perdure::detail
 

@@ -61,8 +61,7 @@ class state_runner final : public state_engine,
 
 public:
     state_runner(World world, durable_options options, durable_codec codec,
-                 std::shared_ptr<command_log> log,
-                 state_parts<durable_types>::snapshot_factory make_snapshots,
+                 std::shared_ptr<command_log> log, snapshot_factory make_snapshots,
                  std::shared_ptr<snapshot_trials> trials, std::shared_ptr<database_driver> database)
         : state_runner::runner(std::move(world)),
           parts_(std::move(options), std::move(codec), std::move(log), std::move(make_snapshots),
@@ -801,6 +800,18 @@ private:
     waiter_queue<void(error_code, durable_report)> openers_{executor_};
     waiter_queue<void(error_code)> closers_{executor_};
 };
+
+template <class World>
+std::shared_ptr<state_engine>
+make_state_engine(World const& world, durable_options options, durable_codec codec,
+                  std::shared_ptr<command_log> log, snapshot_factory make_snapshots,
+                  std::shared_ptr<snapshot_trials> trials,
+                  std::shared_ptr<database_driver> database)
+{
+    return new_shared<state_runner<World>>(world, std::move(options), std::move(codec),
+                                           std::move(log), std::move(make_snapshots),
+                                           std::move(trials), std::move(database));
+}
 
 } // namespace perdure::detail
 

@@ -115,7 +115,7 @@ private:
     std::uint64_t rest_; // bytes behind end_
 };
 
-#if PERDURE_BODIES
+#if PERDURE_SNAPSHOT_BODIES
 PERDURE_DECL void archive_reader::get_bytes_slowly(std::byte* p, std::size_t n)
 {
     if (n > remaining())

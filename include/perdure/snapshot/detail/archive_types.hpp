@@ -44,7 +44,7 @@ inline std::size_t checked_size(std::uint64_t n)
 // For people: in which object an archive stopped, and at which byte.
 PERDURE_DECL std::string archive_place(std::type_info const* object, std::uint64_t position);
 
-#if PERDURE_BODIES
+#if PERDURE_SNAPSHOT_BODIES
 PERDURE_DECL void throw_archive_error(errc e, char const* what)
 {
     throw boost::system::system_error(make_error_code(e), what);
@@ -258,7 +258,7 @@ private:
     std::size_t size_ = 0;
 };
 
-#if PERDURE_BODIES
+#if PERDURE_SNAPSHOT_BODIES
 PERDURE_DECL std::uint32_t const* class_table::find_on(void const* key, std::type_info const& type)
 {
     for (std::size_t i = first_slot(key);; i = (i + 1) & (slots_.size() - 1)) {

@@ -177,7 +177,7 @@ std::shared_ptr<snapshot_engine> make_snapshot_engine(World const& world, std::s
         world, directory_backend(world.blocking_files(), std::move(directory)), std::move(options));
 }
 
-#if !PERDURE_BODIES // Snapshots in a directory were compiled elsewhere; those on other back ends are not.
+#if !PERDURE_SNAPSHOT_BODIES // Snapshots in a directory were compiled elsewhere; those on other back ends are not.
 extern template std::shared_ptr<snapshot_engine> make_snapshot_engine(any_world const&, std::string,
                                                                       snapshot_options);
 #endif

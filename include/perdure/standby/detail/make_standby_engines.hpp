@@ -4,9 +4,12 @@
 #ifndef PERDURE_STANDBY_DETAIL_MAKE_STANDBY_ENGINES_HPP
 #define PERDURE_STANDBY_DETAIL_MAKE_STANDBY_ENGINES_HPP
 
-#include <perdure/durable/detail/make_durable_engine.hpp>
 #include <perdure/standby/detail/primary_runner.hpp>
 #include <perdure/standby/detail/standby_runner.hpp>
+
+#if !defined(PERDURE_SEPARATE_COMPILATION)
+#include <perdure/durable/detail/make_durable_engine.hpp>
+#endif
 
 #include <memory>
 #include <utility>

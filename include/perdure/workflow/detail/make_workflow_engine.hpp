@@ -4,9 +4,12 @@
 #ifndef PERDURE_WORKFLOW_DETAIL_MAKE_WORKFLOW_ENGINE_HPP
 #define PERDURE_WORKFLOW_DETAIL_MAKE_WORKFLOW_ENGINE_HPP
 
-#include <perdure/durable/detail/make_durable_engine.hpp>
 #include <perdure/durable/detail/wait_for_space.hpp>
 #include <perdure/workflow/detail/workflow_driver.hpp>
+
+#if !defined(PERDURE_SEPARATE_COMPILATION)
+#include <perdure/durable/detail/make_durable_engine.hpp>
+#endif
 
 #include <memory>
 #include <utility>

@@ -10,7 +10,6 @@
 #include <perdure/detail/new_shared.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/group/detail/shared_link.hpp>
-#include <perdure/replicated/link/detail/make_peer_engine.hpp>
 #include <perdure/replicated/link/detail/peer_engine.hpp>
 #include <perdure/replicated/link/detail/shared_connections_state.hpp>
 #include <perdure/world/detail/explained.hpp>

@@ -7,13 +7,17 @@
 #include <perdure/detail/new_shared.hpp>
 #include <perdure/durable/detail/durable_image.hpp>
 #include <perdure/durable/detail/snapshot_trials.hpp>
-#include <perdure/durable/detail/state_runner.hpp>
+#include <perdure/durable/detail/state_parts.hpp>
 #include <perdure/durable/detail/wait_for_space.hpp>
 #include <perdure/durable/detail/watch_disk.hpp>
 #include <perdure/replicated/consensus/replica.hpp> // Released programs may count on it.
 #include <perdure/replicated/group/detail/group_log.hpp>
 #include <perdure/replicated/group/detail/named_state.hpp>
 #include <perdure/replicated/group/detail/replicated_engine.hpp>
+
+#if !defined(PERDURE_SEPARATE_COMPILATION)
+#include <perdure/durable/detail/state_runner.hpp>
+#endif
 
 #include <map>
 #include <memory>
@@ -39,7 +43,7 @@ replicated_engine make_replicated_engine(World const& world, replicated_options&
     auto const database = types.database ? types.database(world, storage, codec.types) : nullptr;
     auto const trials = try_snapshots(storage, codec, world.blocking_files());
     auto const member = new_shared<group_runner<World>>(world, options, codec, trials);
-    auto const state = new_shared<state_runner<World>>(
+    auto const state = make_state_engine(
         world, storage, codec, new_shared<group_log<World>>(member),
         [member](durable_options const&) { return member->make_snapshots(); }, trials, database);
     *watcher = state;

@@ -13,11 +13,14 @@
 #include <perdure/detail/new_shared.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/group/detail/group_message.hpp>
-#include <perdure/replicated/link/detail/make_peer_engine.hpp>
 #include <perdure/replicated/link/detail/peer_engine.hpp>
 #include <perdure/replicated/link/detail/process_heartbeats.hpp>
 #include <perdure/replicated/link/peer_link_options.hpp>
 #include <perdure/world/detail/alarm.hpp>
+
+#if !defined(PERDURE_SEPARATE_COMPILATION)
+#include <perdure/replicated/link/detail/make_peer_engine.hpp>
+#endif
 
 #include <boost/asio/error.hpp>
 
