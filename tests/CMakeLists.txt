@@ -6,7 +6,8 @@
 # because a file costs less to compile than the templates that it has in common with others.
 # ALONE keeps a file out of these programs. Use it if the file adds to another namespace, replaces a function, or needs its own flags.
 # Labels: core (no Asio), asio, sim, format, threads (runs under ThreadSanitizer), search (CI runs it with all its seeds, unless it is large),
-# address (CI runs it under AddressSanitizer, as it does the large files).
+# address (CI runs it under AddressSanitizer, as it does the large files),
+# extended (CI runs it, but a plain tests/run.sh does not; all files of test_groups and test_cores have this label).
 # support/run.py lists those that tests/run.sh leaves out. One is `large`, for files that take long to compile or that wait for sockets.
 find_package(Catch2 3 CONFIG QUIET)
 if(NOT Catch2_FOUND)
@@ -51,13 +52,14 @@ endfunction()
 # Ninja starts them in this order, so the slowest comes first.
 perdure_share_program(groups replicated standby transaction workflow evidence)
 perdure_share_program(storage wal snapshot durable headers)
+perdure_share_program(search search)
 perdure_share_program(loop world simulation detector retry metrics)
 perdure_share_program(availability availability)
 perdure_share_program(keys bytes core ring placement repair)
-perdure_share_program(search search)
+perdure_share_program(cores cores)
 perdure_share_program(programs programs)
 if(NOT PERDURE_SANITIZER STREQUAL "thread") # It runs few files, and fewer programs compile faster.
-  perdure_share_program(large_groups large_replicated large_standby large_transaction large_workflow large_evidence large_durable large_search)
+  perdure_share_program(large_groups large_replicated large_standby large_transaction large_workflow large_evidence large_durable)
   perdure_share_program(large_others large_wal large_snapshot large_world large_simulation large_detector large_availability large_ring)
 endif()
 
@@ -77,6 +79,8 @@ function(perdure_test source)
   perdure_program(${target} SOURCES ${source} PARTS ${arg_PARTS} LINK perdure_test_main ${arg_LINK})
   if("large" IN_LIST arg_LABELS AND NOT PERDURE_SANITIZER STREQUAL "thread")
     set(folder large_${folder})
+  elseif(name MATCHES "_core(_|$)") # Only these tests include private cores, so a change in one rebuilds a small program.
+    set(folder cores)
   endif()
   set(program ${perdure_program_of_${folder}})
   if(arg_ALONE OR NOT program)
@@ -85,6 +89,9 @@ function(perdure_test source)
     set_target_properties(${target} PROPERTIES EXCLUDE_FROM_ALL ON)
     set_property(TARGET ${program} APPEND PROPERTY PERDURE_TESTS ${CMAKE_CURRENT_SOURCE_DIR}/${source})
     perdure_link(${program} PARTS ${arg_PARTS} LINK ${arg_LINK})
+  endif()
+  if(program MATCHES "^test_(groups|cores)$")
+    list(APPEND arg_LABELS extended)
   endif()
   add_test(NAME ${name} COMMAND ${program} --file ${name}.cpp)
   set_tests_properties(${name} PROPERTIES LABELS "${arg_LABELS}")

@@ -7,10 +7,11 @@ source scripts/system.sh
 
 usage() {
     cat <<'USAGE'
-tests/run.sh: builds and runs the tests of every part, with fixed seeds and short searches. It needs no server, and installs missing
+tests/run.sh: builds and runs tests, with fixed seeds and short searches. It needs no server, and installs missing
 compilers and libraries on Debian and Ubuntu. CONTRIBUTING.md describes the slower checks.
 
-  tests/run.sh                             all parts
+  tests/run.sh                             the five components, durable states, the simulator, and each service's search
+  tests/run.sh --with extended             also the other tests of the services; every other choice includes these too
   tests/run.sh wal ring                    tests whose names have a word that begins so; these are regular expressions
   tests/run.sh wal/recovery                compiles and runs only that file
   tests/run.sh wal/recovery -- '*torn*'    the same, with arguments for Catch2
@@ -30,7 +31,7 @@ Exit status: 0 all passed, 1 a test failed or was skipped, 2 wrong usage, 3 some
 USAGE
 }
 
-sanitizer= compiler= all=OFF choice=()
+sanitizer= compiler= list= all=OFF choice=()
 while (( $# )); do
     case $1 in
         --sanitizer|--compiler|--label|--with|--without|--filter)
@@ -39,7 +40,7 @@ while (( $# )); do
         --compiler) compiler=$2; shift ;;
         --label|--with|--without) choice+=("$1=$2"); shift ;;
         --filter) choice+=("--name=$2"); shift ;; # The same as a name.
-        --list) choice+=(--list) ;;
+        --list) list=--list ;;
         --quick) ;; # The same as nothing.
         --all) all=ON choice+=(--all) ;;
         --) shift; choice+=("${@/#/--argument=}"); break ;;
@@ -50,6 +51,7 @@ while (( $# )); do
     shift
 done
 case $sanitizer in ''|address|thread) ;; *) echo "--sanitizer is '$sanitizer'; allowed are address and thread" >&2; exit 2 ;; esac
+if [[ -z $sanitizer$compiler${choice[*]} ]]; then choice=(--without=extended); fi
 
 refresh_package_lists
 need_test_tools
@@ -68,4 +70,4 @@ install_needed
 
 say "configuring $build" >&2
 log=$(cmake --preset "$preset" -B "$build" "${options[@]}" ${compiler:+"-DCMAKE_CXX_COMPILER=$compiler"} 2>&1) || { echo "$log"; exit 3; }
-exec python3 tests/support/run.py "$build" "${choice[@]}"
+exec python3 tests/support/run.py "$build" $list "${choice[@]}"

@@ -83,6 +83,7 @@ template any_world make_system_datagrams<system_world>(asio::any_io_executor);
 
 namespace perdure::detail {
 
+template class stored_snapshots<any_world, directory_backend<any_files>>;
 template std::shared_ptr<snapshot_engine> make_snapshot_engine(any_world const&, std::string,
                                                                snapshot_options);
 
@@ -95,6 +96,7 @@ template std::shared_ptr<snapshot_engine> make_snapshot_engine(any_world const&,
 namespace perdure::detail {
 
 template std::shared_ptr<log_engine> make_log_engine(any_world, wal_options);
+template class log_files<any_files>;
 template struct log_calls<any_world>;
 template struct log_view<any_world>;
 
@@ -122,6 +124,9 @@ template std::shared_ptr<state_engine> make_durable_engine(any_world const&, dur
 
 namespace perdure::detail {
 
+#if !defined(PERDURE_COMPILE_PART_WAL)
+extern template class log_files<any_files>;
+#endif
 template std::shared_ptr<primary_engine>
 make_primary_engine(any_world const&, std::shared_ptr<state_engine> const&, primary_options&);
 template std::shared_ptr<standby_engine> make_standby_engine(any_world const&, standby_options&,
@@ -156,6 +161,9 @@ template std::shared_ptr<peer_engine> make_peer_engine(any_world, peer_link_opti
 
 namespace perdure::detail {
 
+#if !defined(PERDURE_COMPILE_PART_SNAPSHOT)
+extern template class stored_snapshots<any_world, directory_backend<any_files>>;
+#endif
 template std::shared_ptr<peer_engine> make_link_share(any_world const&, replicated_options const&,
                                                       peer_listener&);
 template std::unique_ptr<durable_log> make_log_share(any_world const&, replicated_options const&,

@@ -3,8 +3,8 @@ if(NOT durable_sqlite IN_LIST PERDURE_OPTIONAL_PARTS OR NOT durable_rocksdb IN_L
   return()
 endif()
 
-perdure_test(sqlite.cpp PARTS durable_sqlite LABELS core)
-perdure_test(rocksdb.cpp PARTS durable_rocksdb LABELS core)
+perdure_test(sqlite.cpp PARTS durable_sqlite LABELS core extended)
+perdure_test(rocksdb.cpp PARTS durable_rocksdb LABELS core extended)
 perdure_test(operation.cpp PARTS replicated standby durable_sqlite durable_rocksdb wal_aes_gcm LABELS system)
 
 add_library(test_databases_ledger OBJECT ledger.cpp)

@@ -1,4 +1,4 @@
-perdure_test(call_search.cpp PARTS retry detector simulation LABELS sim long ALONE)
+perdure_test(call_search.cpp PARTS retry detector simulation LABELS sim long)
 perdure_test(cut_write_search.cpp PARTS wal simulation LABELS sim search large)
 perdure_test(conformance.cpp PARTS workflow simulation LABELS sim large)
 perdure_test(life_cycle.cpp PARTS standby transaction workflow simulation LABELS sim large)

@@ -49,12 +49,18 @@ if(PERDURE_CHECK_HEADERS AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   set_tests_properties(headers/alone PROPERTIES LABELS headers TIMEOUT 900 PROCESSORS 2)
 endif()
 
-# What including costs, in preprocessed lines, and of some headers in the memory of the front end; tests/headers/cost.py prints it.
-if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
+# An optimiser or another compiler would inline other functions, and so shift the shares that this test compares.
+if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_FLAGS_RELEASE MATCHES "-Og" AND CMAKE_BUILD_TYPE STREQUAL "Release"
+    AND NOT CMAKE_PREFIX_PATH AND NOT CMAKE_CROSSCOMPILING)
   find_package(Python3 REQUIRED COMPONENTS Interpreter)
-  add_test(NAME headers/cost COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/cost.py --check
-    --compiler ${CMAKE_CXX_COMPILER})
-  set_tests_properties(headers/cost PROPERTIES LABELS headers TIMEOUT 900 PROCESSORS 2)
+  set(libraries "")
+  foreach(engine IN LISTS perdure_engines)
+    get_target_property(links perdure_compiled_${engine} LINK_LIBRARIES)
+    list(JOIN links " " links)
+    list(APPEND libraries --library ${engine} $<TARGET_FILE:perdure_compiled_${engine}> ${links})
+  endforeach()
+  add_test(NAME headers/engines COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/engines.py --compiler ${CMAKE_CXX_COMPILER} ${libraries})
+  set_tests_properties(headers/engines PROPERTIES LABELS core)
 endif()
 
 # What a beginner forgets is said in words, before anything else.

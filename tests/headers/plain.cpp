@@ -1,7 +1,7 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-// What a program costs that uses Boost and nothing of ours: cost.py --programs compiles it beside ours. A coroutine waits for a
+// What a program costs that uses Boost and nothing of ours: benchmarks/build_time.py compiles it beside ours. A coroutine waits for a
 // timer and writes a Boost archive.
 
 #include <boost/archive/binary_iarchive.hpp>

@@ -1,6 +1,6 @@
-perdure_test(allocation.cpp PARTS ring LABELS core ALONE)
+perdure_test(allocation.cpp PARTS ring LABELS core extended ALONE)
 perdure_test(bounded_loads.cpp PARTS ring LABELS core)
-perdure_test(compatible.cpp PARTS ring_ketama LABELS core ALONE)
+perdure_test(compatible.cpp PARTS ring_ketama LABELS core extended ALONE)
 perdure_test(failover_ring.cpp PARTS ring LABELS core)
 perdure_test(golden.cpp PARTS ring LABELS core format)
 perdure_test(hash_ring.cpp PARTS ring LABELS core)

@@ -1,4 +1,4 @@
-perdure_test(portable_archive.cpp PARTS snapshot LABELS core format ALONE)
+perdure_test(portable_archive.cpp PARTS snapshot LABELS core format extended ALONE)
 perdure_test(pointers.cpp PARTS snapshot LABELS core format large ALONE)
 perdure_test(boost_types.cpp PARTS snapshot LABELS core format large ALONE)
 # GCC 16 warns in the constructors of Boost.MultiIndex's hashed index, also in a program without perdure.

@@ -1,10 +1,10 @@
 # Types that perdure gets from other libraries.
-perdure_test(own_bytes.cpp PARTS snapshot LABELS core format)
+perdure_test(own_bytes.cpp PARTS snapshot LABELS core extended format)
 
 add_library(test_types_model SHARED model.cpp)
 perdure_link(test_types_model PARTS snapshot HEADER_ONLY)
 set_target_properties(test_types_model PROPERTIES CXX_VISIBILITY_PRESET hidden VISIBILITY_INLINES_HIDDEN ON)
-perdure_test(hidden_library.cpp PARTS snapshot LINK test_types_model LABELS core)
+perdure_test(hidden_library.cpp PARTS snapshot LINK test_types_model LABELS core extended)
 
 find_package(nlohmann_json CONFIG QUIET)
 if(PERDURE_HAS_PROTOBUF AND nlohmann_json_FOUND)

@@ -8,3 +8,4 @@ add_test(NAME example/orders COMMAND python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/book
 add_test(NAME example/orders_protocols COMMAND python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/protocols.py $<TARGET_FILE:orders>)
 add_test(NAME example/orders_kubernetes COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/rolling_update.sh ${programs})
 set_tests_properties(example/orders example/orders_protocols example/orders_kubernetes PROPERTIES LABELS "example" TIMEOUT 600 COST 60)
+set_property(TEST example/orders example/orders_protocols APPEND PROPERTY LABELS orders) # CI runs these.
