@@ -17,6 +17,7 @@ function(perdure_engine_library name)
     set_target_properties(perdure_${name} PROPERTIES POSITION_INDEPENDENT_CODE ON)
   endif()
   set_target_properties(perdure_${name} PROPERTIES OPTIMIZE_DEPENDENCIES ON) # Otherwise Make builds one library after the other.
+  target_compile_features(perdure_${name} PUBLIC cxx_std_20) # Conan's targets do not ask for it.
   target_compile_definitions(perdure_${name} PUBLIC PERDURE_SEPARATE_COMPILATION)
 endfunction()
 

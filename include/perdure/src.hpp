@@ -83,6 +83,8 @@ template any_world make_system_datagrams<system_world>(asio::any_io_executor);
 
 namespace perdure::detail {
 
+template class chunked_save<store_state<any_world, directory_backend<any_files>>>;
+template class save_operation<store_state<any_world, directory_backend<any_files>>>;
 template class stored_snapshots<any_world, directory_backend<any_files>>;
 template std::shared_ptr<snapshot_engine> make_snapshot_engine(any_world const&, std::string,
                                                                snapshot_options);
@@ -92,6 +94,8 @@ template std::shared_ptr<snapshot_engine> make_snapshot_engine(any_world const&,
 
 #if defined(PERDURE_COMPILE_PART_WAL)
 #include <perdure/wal/detail/make_log_engine.hpp>
+
+template class perdure::log_recovery<perdure::detail::directory_source<perdure::any_files>>;
 
 namespace perdure::detail {
 
@@ -122,11 +126,13 @@ template std::shared_ptr<state_engine> make_durable_engine(any_world const&, dur
 #include <perdure/standby/detail/backup_runner.hpp>
 #include <perdure/standby/detail/make_standby_engines.hpp>
 
+#if !defined(PERDURE_COMPILE_PART_WAL) // A standby cuts and repairs closed logs.
+extern template class perdure::log_recovery<perdure::detail::directory_source<perdure::any_files>>;
+extern template class perdure::detail::log_files<perdure::any_files>;
+#endif
+
 namespace perdure::detail {
 
-#if !defined(PERDURE_COMPILE_PART_WAL)
-extern template class log_files<any_files>;
-#endif
 template std::shared_ptr<primary_engine>
 make_primary_engine(any_world const&, std::shared_ptr<state_engine> const&, primary_options&);
 template std::shared_ptr<standby_engine> make_standby_engine(any_world const&, standby_options&,
@@ -161,7 +167,9 @@ template std::shared_ptr<peer_engine> make_peer_engine(any_world, peer_link_opti
 
 namespace perdure::detail {
 
-#if !defined(PERDURE_COMPILE_PART_SNAPSHOT)
+#if !defined(PERDURE_COMPILE_PART_SNAPSHOT) // A member extends the snapshot engine.
+extern template class chunked_save<store_state<any_world, directory_backend<any_files>>>;
+extern template class save_operation<store_state<any_world, directory_backend<any_files>>>;
 extern template class stored_snapshots<any_world, directory_backend<any_files>>;
 #endif
 template std::shared_ptr<peer_engine> make_link_share(any_world const&, replicated_options const&,
