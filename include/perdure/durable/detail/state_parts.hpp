@@ -35,6 +35,8 @@
 
 namespace perdure::detail {
 
+class state_engine;
+
 using snapshot_factory =
     shared_function<std::unique_ptr<durable_snapshots>(durable_options const&)>;
 
