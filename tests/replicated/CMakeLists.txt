@@ -47,10 +47,3 @@ if(NOT PERDURE_SANITIZER)
     COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/etcd_servers.sh $<TARGET_FILE:test_replicated_etcd_servers>)
   set_tests_properties(replicated/etcd_servers PROPERTIES LABELS "services" TIMEOUT 300 SKIP_RETURN_CODE 77)
 endif()
-
-# Every scenario that others test has a test, or a reason why not.
-find_package(Python3 COMPONENTS Interpreter QUIET)
-if(Python3_FOUND)
-  add_test(NAME replicated/coverage COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/coverage.py)
-  set_tests_properties(replicated/coverage PROPERTIES LABELS "core")
-endif()

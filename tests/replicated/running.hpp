@@ -5,7 +5,7 @@
 #define PERDURE_TESTS_REPLICATED_RUNNING_HPP
 
 // Helpers for the tests replica_*.cpp, which try the known failures of replicated logs, case by
-// case. The letters and numbers in their names are those of coverage.py.
+// case. tests/evidence/README.md names their sources.
 
 #include "replicated/group.hpp"
 #include "support/catch.hpp"

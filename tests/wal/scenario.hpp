@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-// What the scenarios of other logs share. tests/wal/coverage.py says where each of them is.
+// What the scenarios of other logs share. tests/evidence/README.md names their sources.
 namespace scenario {
 
 using script = scripted_log<>;

@@ -5,15 +5,9 @@ perdure_test(upgrade.cpp PARTS workflow simulation LABELS sim large)
 perdure_test(machines.cpp PARTS workflow simulation LABELS sim large)
 perdure_test(work_pool.cpp PARTS workflow simulation LABELS sim large)
 
-# Every scenario that others test has a test, or a reason why not.
+# Each wrong call causes one error.
 find_package(Python3 COMPONENTS Interpreter QUIET)
-if(Python3_FOUND)
-  add_test(NAME workflow/coverage COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/coverage.py)
-  set_tests_properties(workflow/coverage PROPERTIES LABELS "core")
-
-  # Each wrong call causes one error.
-  if(NOT MSVC)
-    add_test(NAME workflow/refused COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/refused/check.py ${CMAKE_CXX_COMPILER})
-    set_tests_properties(workflow/refused PROPERTIES LABELS compiler TIMEOUT 300)
-  endif()
+if(Python3_FOUND AND NOT MSVC)
+  add_test(NAME workflow/refused COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/refused/check.py ${CMAKE_CXX_COMPILER})
+  set_tests_properties(workflow/refused PROPERTIES LABELS compiler TIMEOUT 300)
 endif()

@@ -15,7 +15,7 @@
 
 using namespace workflow_test;
 
-// Faults that other engines for workflows had; tests/workflow/coverage.py has the list.
+// Faults that other engines for workflows had; tests/evidence/README.md names the engines.
 namespace {
 
 int one()
