@@ -11,23 +11,28 @@ tests/fuzz.sh: builds the fuzzers with Clang, runs them, and keeps the inputs th
 
   tests/fuzz.sh [FUZZER...]            each until 10 minutes bring no new coverage and 10 000 000 inputs were run; hours
   tests/fuzz.sh --seconds 60 [...]     each for that long
+  tests/fuzz.sh --minutes 30 [...]     all together for about that long, without the builds
   tests/fuzz.sh --quick [...]          only the program with AddressSanitizer, unoptimised, for 10 s or --seconds; keeps no inputs
+  tests/fuzz.sh --minimise [...]       no search; only drops the inputs that add no edge, as every search does at its end
   tests/fuzz.sh --record [...]         add what was run to tests/fuzz/RESULTS.md
   tests/fuzz.sh --list                 the fuzzers; several may run side by side
 
 Each is two programs. One searches, with the checks of the standard library's bounds and of undefined behaviour; the other,
 with AddressSanitizer, then runs all that the first kept, and searches on for a tenth of the time. What is found is kept as
-build/fuzz/found/FUZZER-*; run it again by build/fuzz/tests/fuzz/fuzz_FUZZER_address FILE.
+build/fuzz/found/FUZZER-*; run it again by build/fuzz/tests/fuzz/fuzz_FUZZER_address FILE. To keep an input for good, put it into
+the corpus under a name that is no hash.
 Exit status: 0 nothing found, 1 something was found, 2 wrong usage.
 USAGE
 }
 
-seconds=0 record=0 quick=0 fuzzers=()
+seconds=0 minutes= record=0 quick=0 only_minimise=0 fuzzers=()
 mapfile -t all < <(sed -n 's/^perdure_fuzzer(\([a-z_0-9]*\).*/\1/p' tests/fuzz/CMakeLists.txt)
 while (( $# )); do
     case $1 in
         --seconds) seconds=${2:-}; shift 2 || { usage >&2; exit 2; } ;;
+        --minutes) [[ ${2:-} =~ ^[1-9][0-9]*$ ]] || { echo "--minutes needs a positive whole number" >&2; exit 2; }; minutes=$2; shift 2 ;;
         --quick) quick=1; shift ;;
+        --minimise) only_minimise=1; shift ;;
         --record) record=1; shift ;;
         --list) printf '%s\n' "${all[@]}"; exit 0 ;;
         --help|-h) usage; exit 0 ;;
@@ -37,7 +42,9 @@ while (( $# )); do
 done
 [[ $seconds =~ ^[0-9]+$ ]] || { echo "--seconds is '$seconds'; a number of seconds" >&2; exit 2; }
 if (( quick && ! seconds )); then seconds=10; fi
+for f in "${fuzzers[@]}"; do [[ " ${all[*]} " == *" $f "* ]] || { echo "tests/fuzz.sh: '$f' is no fuzzer; there are ${all[*]}" >&2; exit 2; }; done
 (( ${#fuzzers[@]} )) || fuzzers=("${all[@]}")
+if [[ -n $minutes ]]; then seconds=$(((60 * minutes - 1) / ${#fuzzers[@]} + 1)); fi
 
 refresh_package_lists
 need_build_tools
@@ -70,12 +77,29 @@ run() {
     cpu=$((cpu + $(awk '{print $16 + $17}' /proc/$$/stat) - begin))
 }
 
+# minimise <fuzzer>: keeps the named inputs, and as few others as reach the same edges. Counting how often an edge ran would keep
+# several times as many. An edge that depends on addresses can make the two printed counts differ slightly.
+minimise() {
+    local program=$build/tests/fuzz/fuzz_$1_edges merged=$build/merged/$1 before after
+    cmake --build "$build" --target "fuzz_$1_edges" | tail -1
+    rm -rf "$merged" && mkdir -p "$merged"
+    find "$kept" -regextype posix-extended -type f ! -regex '.*/[0-9a-f]{40}' -exec cp -t "$merged" {} +
+    edges() { "$program" -artifact_prefix="$found/$f-" "$@" >"$log" 2>&1 || { tail "$log" >&2; return 1; }; coverage; }
+    before=$(edges -runs=0 -shuffle=0 "$work" "$kept")
+    edges -set_cover_merge=1 -use_counters=0 "$merged" "$kept" "$work" >/dev/null
+    after=$(edges -runs=0 -shuffle=0 "$merged")
+    echo "$1: $(find "$kept" "$work" -type f | wc -l) inputs reach $before edges; $(find "$merged" -type f | wc -l) reach $after"
+    find "$kept" -type f -delete
+    cp "$merged"/* "$kept"
+}
+
 for f in "${fuzzers[@]}"; do
+    kept=tests/fuzz/corpus/$f work=$build/work/$f log=$build/$f.log
+    mkdir -p "$kept" "$work"
+    if (( only_minimise )); then minimise "$f"; continue; fi
     targets=("fuzz_${f}_address")
     (( quick )) || targets+=("fuzz_$f")
     cmake --build "$build" --target "${targets[@]}" | tail -1
-    kept=tests/fuzz/corpus/$f work=$build/work/$f log=$build/$f.log
-    mkdir -p "$kept" "$work"
     runs=0 address=0 cpu=0 before=-1 begin=$SECONDS
     while :; do
         slice=$((seconds ? seconds : 600))
@@ -96,13 +120,6 @@ for f in "${fuzzers[@]}"; do
         echo "| $(date -u +%F) | $f | $(sed 's/, coverage/ |&/; s/ |, coverage/ | coverage/' <<<"$line") | $(sed -n 's/^model name[^:]*: *//p' /proc/cpuinfo | head -1) |" \
             >>tests/fuzz/RESULTS.md
     fi
-    if (( quick )); then continue; fi
-    # The smallest set of inputs with the same coverage.
-    merged=$build/merged/$f
-    rm -rf "$merged" && mkdir -p "$merged"
-    if "$build/tests/fuzz/fuzz_$f" -set_cover_merge=1 -max_len=8192 "$merged" "$kept" "$work" >"$build/$f.merge.log" 2>&1; then
-        find "$kept" -type f -delete
-        cp "$merged"/* "$kept"
-    fi
+    (( quick )) || minimise "$f"
 done
 exit $status
