@@ -1,13 +1,27 @@
-# A fuzzer is one source file with LLVMFuzzerTestOneInput and a kept corpus of the same name. The ordinary build replays the corpus;
-# with PERDURE_BUILD_FUZZERS (Clang) the programs are libFuzzer's, two of each: fuzz_<name> searches, six times as many inputs a second;
-# fuzz_<name>_address, with AddressSanitizer, runs again whatever the first kept. tests/fuzz.sh runs both.
-#
-#   perdure_fuzzer(<name> PARTS <parts> [LINK <targets>])
+# A fuzzer is one source file with PERDURE_FUZZER and a kept corpus of the same name. The ordinary build replays the corpus;
+# with PERDURE_BUILD_FUZZERS (Clang) the programs are libFuzzer's, three of each: fuzz_<name> searches, six times as many inputs a second;
+# fuzz_<name>_address, with AddressSanitizer, runs again whatever the first kept. fuzz_<name>_edges minimises the corpus.
+# tests/fuzz.sh runs them.
+if(PERDURE_SANITIZER STREQUAL "thread")
+  return()
+endif()
+include_directories(${PROJECT_SOURCE_DIR}/tests)
+
+# One program replays all corpora. The fuzzers compile as one file, because they cost less to compile than the headers that they share.
+if(NOT PERDURE_BUILD_FUZZERS)
+  set(file ${CMAKE_CURRENT_BINARY_DIR}/fuzzers.cpp)
+  set(sources "$<TARGET_PROPERTY:fuzz_replay,PERDURE_FUZZERS>")
+  add_custom_command(OUTPUT ${file} VERBATIM
+    COMMAND ${CMAKE_COMMAND} -DOUTPUT=${file} "-DSOURCES=$<JOIN:${sources},$<COMMA>>" -P ${PROJECT_SOURCE_DIR}/tests/support/together.cmake
+    DEPENDS ../support/together.cmake "${sources}")
+  perdure_program(fuzz_replay SOURCES ${file} replay.cpp)
+  target_compile_definitions(fuzz_replay PRIVATE PERDURE_FUZZ_REPLAY)
+  target_compile_options(fuzz_replay PRIVATE $<$<CXX_COMPILER_ID:GNU>:-Wno-subobject-linkage>)
+endif()
+
+# perdure_fuzzer(<name> PARTS <parts> [LINK <targets>])
 function(perdure_fuzzer name)
   cmake_parse_arguments(arg "" "" "PARTS;LINK" ${ARGN})
-  if(PERDURE_SANITIZER STREQUAL "thread")
-    return()
-  endif()
   if(PERDURE_BUILD_FUZZERS)
     # Traps need no calls, and bounds of vectors and spans are checked by the library itself.
     # Header-only, so that all of what reads bytes is watched and guarded.
@@ -22,13 +36,16 @@ function(perdure_fuzzer name)
       -fsanitize=fuzzer,address,undefined -fno-sanitize-recover=all
       -fsanitize-address-use-after-return=never)
     target_link_options(fuzz_${name}_address PRIVATE -fsanitize=fuzzer,address,undefined)
-    target_include_directories(fuzz_${name}_address PRIVATE ${PROJECT_SOURCE_DIR}/tests)
+    # Without optimisation, every branch of the source is an edge, and inlining copies none.
+    perdure_program(fuzz_${name}_edges SOURCES ${name}.cpp PARTS ${arg_PARTS} LINK ${arg_LINK} HEADER_ONLY)
+    target_compile_options(fuzz_${name}_edges PRIVATE -O0 -fsanitize-coverage=inline-8bit-counters,pc-table)
+    target_link_options(fuzz_${name}_edges PRIVATE -fsanitize=fuzzer)
   else()
-    perdure_program(fuzz_${name} SOURCES ${name}.cpp replay.cpp PARTS ${arg_PARTS} LINK ${arg_LINK})
-    add_test(NAME fuzz/${name} COMMAND fuzz_${name} ${CMAKE_CURRENT_SOURCE_DIR}/corpus/${name})
+    set_property(TARGET fuzz_replay APPEND PROPERTY PERDURE_FUZZERS ${CMAKE_CURRENT_SOURCE_DIR}/${name}.cpp)
+    perdure_link(fuzz_replay PARTS ${arg_PARTS} LINK ${arg_LINK})
+    add_test(NAME fuzz/${name} COMMAND fuzz_replay ${name} ${CMAKE_CURRENT_SOURCE_DIR}/corpus/${name})
     set_tests_properties(fuzz/${name} PROPERTIES LABELS "fuzz;format" TIMEOUT 300)
   endif()
-  target_include_directories(fuzz_${name} PRIVATE ${PROJECT_SOURCE_DIR}/tests)
 endfunction()
 
 perdure_fuzzer(wal_frame PARTS wal snapshot)
@@ -51,4 +68,3 @@ perdure_fuzzer(repair_message PARTS repair)
 # Only to begin a corpus anew.
 perdure_program(fuzz_seeds SOURCES seeds.cpp PARTS snapshot wal placement replicated)
 set_target_properties(fuzz_seeds PROPERTIES EXCLUDE_FROM_ALL ON)
-target_include_directories(fuzz_seeds PRIVATE ${PROJECT_SOURCE_DIR}/tests)

@@ -65,7 +65,7 @@ void try_type(std::span<std::span<std::byte const> const> pieces)
 
 } // namespace
 
-extern "C" int LLVMFuzzerTestOneInput(std::uint8_t const* data, std::size_t size)
+PERDURE_FUZZER(std::uint8_t const* data, std::size_t size)
 {
     if (size < 1)
         return 0;

@@ -37,7 +37,7 @@ found records_of(std::span<std::byte const> part, error_code& ec)
 
 } // namespace
 
-extern "C" int LLVMFuzzerTestOneInput(std::uint8_t const* data, std::size_t size)
+PERDURE_FUZZER(std::uint8_t const* data, std::size_t size)
 {
     auto const in = fuzz::bytes(data, size);
     std::vector<std::byte> part(in.begin(), in.end());

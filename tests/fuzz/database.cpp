@@ -10,7 +10,7 @@
 #include <algorithm>
 #include <memory>
 
-extern "C" int LLVMFuzzerTestOneInput(std::uint8_t const* data, std::size_t size)
+PERDURE_FUZZER(std::uint8_t const* data, std::size_t size)
 {
     using namespace perdure;
     using namespace perdure::detail;

@@ -11,10 +11,23 @@
 #include <span>
 #include <string_view>
 
-/// The entry of a fuzzer: libFuzzer calls it, or replay.cpp with the kept corpus.
+/// Begins the entry of a fuzzer: libFuzzer calls it, or replay.cpp with the kept corpus.
+#ifdef PERDURE_FUZZ_REPLAY
+#define PERDURE_FUZZER(...)                                                                        \
+    int fuzz_one(__VA_ARGS__);                                                                     \
+    [[maybe_unused]] bool const is_registered = ::fuzz::add(__FILE__, fuzz_one);                   \
+    int fuzz_one(__VA_ARGS__)
+#else
 extern "C" int LLVMFuzzerTestOneInput(std::uint8_t const* data, std::size_t size);
+#define PERDURE_FUZZER(...) int LLVMFuzzerTestOneInput(__VA_ARGS__)
+#endif
 
 namespace fuzz {
+
+using entry = int (*)(std::uint8_t const* data, std::size_t size);
+
+/// Registers a fuzzer with replay.cpp, under the name of its source file.
+bool add(char const* source, entry fuzzer);
 
 /// Ends the program, so that the fuzzer keeps the input.
 inline void require(bool holds, char const* what)

@@ -63,7 +63,7 @@ auto or_error(Decode decode)
 
 } // namespace
 
-extern "C" int LLVMFuzzerTestOneInput(std::uint8_t const* data, std::size_t size)
+PERDURE_FUZZER(std::uint8_t const* data, std::size_t size)
 {
     namespace group = perdure::detail::group_message;
     if (size == 0)

@@ -80,7 +80,7 @@ struct node {
 
 } // namespace
 
-extern "C" int LLVMFuzzerTestOneInput(std::uint8_t const* data, std::size_t size)
+PERDURE_FUZZER(std::uint8_t const* data, std::size_t size)
 {
     node n;
     for (byte_reader in(fuzz::bytes(data, size)); in.remaining() >= 3;) {

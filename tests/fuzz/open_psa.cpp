@@ -8,7 +8,7 @@
 
 #include <stdexcept>
 
-extern "C" int LLVMFuzzerTestOneInput(std::uint8_t const* data, std::size_t size)
+PERDURE_FUZZER(std::uint8_t const* data, std::size_t size)
 {
     try {
         auto const model = perdure::availability::read_open_psa(fuzz::text(data, size));

@@ -95,7 +95,7 @@ void read_role(std::string const& text)
 
 } // namespace
 
-extern "C" int LLVMFuzzerTestOneInput(std::uint8_t const* data, std::size_t size)
+PERDURE_FUZZER(std::uint8_t const* data, std::size_t size)
 {
     if (size == 0)
         return 0;

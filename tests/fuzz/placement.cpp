@@ -36,7 +36,7 @@ std::uint32_t sections_in(std::vector<std::byte> const& b)
 
 } // namespace
 
-extern "C" int LLVMFuzzerTestOneInput(std::uint8_t const* data, std::size_t size)
+PERDURE_FUZZER(std::uint8_t const* data, std::size_t size)
 {
     if (size < 1)
         return 0;

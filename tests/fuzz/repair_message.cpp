@@ -38,7 +38,7 @@ struct small_copy final : repair_copy {
 
 } // namespace
 
-extern "C" int LLVMFuzzerTestOneInput(std::uint8_t const* data, std::size_t size)
+PERDURE_FUZZER(std::uint8_t const* data, std::size_t size)
 {
     auto const in = fuzz::bytes(data, size);
     error_code ec;

@@ -3,7 +3,7 @@
 
 // Runs a fuzzer's kept corpus without libFuzzer, and with each input a few simple changes of it:
 //
-//     <program> <directory of the corpus> [<changes of each input>]
+//     <program> <fuzzer> <directory of the corpus> [<changes of each input>]
 
 #include "fuzz/fuzz.hpp"
 
@@ -13,24 +13,42 @@
 #include <fstream>
 #include <iostream>
 #include <iterator>
+#include <map>
 #include <random>
 #include <string>
 #include <vector>
 
+namespace {
+
+std::map<std::string, fuzz::entry>& fuzzers()
+{
+    static std::map<std::string, fuzz::entry> by_name;
+    return by_name;
+}
+
+} // namespace
+
+bool fuzz::add(char const* source, entry fuzzer)
+{
+    return fuzzers().emplace(std::filesystem::path(source).stem().string(), fuzzer).second;
+}
+
 int main(int argc, char** argv)
 {
-    if (argc < 2) {
-        std::cerr << "usage: " << argv[0] << " <directory of the corpus> [<changes of each>]\n";
+    if (argc < 3 || !fuzzers().contains(argv[1])) {
+        std::cerr << "usage: " << argv[0]
+                  << " <fuzzer> <directory of the corpus> [<changes of each>]\n";
         return 2;
     }
-    auto const changes = argc > 2 ? std::stoul(argv[2]) : 20ul;
+    auto const fuzzer = fuzzers().at(argv[1]);
+    auto const changes = argc > 3 ? std::stoul(argv[3]) : 20ul;
     std::vector<std::filesystem::path> files;
-    for (auto const& entry : std::filesystem::directory_iterator(argv[1]))
+    for (auto const& entry : std::filesystem::directory_iterator(argv[2]))
         if (entry.is_regular_file())
             files.push_back(entry.path());
     std::sort(files.begin(), files.end());
     if (files.empty()) {
-        std::cerr << "the corpus in " << argv[1] << " is empty\n";
+        std::cerr << "the corpus in " << argv[2] << " is empty\n";
         return 1;
     }
     auto const begin = std::chrono::steady_clock::now();
@@ -62,8 +80,7 @@ int main(int argc, char** argv)
             // If it ends the program, this is what to look at.
             if (i == 0)
                 std::cout << path.filename().string() << '\n';
-            LLVMFuzzerTestOneInput(reinterpret_cast<std::uint8_t const*>(input.data()),
-                                   input.size());
+            fuzzer(reinterpret_cast<std::uint8_t const*>(input.data()), input.size());
             ++runs;
         }
     }

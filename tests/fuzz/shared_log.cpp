@@ -36,7 +36,7 @@ void check_binding(std::span<std::byte const> in)
 
 } // namespace
 
-extern "C" int LLVMFuzzerTestOneInput(std::uint8_t const* data, std::size_t size)
+PERDURE_FUZZER(std::uint8_t const* data, std::size_t size)
 {
     check_binding(fuzz::bytes(data, size));
 

@@ -20,7 +20,7 @@
 
 using namespace perdure;
 
-extern "C" int LLVMFuzzerTestOneInput(std::uint8_t const* data, std::size_t size)
+PERDURE_FUZZER(std::uint8_t const* data, std::size_t size)
 {
     if (size < 1)
         return 0;

@@ -34,7 +34,7 @@ void check(std::span<std::byte const> in)
 
 } // namespace
 
-extern "C" int LLVMFuzzerTestOneInput(std::uint8_t const* data, std::size_t size)
+PERDURE_FUZZER(std::uint8_t const* data, std::size_t size)
 {
     if (size == 0)
         return 0;

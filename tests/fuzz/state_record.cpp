@@ -62,7 +62,7 @@ void check_lock_file(std::span<std::byte const> in)
 
 } // namespace
 
-extern "C" int LLVMFuzzerTestOneInput(std::uint8_t const* data, std::size_t size)
+PERDURE_FUZZER(std::uint8_t const* data, std::size_t size)
 {
     auto const in = fuzz::bytes(data, size);
     perdure::detail::record_decoder fast;

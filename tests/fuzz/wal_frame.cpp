@@ -101,7 +101,7 @@ std::string search(wal_format::segment_header const& header, std::span<std::byte
 
 } // namespace
 
-extern "C" int LLVMFuzzerTestOneInput(std::uint8_t const* data, std::size_t size)
+PERDURE_FUZZER(std::uint8_t const* data, std::size_t size)
 {
     if (size < 1 + wal_format::header_bytes)
         return 0;

@@ -39,7 +39,7 @@ void put_segment(memory_files::disk& disk, std::uint64_t sequence, std::span<std
 
 } // namespace
 
-extern "C" int LLVMFuzzerTestOneInput(std::uint8_t const* data, std::size_t size)
+PERDURE_FUZZER(std::uint8_t const* data, std::size_t size)
 {
     if (size < 5 || size > 16384)
         return 0;
