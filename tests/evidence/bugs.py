@@ -207,15 +207,19 @@ def search_anew(bugs: list[Bug], given: argparse.Namespace) -> int:
     searches = {name: given.search or search for name, search in expected.items()}
     build(set(searches.values()), given.jobs)
     count = 0
-    for bug in bugs:
-        found = finding(bug, searches[bug.name], range(given.seed, sys.maxsize), given.seconds)
+    began = processor_seconds()
+    for done, bug in enumerate(bugs):
+        # A bug that is found early leaves its time to the others.
+        seconds = given.seconds if given.minutes is None else (60 * given.minutes - (processor_seconds() - began)) / (len(bugs) - done)
+        found = finding(bug, searches[bug.name], range(given.seed, sys.maxsize), seconds)
         show(bug, found)
         count += found is not None
         if given.record and found:
             when = known[bug.name][0] if bug.name in known else "own" if bug in OWN else "later"
             known[bug.name] = (when, found)
             record(known)
-    print(f"{count} of {len(bugs)} planted bugs found within {given.seconds:g} s of processor time each")
+    limit = f"{given.seconds:g} s of processor time each" if given.minutes is None else f"{given.minutes:g} minutes of processor time"
+    print(f"{count} of {len(bugs)} planted bugs found within {limit}")
     return 1 if unplanted_failures else 0
 
 
@@ -227,6 +231,7 @@ def main() -> int:
     parser.add_argument("bugs", nargs="*", help="names of bugs, or 'famous', or 'own'; all without")
     parser.add_argument("--seed", type=int, default=1, help="search: the first seed (1)")
     parser.add_argument("--seconds", type=float, default=60, help="search: processor time for each bug (60)")
+    parser.add_argument("--minutes", type=float, help="search: processor time for all bugs together, instead of --seconds")
     parser.add_argument("--search", choices=SEARCHES, help="search: this search for all bugs")
     parser.add_argument("--record", action="store_true", help="search: write the seeds to famous.tsv and own.tsv")
     parser.add_argument("--jobs", type=int, default=len(os.sched_getaffinity(0)), help="compilers at a time")
