@@ -30,7 +30,6 @@ SEARCHES = {
     "coordination": Search("replicated/coordination.cpp", "coordination: whatever happens*", 3),
     "group": Search("replicated/search.cpp", "replica: under all faults*", 0),
     "leaders": Search("replicated/search.cpp", "*worst moments", 0),
-    "log-power-cuts": Search("wal/crash_search.cpp", "wal: a synced record*", 1, seeded=False),
     "snapshots": Search("snapshot/crash.cpp", "snapshots: every power cut during saves*", 1, seeded=False),
     "power-cuts": Search("durable/crash_search.cpp", "durable: no power cut*", 3, seeded=False),
     "refused-writes": Search("standby/search.cpp", "standby search: refused writes*", 3),

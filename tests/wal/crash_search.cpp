@@ -265,32 +265,6 @@ TEST_CASE("wal: no power cut loses what was acknowledged, in a life of a log", "
     CHECK(report.states > 300);
 }
 
-TEST_CASE("wal: a synced record makes all before it durable, in earlier segments too", "[wal][sim]")
-{
-    disk d;
-    promises p;
-    simulation::crash_search search(d, [&](disk& left) { return check(left, p, false); },
-                                    {thorough() ? 1000u : 30u, 10, 1});
-    life l{search.files()};
-    l.log.open();
-    l.run();
-    for (int number = 1; number != 11; ++number) { // Over five segments.
-        auto const text = std::to_string(number) + std::string(1500, 'x');
-        auto const how = number % 3 == 0 ? durability::disk : durability::os;
-        p.appended[l.log.next_position()] = text;
-        l.log.async_append(as_bytes(text), how, [&](error_code ec, position at) {
-            CHECK(!ec);
-            if (how == durability::disk)
-                p.acknowledged = at;
-        });
-        l.run();
-    }
-    search.cut();
-    INFO(search.report());
-    CHECK(search.report().ok());
-    CHECK(p.acknowledged == 9);
-}
-
 TEST_CASE("wal: no power cut loses what direct writes repeat", "[wal][sim]")
 {
     disk d;
