@@ -76,11 +76,21 @@ install_servers() {
     install_needed
 }
 
+# As tests/run.sh --list, without the seconds that it takes to configure again.
+list_tests() {
+    local choice=()
+    while (( $# )); do
+        case $1 in --all) choice+=("$1") ;; --*) choice+=("$1=$2"); shift ;; *) choice+=("--name=$1") ;; esac
+        shift
+    done
+    python3 tests/support/run.py build/dev --list "${choice[@]}"
+}
+
 # The test of gRPC does not count: it exists only once its script has installed gRPC.
 count_tests() {
     local all chosen
     all=$(tests/run.sh --list --all '^(?!.*/grpc$)') || return 1
-    chosen=$(checks | sed -n '/--sanitizer/d; s|.*tests/run.sh |tests/run.sh --list |p' | bash -e) || return 1
+    chosen=$(checks | sed -n '/--sanitizer/d; s|.*tests/run.sh ||p' | while read -r choice; do eval "list_tests $choice" || exit; done) || return 1
     diff <(sort <<<"$all") <(sort <<<"$chosen") || { echo "tests after < are in no row, and those after > are in several"; return 1; }
     echo "$(wc -l <<<"$all") tests, each in one row"
 }

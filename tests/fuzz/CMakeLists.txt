@@ -15,6 +15,8 @@ if(NOT PERDURE_BUILD_FUZZERS)
     COMMAND ${CMAKE_COMMAND} -DOUTPUT=${file} "-DSOURCES=$<JOIN:${sources},$<COMMA>>" -P ${PROJECT_SOURCE_DIR}/tests/support/together.cmake
     DEPENDS ../support/together.cmake "${sources}")
   perdure_program(fuzz_replay SOURCES ${file} replay.cpp)
+  add_custom_target(fuzz_replay_source DEPENDS ${file}) # Otherwise the command waits for the engines.
+  add_dependencies(fuzz_replay fuzz_replay_source)
   target_compile_definitions(fuzz_replay PRIVATE PERDURE_FUZZ_REPLAY)
   target_compile_options(fuzz_replay PRIVATE $<$<CXX_COMPILER_ID:GNU>:-Wno-subobject-linkage>)
 endif()
