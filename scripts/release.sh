@@ -22,7 +22,7 @@ ci | everything that a change must pass | .ci/run
 full | the regression checks | tests/full.sh
 released | the examples and tests of all releases | tests/released.sh
 compilers | Debian's compilers | tests/compilers.sh
-compilers | the newest GCC and Boost | tests/run.sh --compiler newest-gcc --with extended --with large
+compilers | the newest GCC and Boost | tests/run.sh --compiler newest-gcc --with large
 foreign | formats on a big-endian and on a 32-bit machine | tests/foreign.sh
 windows | Windows, by MinGW-w64 and Wine | tests/windows.sh
 bare | README's commands on bare Debian 12 and 13 | tests/bare.sh

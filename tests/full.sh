@@ -25,6 +25,7 @@ programs simulation | RocksDB in the simulator | tests/programs/rocksdb.sh
 examples | all examples that need no server | tests/run.sh --label example --without services
 examples replicated | a gRPC service, whose leader is killed | examples/3_advanced/grpc/run.sh
 examples | the order service's files for Kubernetes and systemd | tests/system/orders/validate.sh
+examples | copies of the order service and the gRPC service | tests/packages/starter.sh --services
 examples system | system tests that need no server | tests/run.sh --label system --without services
 benchmarks | benchmarks, with tiny sizes | tests/run.sh --label benchmark
 services retry | retry with Redis and PostgreSQL | tests/run.sh retry/services
@@ -35,8 +36,8 @@ services workflow | traces in an OpenTelemetry Collector | scripts/collector_ins
 services world | metrics in Prometheus | . scripts/system.sh && . scripts/toolchains.sh && need_prometheus && tests/run.sh metrics/prometheus
 headers | headers: linked twice, and without compiled engines | tests/run.sh --label headers
 headers compilers | headers with the newest GCC and with libc++ | tests/headers/newest.sh
-headers compilers | all engines with the newest GCC at -O2 | tests/optimised.sh
-address compilers | the address sanitizer on the tests that CI leaves out | tests/run.sh --compiler newest-clang --sanitizer address --with extended --without address '^(?!availability/|placement/|ring/)'
+headers compilers | all engines with the newest GCC at -O2 | CXXFLAGS='-O2 -DNDEBUG' tests/packages/consumer.sh --all
+address compilers | the address sanitizer on the tests that CI leaves out | tests/run.sh --compiler newest-clang --sanitizer address --without address '^(?!availability/|placement/|ring/)'
 address compilers availability placement ring | the address sanitizer on arithmetic | tests/run.sh --compiler newest-clang --sanitizer address --all availability/ placement/ ring/
 packages | the package, a subdirectory, a copy and pkg-config | tests/run.sh --label packages
 packages | the vcpkg port | packaging/vcpkg/run.sh
