@@ -88,9 +88,16 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_FLAGS_RELEASE MATCHES "-Og
 endif()
 
 # What most programs include of other libraries is parsed once. A file that forgets to include some of it compiles here all the same,
-# but not with Clang, which does without. GCC takes the level of optimisation from the precompiled header and ignores -O1 on
+# but not with Clang, unless a sanitizer is on. GCC takes the level of optimisation from the precompiled header and ignores -O1 on
 # the command line, so optimised programs use another one.
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND NOT PERDURE_SANITIZER)
+  set(precompiled_suffix gch)
+elseif(CMAKE_CXX_COMPILER_ID STREQUAL "Clang" AND PERDURE_SANITIZER)
+  set(precompiled_suffix pch)
+  # CMake would add the absolute path of the text, and ccache would then miss in every other checkout.
+  set(CMAKE_CXX_COMPILE_OPTIONS_USE_PCH -Xclang -include-pch -Xclang <PCH_FILE>)
+endif()
+if(precompiled_suffix)
   file(GENERATE OUTPUT ${CMAKE_CURRENT_BINARY_DIR}/common_headers.cpp CONTENT "")
   # These programs also share one compilation of Asio's own functions. Benchmarks that are built for measuring do not.
   add_library(perdure_common_code INTERFACE)
@@ -104,7 +111,7 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND NOT PERDURE_SANITIZER)
   endif()
   foreach(headers IN ITEMS perdure_common_headers perdure_common_headers_optimised)
     add_library(${headers} OBJECT ${CMAKE_CURRENT_BINARY_DIR}/common_headers.cpp)
-    target_link_libraries(${headers} PRIVATE perdure_develop perdure_common_code Boost::headers)
+    target_link_libraries(${headers} PRIVATE perdure_develop perdure_common_code Boost::headers Threads::Threads)
     target_precompile_headers(${headers} PRIVATE
       <algorithm> <array> <atomic> <charconv> <chrono> <deque> <filesystem> <fstream> <functional> <iostream> <map> <memory> <optional>
       <random> <set> <span> <sstream> <string> <thread> <unordered_map> <variant> <vector>
@@ -114,12 +121,16 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND NOT PERDURE_SANITIZER)
       <boost/asio/use_awaitable.hpp> <boost/asio/write.hpp>)
     # That file is the preprocessed text, so it changes with the headers.
     set(header ${CMAKE_CURRENT_BINARY_DIR}/CMakeFiles/${headers}.dir/cmake_pch.hxx)
+    set(sum ${header}.${precompiled_suffix}.sum)
+    if(precompiled_suffix STREQUAL "pch") # Clang's file names the checkout, so it must not come from the cache.
+      set_target_properties(${headers} PROPERTIES CXX_COMPILER_LAUNCHER "")
+    endif()
     separate_arguments(flags NATIVE_COMMAND "${CMAKE_CXX_FLAGS}")
-    add_custom_command(OUTPUT ${header}.gch.sum DEPENDS ${header} DEPFILE ${header}.gch.sum.d VERBATIM COMMAND_EXPAND_LISTS
+    add_custom_command(OUTPUT ${sum} DEPENDS ${header} DEPFILE ${sum}.d VERBATIM COMMAND_EXPAND_LISTS
       COMMAND ${CMAKE_CXX_COMPILER} ${flags} "-D$<JOIN:$<TARGET_PROPERTY:${headers},COMPILE_DEFINITIONS>,;-D>"
         "-I$<JOIN:$<TARGET_PROPERTY:${headers},INCLUDE_DIRECTORIES>,;-I>" -std=c++20 -w -E -P -dD
-        -x c++ ${header} -o ${header}.gch.sum -MD -MF ${header}.gch.sum.d -MT ${header}.gch.sum)
-    target_sources(${headers} PRIVATE ${header}.gch.sum)
+        -x c++ ${header} -o ${sum} -MD -MF ${sum}.d -MT ${sum})
+    target_sources(${headers} PRIVATE ${sum})
   endforeach()
   target_compile_options(perdure_common_headers_optimised PRIVATE -O1)
 endif()

@@ -110,7 +110,7 @@ def build_seconds(steps: set[str]) -> Counter[str]:
     seconds: Counter[str] = Counter()
     for step in steps:
         begin, end, _, output, _ = step.split("\t")
-        if target := re.search(r"CMakeFiles/([^/]+)\.dir/.*\.(o|gch)$", output):
+        if target := re.search(r"CMakeFiles/([^/]+)\.dir/.*\.(o|gch|pch)$", output):
             seconds[target[1]] += (int(end) - int(begin)) // 1000
     return seconds
 
