@@ -461,6 +461,19 @@ TEST_CASE("backup: an object that keeps failing blocks no other work", "[standby
     CHECK(contents.removals().empty());
 }
 
+TEST_CASE("backup: without keep_for, only two snapshots and their records stay", "[standby][sim]")
+{
+    bool const keeps_history = GENERATE(false, true);
+    stepped s;
+    s.how.keep_for = keeps_history ? backup_options().keep_for : 0s;
+    REQUIRE_FALSE(s.open());
+    REQUIRE_FALSE(s.back_up());
+    s.work_with_snapshots(6);
+    CHECK(restore(s.stored).values == s.state->state().values);
+    CHECK((names(s.stored, ".snap").size() == 2) != keeps_history);
+    CHECK(restore(s.stored, {.last = 1}).error.failed() != keeps_history);
+}
+
 TEST_CASE("backup: snapshots, restarts and outages do not shorten the history", "[standby][sim]")
 {
     bool const is_tight = GENERATE(false, true);

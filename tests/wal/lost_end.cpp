@@ -204,6 +204,23 @@ TEST_CASE("lost end: the newest segment is missed, even if no other one names it
     CHECK(s.open());
 }
 
+TEST_CASE("lost end: a copy of an open log opens without its newer lock file")
+{
+    script s;
+    REQUIRE(s.open());
+    s.append("copied");
+    auto const copied = s.disk.contents(script::segment(1));
+    s.append("later");
+    s.idle();
+    s.end();
+    s.disk.put(script::segment(1), copied);
+    CHECK(!s.opened());
+    CHECK(s.error == errc::acknowledged_data_lost);
+    error_code ec;
+    s.disk.remove("log/wal-lock", {}, ec);
+    CHECK(s.opened() == script::records{{1, "copied"}});
+}
+
 TEST_CASE("lost end: an unreadable page before the end costs only its own records")
 {
     script s;

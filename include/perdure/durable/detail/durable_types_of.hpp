@@ -77,6 +77,9 @@ inline constexpr bool is_plain_command =
 template <class T>
 inline constexpr bool is_plain_command<std::vector<T>> = is_plain_command<T>;
 
+template <class State>
+concept applies_original_commands = requires { requires State::applies_original_commands; };
+
 template <class State, class Command, class Codec>
 class command_of : public any_command {
     using applied = apply_result<State, Command>;
@@ -198,7 +201,7 @@ private:
             return true;
         } else {
             std::optional<Command> trial;
-            auto& to = becomes_decoded ? command : trial;
+            auto& to = becomes_decoded && !applies_original_commands<State> ? command : trial;
             read(bytes, version, to);
             return to.has_value();
         }
