@@ -15,6 +15,8 @@ way round; has processes of both work together; and runs the released tests of t
 
   tests/released.sh                   everything that is not the same in the checkout: before a release; hours without a compiler cache
   tests/released.sh --quick           every format, the tutorials and the golden files, with Clang 16
+  tests/released.sh --quick --newest  the same for the newest release, and only the stored data of the others: CI runs this
+  tests/released.sh --store           first writes the stored data of each release that has none, and then reads all stored data
   tests/released.sh --filter wal      only what has a name that matches the regular expression; names are printed
 
 Exit status: 0 all of it works, 1 something does not, or a released commit is missing, 2 wrong usage, 3 something cannot be
@@ -26,6 +28,8 @@ options=()
 while (( $# )); do
     case $1 in
         --quick) options+=(--quick); need clang++-16 clang-16; shift ;;
+        --newest) options+=(--newest); shift ;;
+        --store) options+=(--store --quick --filter ^stored/); need clang++-16 clang-16; shift ;;
         --filter) options+=(--filter "${2:-}"); shift 2 || { usage >&2; exit 2; } ;;
         --help|-h) usage; exit 0 ;;
         *) echo "tests/released.sh: unknown argument '$1'" >&2; usage >&2; exit 2 ;;
@@ -33,11 +37,10 @@ while (( $# )); do
 done
 
 refresh_package_lists
-need_build_tools
+need_test_tools
 need git git
 need mold mold
-need python3 python3
-if ! compgen -G '/usr/include/catch2/catch*.hpp' >/dev/null; then perdure_packages+=(catch2); fi
+need xz xz-utils
 install_needed
 
 status=0

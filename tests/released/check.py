@@ -6,12 +6,14 @@
 Programs: the commit's examples and public tests, built by its own CMake files. A test is public if neither it nor a header
 beside it includes a detail/ header, or names a namespace detail or private members; single cases that do are left out. Those that
 are the same in the checkout are run by its own tests, and here only if --filter names them.
+Corrected: corrected.txt lists every test that is edited or left out.
 Includes: each public header still brings the headers of Asio that it brought in the commit.
 Tools: the commit's tests of its tools, run on today's tools, so that flags and output stay.
 Data: each program of tests/released/data, built against the commit's headers, writes; built against today's, it reads. The other
 way round too, for those who go back a version: formats stay as the released commit wrote them. Programs named *_members run as three
 processes of both builds, which work together, and rolling_upgrade.py changes the builds of a running group. A program whose line "Since"
 names a later release is left out.
+Stored: tests/data/released/VERSION/formats.tar.xz has what these programs wrote with the release alone. Today's build reads it.
 
 Every run builds in empty directories. Only the compiler cache carries work from one commit, and from one run, to the next.
 """
@@ -20,6 +22,7 @@ import argparse
 import concurrent.futures
 import contextlib
 import dataclasses
+import fcntl
 import os
 import pathlib
 import re
@@ -29,32 +32,29 @@ import sys
 import tempfile
 import time
 import xml.etree.ElementTree
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 
 import includes
 import rolling_upgrade
 
 root = pathlib.Path(__file__).resolve().parents[2]
 data_sources = root / "tests/released/data"
-quick = r"^includes$|^data/|^example/1_tutorial/|/golden$"
+corrected_list = root / "tests/released/corrected.txt"
+quick = r"^includes$|^corrected$|^data/|^stored/|^example/1_tutorial/|/golden$"
 compiler_bytes = 4 << 30  # of memory, for the data programs of one release
 Results = dict[str, str]  # of a program: what is wrong, or nothing
-# Cases that run with a small edit, by their names: a regular expression, and its replacement.
+# Cases of corrected.txt that run with a small edit, by their names: a regular expression, and its replacement.
 edits = {
-    # These cases count a backup's objects, so they get the option that keeps as little history as their release did.
     **dict.fromkeys(("backup: what lies before it is not given in its place",
                      "backup: damage fails a restore only if it needs the object",
                      "backup: a newer format fails a restore, unlike a damaged version",
                      "backup: damage does not make a restore read objects again",
                      "backup: a read error fails a restore or leaves its state the same"),
                     (r"\bmachine (\w+)\(.*\);", r"\g<0> \1.backup_.keep_for = 0s;")),
-    # A log whose segments are all gone tells the loss now. The other rows of the table stay.
     "the table of faults and results is that of the page":
         (r"CHECK\(page\.find", r'if (fault != "all segments gone" || page.find("losses, loss not told") == page.npos) \g<0>'),
-    # A seed gives another run in each release. This case needs a rare event, so it gets more seeds.
     "workflow: all come to their end whatever befalls the machines":
         (r"seed <= last\b.*; \+\+seed", "seed <= last || (!only && repeated == 0 && seed <= 50 * last); ++seed"),
-    # In 0.2.0, this case had one seed to provoke a planted mistake. Later releases try several.
     "replica: what implementations get wrong is found":
         (r"CHECK\(violation_of\(\[&\] \{ w\.scenario\(w\.mistake\);", r"if (w.mistake != planted::reused_ballot) \g<0>"),
 }
@@ -67,10 +67,15 @@ class Check:
     expression: str  # chooses programs by their names
     named: bool  # The user has given the expression.
     quick: bool
+    only_stored: bool
 
     @property
     def work(self) -> pathlib.Path:
         return root / "build/released" / self.version
+
+    @property
+    def archive(self) -> pathlib.Path:
+        return root / "tests/data/released" / self.version / "formats.tar.xz"
 
     @property
     def is_header_only(self) -> bool:
@@ -78,7 +83,7 @@ class Check:
         return numbers_of(self.version) < [0, 2]
 
     def asks_for(self, name: str) -> bool:
-        return bool(re.search(self.expression, name))
+        return bool(re.search(self.expression, name)) and (name.startswith("stored/") or not self.only_stored)
 
 
 def extract(commit: str, tree: pathlib.Path, *paths: str) -> None:
@@ -167,26 +172,35 @@ def is_as_it_was(commit: str, tree: pathlib.Path, files: Iterable[pathlib.Path])
     return subprocess.run(["git", "diff", "--quiet", "--no-renames", "--diff-filter=a", commit, "--", *paths], cwd=root).returncode == 0
 
 
-def corrected() -> list[tuple[str, str]]:
-    """Pairs of a test program and a case, or of an example and a release."""
-    return re.findall(r"^([\w/]+): (.+) -- .+$", (root / "tests/released/corrected.txt").read_text(), re.M)
+def corrected(version: str) -> list[tuple[str, str]]:
+    """The entries for a release: pairs of a test program and a case, or of an example and a release."""
+    sections = re.findall(r"^\[up to ([\d.]+)\]$(.*?)(?=^\[|\Z)", corrected_list.read_text(), re.M | re.S)
+    return [entry for last, lines in sections if numbers_of(version) <= numbers_of(last)
+            for entry in re.findall(r"^([\w/]+): (.+) -- .+$", lines, re.M)]
 
 
-def leave_out_cases(tests: pathlib.Path) -> None:
-    """Takes away cases that name what is private, or that hold a result which was corrected since. Applies the `edits`."""
-    for source in tests.glob("*/*.cpp"):
-        program = source.relative_to(tests).with_suffix("").as_posix()
-        names = [f'"{name}"' for of, name in corrected() if of == program]
+def listed_as_private() -> set[str]:
+    lines = re.findall(r"^(\w+): (.+)$", corrected_list.read_text().partition("\n[private]\n")[2], re.M)
+    return {f"{folder}/{name}" for folder, names in lines for name in names.split()}
+
+
+def test_sources(tests: pathlib.Path) -> dict[str, pathlib.Path]:
+    return {source.relative_to(tests).with_suffix("").as_posix(): source
+            for source in sorted(tests.glob("*/*.cpp")) if source.parent.name != "support"}
+
+
+def leave_out_cases(tests: pathlib.Path, version: str) -> None:
+    """Takes away cases that name what is private. Those of corrected.txt get their edit, or are taken away if they have none."""
+    entries = corrected(version)
+    for program, source in test_sources(tests).items():
+        names = [name for of, name in entries if of == program]
 
         def kept(case: re.Match[str]) -> str:
             joined = re.sub(r'"\s*\n\s*"', "", case[0])
-            left_out = "detail::" in joined or any(name in joined for name in names)
-            if left_out:
+            listed = next((name for name in names if f'"{name}"' in joined), "")
+            if "detail::" in joined or (listed and listed not in edits):
                 return "\n" * case[0].count("\n")
-            for name, (pattern, replacement) in edits.items():
-                if f'"{name}"' in joined:
-                    return re.sub(pattern, replacement, case[0])
-            return case[0]
+            return re.sub(*edits[listed], case[0]) if listed else case[0]
 
         text = source.read_text()
         public = re.sub(r"^\w*TEST_CASE\(.*?^}\n", kept, text, flags=re.M | re.S)
@@ -194,18 +208,30 @@ def leave_out_cases(tests: pathlib.Path) -> None:
             source.write_text(public if "TEST_CASE(" in public else text)
 
 
+def check_corrected(check: Check) -> Results:
+    if not check.asks_for("corrected"):
+        return {}
+    tree = check.work / "corrected"
+    extract(check.commit, tree, "tests/*.[ch]pp")
+    private = {name for name, source in test_sources(tree / "tests").items()
+               if "TEST_CASE(" in source.read_text() and not is_public(source, tree / "tests")}
+    missing = [f"the private test {name}" for name in private - listed_as_private()]
+    missing += [f"the edited case '{name}'" for name in edits.keys() - {case for _, case in corrected("0")}]
+    lines = "".join(f"    corrected.txt lacks {entry}\n" for entry in sorted(missing))
+    return {"corrected": lines and f"fails\n{lines}"}
+
+
 def check_programs(check: Check) -> Results:
-    tree = programs_tree(check.commit, check.work / "programs")
+    tree = programs_tree(check, check.work / "programs")
     tests = tree / "tests"
 
     def is_asked(name: str) -> bool:
-        if (name, check.version) in corrected():
+        if (name, check.version) in corrected(check.version):
             return False
         return check.asks_for(name) and (check.named or not is_as_it_was(check.commit, tree, sources_of(name, tree)))
 
     # Several tests are one program, which need not compile what is not run. Files without cases support the others, so they stay.
-    sources = {source.relative_to(tests).with_suffix("").as_posix(): source
-               for source in tests.glob("*/*.cpp") if source.parent.name != "support"}
+    sources = test_sources(tests)
     wanted = {name for name, source in sources.items() if is_public(source, tests) and is_asked(name)}
     for name in sources.keys() - wanted:
         if "TEST_CASE(" in sources[name].read_text():
@@ -233,18 +259,18 @@ def check_tools(check: Check) -> Results:
 
     if check.expression == quick:
         return {}
-    results = run_tests(check, programs_tree(check.commit, check.work / "tools"), is_asked,
+    results = run_tests(check, programs_tree(check, check.work / "tools"), is_asked,
                         "-DPERDURE_BUILD_TOOLS=ON", f"-DHEADER_ONLY={check.is_header_only}")
     return {name_of(test): wrong for test, wrong in results.items()}
 
 
-def programs_tree(commit: str, tree: pathlib.Path) -> pathlib.Path:
+def programs_tree(check: Check, tree: pathlib.Path) -> pathlib.Path:
     """The commit's programs, as a project that uses today's perdure."""
-    extract(commit, tree, ":!include", ":!cmake")
+    extract(check.commit, tree, ":!include", ":!cmake")
     shutil.copy(root / "tests/released/programs/CMakeLists.txt", tree)
     for folder in ("headers", "packages"):  # These test the commit's own headers and package.
         shutil.rmtree(tree / "tests" / folder)
-    leave_out_cases(tree / "tests")
+    leave_out_cases(tree / "tests", check.version)
     return tree
 
 
@@ -306,33 +332,78 @@ def asked_data(check: Check) -> list[str]:
     return [name for name in data_programs(check.version) if check.asks_for(f"data/{name}")]
 
 
-def build_released_data(check: Check) -> Results:
+def stored_programs(check: Check) -> list[str]:
+    return [name for name in data_programs(check.version) if name != "rolling_upgrade"]
+
+
+def asked_stored(check: Check) -> list[str]:
+    return [name for name in stored_programs(check) if check.asks_for(f"stored/{name}")]
+
+
+def build_released_data(check: Check) -> pathlib.Path:
     """One source file compiles fastest from headers alone. It occupies one processor, so several releases build concurrently."""
-    if not asked_data(check):
-        return {}
     released, directory = check.work / "released", check.work / "data-by-released"
     extract(check.commit, released, "CMakeLists.txt", "cmake", "include")
     configure(check, data_sources, directory,
               f"-DPERDURE={released}", f"-DPROGRAMS={';'.join(data_programs(check.version))}", "-DHEADER_ONLY=ON")
-    return build(directory, {"data"})
+    return data_program_in(directory)
 
 
-def build_todays_data(check: Check) -> Results:
+def build_todays_data(check: Check) -> pathlib.Path:
     """Today's engines are compiled anyway, for the released programs."""
     directory = check.work / "data-by-today"
     configure(check, data_sources, directory, f"-DPERDURE={root}", f"-DPROGRAMS={';'.join(data_programs())}")
-    return build(directory, {"data"})
+    return data_program_in(directory)
 
 
-def check_data(check: Check, broken: Results) -> Results:
-    """`broken` is the result of build_released_data()."""
-    names = asked_data(check)
-    if names and (broken := broken or build_todays_data(check)):
-        return {f"data/{name}": f"does not compile in {check.work}\n{broken['data']}" for name in names}
-    old, new = check.work / "data-by-released/data", check.work / "data-by-today/data"
+def data_program_in(directory: pathlib.Path) -> pathlib.Path:
+    if broken := build(directory, {"data"}):
+        sys.exit(f"the data programs do not compile in {directory}\n{broken['data']}")
+    return directory / "data"
+
+
+@contextlib.contextmanager
+def stored_host(check: Check) -> Iterator[str]:
+    """A stored group knows its members' addresses, so each release has a fixed one. Concurrent checks take turns at it."""
+    major, minor, patch = numbers_of(check.version)
+    host = f"127.{100 + major}.{minor}.{patch + 1}"
+    with (pathlib.Path(tempfile.gettempdir()) / f"perdure-{host}.lock").open("w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        yield host
+
+
+def store(check: Check) -> None:
+    program, data = build_released_data(check), check.work / "to-store"
+    with stored_host(check) as host:
+        for name in stored_programs(check):
+            if wrong := run_together(commands_of(name, "write", [program] * 3, data / name, host)):
+                sys.exit(wrong)
+    check.archive.parent.mkdir(exist_ok=True)
+    sparse = check.work / "sparse"  # Most of a segment is zeros.
+    subprocess.run(["cp", "-a", "--sparse=always", data, sparse], check=True)
+    subprocess.run(["tar", "-cJf", check.archive, "--sparse", "--sort=name", "--owner=0", "--group=0", "-C", sparse, "."], check=True)
+
+
+def check_stored(check: Check, today: pathlib.Path) -> Results:
+    if not check.archive.exists():
+        return {"stored/.*": f"fails\n    {check.archive} is missing; tests/released.sh --store writes it\n"}
+    data = check.work / "stored"
+    data.mkdir(parents=True)
+    subprocess.run(["tar", "-xf", check.archive, "-C", data], check=True)
+    results = {}
+    with stored_host(check) as host:
+        for name in asked_stored(check):
+            if (data / name).exists():  # Otherwise the program is newer than the archive.
+                age = int(time.time() - max(file.stat().st_mtime for file in (data / name).rglob("*"))) - 1
+                commands = commands_of(name, "read", [today] * 3, data / name, host)
+                results[f"stored/{name}"] = run_together([["env", f"DATA_AGE={age}", *command] for command in commands])
+    return results
+
+
+def check_data(check: Check, old: pathlib.Path, new: pathlib.Path) -> Results:
     return {f"data/{name}": rolling_upgrade.upgrade(old, new, check.work / "data" / name, own_host()) if name == "rolling_upgrade"
             else exchange(name, old, new, check.work / "data" / name) or exchange(name, new, old, check.work / "data-back" / name)
-            for name in names}
+            for name in asked_data(check)}
 
 
 def own_host() -> str:
@@ -342,11 +413,15 @@ def own_host() -> str:
 
 def exchange(name: str, writer: pathlib.Path, reader: pathlib.Path, data: pathlib.Path) -> str:
     """What goes wrong when one build of a program writes, and the other one reads."""
+    return (run_together(commands_of(name, "write", [writer, reader, reader], data, own_host()))
+            or run_together(commands_of(name, "read", [reader, writer, writer], data, own_host())))
+
+
+def commands_of(name: str, action: str, builds: list[pathlib.Path], data: pathlib.Path, host: str) -> list[list[str | pathlib.Path]]:
+    """A process of each build, or only of the first if the program has no members."""
     if not name.endswith("_members"):
-        return run_together([[writer, name, "write", data]]) or run_together([[reader, name, "read", data]])
-    host = own_host()
-    return (run_together([[p, name, "write", data, str(n), host] for n, p in enumerate((writer, reader, reader), 1)])
-            or run_together([[p, name, "read", data, str(n), host] for n, p in enumerate((reader, writer, writer), 1)]))
+        return [[builds[0], name, action, data]]
+    return [[program, name, action, data, str(member), host] for member, program in enumerate(builds, 1)]
 
 
 def run_together(commands: list[list[str | pathlib.Path]]) -> str:
@@ -382,28 +457,47 @@ def show(check: Check, results: Results) -> Results:
 
 def concurrent_builds() -> int:
     memory = os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES")
-    return max(1, min(len(os.sched_getaffinity(0)), memory // compiler_bytes))
+    processors = int(os.environ.get("CMAKE_BUILD_PARALLEL_LEVEL") or len(os.sched_getaffinity(0)))
+    return max(1, min(processors, memory // compiler_bytes))
+
+
+def check_formats(checks: list[Check]) -> dict[Check, Results]:
+    """Stored groups mostly wait for elections, so they run concurrently, and beside the compilers."""
+    live, stored = [c for c in checks if asked_data(c)], [c for c in checks if asked_stored(c)]
+    if not live and not stored:
+        return {}
+    with (concurrent.futures.ThreadPoolExecutor(concurrent_builds()) as builders,
+          concurrent.futures.ThreadPoolExecutor(len(checks)) as readers):
+        today = builders.submit(build_todays_data, checks[-1])
+        released = {check: builders.submit(build_released_data, check) for check in reversed(live)}  # The newest takes longest.
+        read = {check: readers.submit(check_stored, check, today.result()) for check in stored}
+        exchanged = {check: show(check, check_data(check, released[check].result(), today.result())) for check in live}
+    return {check: exchanged.get(check, {}) | show(check, read[check].result() if check in read else {}) for check in checks}
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--release", nargs=2, action="append", default=[], metavar=("COMMIT", "VERSION"))
     parser.add_argument("--quick", action="store_true")
+    parser.add_argument("--newest", action="store_true")
+    parser.add_argument("--store", action="store_true")
     parser.add_argument("--filter", default="")
     asked = parser.parse_args()
 
     expression = asked.filter or (quick if asked.quick else "")
-    checks = [Check(commit, version, expression, named=bool(asked.filter), quick=asked.quick) for commit, version in asked.release]
+    checks = [Check(commit, version, expression, named=bool(asked.filter), quick=asked.quick,
+                    only_stored=asked.newest and version != asked.release[-1][1]) for commit, version in asked.release]
     for check in checks:
         shutil.rmtree(check.work, ignore_errors=True)
-    with concurrent.futures.ThreadPoolExecutor(concurrent_builds()) as pool:
-        built = {check: pool.submit(build_released_data, check) for check in reversed(checks)}  # The newest takes longest.
+        if asked.store and not check.archive.exists():
+            store(check)
+    formats = check_formats(checks)
     outcomes: list[str] = []
     for check in checks:
-        results = show(check, check_data(check, built[check].result()))
-        results |= show(check, check_includes(check))
-        results |= show(check, check_programs(check))
-        results |= show(check, check_tools(check))
+        results = formats.get(check, {})
+        if not check.only_stored:
+            for step in (check_corrected, check_includes, check_programs, check_tools):
+                results |= show(check, step(check))
         print(f"{check.version}: {list(results.values()).count('')} of {len(results)} work with today's headers", flush=True)
         outcomes += results.values()
     if not outcomes:

@@ -16,10 +16,13 @@ list(JOIN includes "\n" includes)
 file(WRITE ${CMAKE_CURRENT_BINARY_DIR}/programs.cpp
   "${includes}\n${sources}std::map<std::string, data_program> const data_programs{\n${table}};\n")
 
-add_executable(data main.cpp ${CMAKE_CURRENT_BINARY_DIR}/programs.cpp)
+add_executable(data main.cpp ../earlier_clock.cpp ${CMAKE_CURRENT_BINARY_DIR}/programs.cpp)
 target_include_directories(data PRIVATE .)
 target_link_libraries(data PRIVATE
   perdure::perdure perdure::wal_lz4 perdure::wal_aes_gcm perdure::snapshot_lz4 perdure::snapshot_zstd)
+if(databases IN_LIST PROGRAMS)
+  target_link_libraries(data PRIVATE perdure::durable_sqlite perdure::durable_rocksdb)
+endif()
 if(NOT HEADER_ONLY)
   target_link_libraries(data PRIVATE perdure::compiled)
 endif()

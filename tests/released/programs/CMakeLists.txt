@@ -8,6 +8,8 @@ add_subdirectory(${PERDURE} perdure)
 # The rest of this file stands in for cmake/develop.cmake of the released commits.
 set(PERDURE_BUILD_EXAMPLES ON)
 set(PERDURE_RUNS_PROGRAMS ON)
+get_directory_property(PERDURE_OPTIONAL_PARTS DIRECTORY ${PERDURE} DEFINITION PERDURE_OPTIONAL_PARTS)
+include(${PERDURE}/cmake/protobuf.cmake)
 
 add_library(perdure_develop INTERFACE)
 target_compile_options(perdure_develop INTERFACE -Wall -Wextra -Wconversion -Wpedantic -Werror
