@@ -238,7 +238,8 @@ def check_programs(check: Check) -> Results:
             sources[name].write_text("")
     # The programs of the quick run work with the compiled engines too, and build faster with them.
     return run_tests(check, tree, lambda name: name in wanted or name.startswith("example/") and is_asked(name),
-                     f"-DHEADER_ONLY={check.is_header_only and not check.quick}")
+                     f"-DHEADER_ONLY={check.is_header_only and not check.quick}",
+                     f"-DPERDURE_BUILD_TOOLS={numbers_of(check.version) >= [0, 5]}")  # Examples call perdure-ctl since then.
 
 
 def check_includes(check: Check) -> Results:
