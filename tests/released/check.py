@@ -30,6 +30,7 @@ import shutil
 import subprocess
 import sys
 import tempfile
+import threading
 import time
 import xml.etree.ElementTree
 from collections.abc import Callable, Iterable, Iterator
@@ -402,14 +403,20 @@ def check_stored(check: Check, today: pathlib.Path) -> Results:
 
 
 def check_data(check: Check, old: pathlib.Path, new: pathlib.Path) -> Results:
-    return {f"data/{name}": rolling_upgrade.upgrade(old, new, check.work / "data" / name, own_host()) if name == "rolling_upgrade"
-            else exchange(name, old, new, check.work / "data" / name) or exchange(name, new, old, check.work / "data-back" / name)
-            for name in asked_data(check)}
+    def run(name: str) -> str:
+        if name == "rolling_upgrade":
+            return rolling_upgrade.upgrade(old, new, check.work / "data" / name, own_host())
+        return exchange(name, old, new, check.work / "data" / name) or exchange(name, new, old, check.work / "data-back" / name)
+
+    with concurrent.futures.ThreadPoolExecutor(4) as pool:  # The programs mostly wait.
+        runs = {f"data/{name}": pool.submit(run, name) for name in asked_data(check)}
+    return {name: done.result() for name, done in runs.items()}
 
 
 def own_host() -> str:
-    """A loopback address whose ports are free."""
-    return f"127.{os.getpid() >> 16 & 255}.{os.getpid() >> 8 & 255}.{os.getpid() & 255}"
+    """A loopback address whose ports are free for this thread."""
+    thread = threading.get_native_id()
+    return f"127.{thread >> 16 & 255}.{thread >> 8 & 255}.{thread & 255}"
 
 
 def exchange(name: str, writer: pathlib.Path, reader: pathlib.Path, data: pathlib.Path) -> str:
