@@ -16,8 +16,7 @@ function(perdure_example source)
 endfunction()
 
 # Folders keep one fragment a part, <folder>/<part>.cmake, so that a part is added without touching another.
-file(GLOB folders RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} CONFIGURE_DEPENDS */CMakeLists.txt */*/CMakeLists.txt)
-foreach(folder IN LISTS folders)
-  get_filename_component(folder ${folder} DIRECTORY)
+# starter/ needs an installed perdure, so tests/packages/starter.sh builds and runs it.
+foreach(folder IN ITEMS 1_tutorial 2_patterns 3_advanced tools)
   add_subdirectory(${folder})
 endforeach()

@@ -4,7 +4,6 @@
 // The counter of durable.cpp on three machines: here three processes, each of which counts. Start `replicated 1`, `replicated 2` and
 // `replicated 3`, kill any of them with SIGKILL, and start it again: no count is lost or given twice. replicated.sh does so.
 
-//[ replicated_counter
 #include <perdure/replicated.hpp>
 
 #include <boost/asio/co_spawn.hpp>
@@ -46,4 +45,3 @@ int main(int argc, char** argv)
                           });
     io.run();
 }
-//]

@@ -1,5 +1,5 @@
 # What a user's project sees: each consumer below is a project of its own, built against an installed package that was
-# moved after installing, and by add_subdirectory. consumer.sh does the same with the newest tools, and links perdure::compiled.
+# moved after installing, and by add_subdirectory. consumer.sh does the same with the newest tools, and starter.sh follows the manual.
 if(PERDURE_SANITIZER)
   return()
 endif()

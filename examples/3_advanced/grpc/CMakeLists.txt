@@ -1,21 +1,24 @@
-# Only where gRPC is installed, which run.sh does.
-find_program(PERDURE_GRPC_PLUGIN grpc_cpp_plugin)
-if(NOT PERDURE_HAS_PROTOBUF OR NOT PERDURE_GRPC_PLUGIN OR PERDURE_SANITIZER OR NOT EXISTS /usr/lib/python3/dist-packages/grpc)
-  return()
-endif()
-find_package(PkgConfig QUIET)
-pkg_check_modules(PERDURE_GRPC QUIET IMPORTED_TARGET grpc++)
-if(NOT PERDURE_GRPC_FOUND)
-  return()
-endif()
+# Install perdure and gRPC, copy this directory, and run: cmake -B build -G Ninja && cmake --build build
+cmake_minimum_required(VERSION 3.18...3.25)
+project(stock LANGUAGES CXX)
 
-perdure_messages(grpc_messages stock GRPC ${PERDURE_GRPC_PLUGIN})
-target_link_libraries(grpc_messages PUBLIC PkgConfig::PERDURE_GRPC)
-perdure_program(grpc_server SOURCES server.cpp PARTS replicated snapshot_protobuf standby LINK grpc_messages)
-# gRPC's flags define macros that the precompiled headers lack.
-set_target_properties(grpc_server PROPERTIES DISABLE_PRECOMPILE_HEADERS ON)
-# Debian's own Python has Debian's modules.
-add_test(NAME example/3_advanced/grpc COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/client.py $<TARGET_FILE:grpc_server>
-  $<TARGET_FILE:perdure-ctl>)
-set_tests_properties(example/3_advanced/grpc PROPERTIES LABELS "example;services" TIMEOUT 300
-  ENVIRONMENT PYTHONPATH=${CMAKE_CURRENT_BINARY_DIR})
+if(NOT TARGET perdure::perdure) # An enclosing project may have it already.
+  find_package(perdure 0.6 REQUIRED COMPONENTS replicated snapshot_protobuf standby)
+endif()
+find_package(PkgConfig REQUIRED)
+pkg_check_modules(GRPC REQUIRED IMPORTED_TARGET grpc++ protobuf)
+find_program(PROTOC protoc REQUIRED)
+find_program(GRPC_PLUGIN grpc_cpp_plugin REQUIRED)
+
+set(generated stock.pb.cc stock.pb.h stock.grpc.pb.cc stock.grpc.pb.h stock_pb2.py)
+add_custom_command(OUTPUT ${generated} DEPENDS stock.proto VERBATIM
+  COMMAND ${PROTOC} -I${PROJECT_SOURCE_DIR} --cpp_out=. --python_out=. --grpc_out=. --plugin=protoc-gen-grpc=${GRPC_PLUGIN} stock.proto)
+add_library(grpc_messages STATIC ${generated})
+target_compile_features(grpc_messages PUBLIC cxx_std_20)
+target_include_directories(grpc_messages SYSTEM PUBLIC ${PROJECT_BINARY_DIR})
+target_link_libraries(grpc_messages PUBLIC PkgConfig::GRPC)
+
+add_executable(grpc_server server.cpp)
+target_link_libraries(grpc_server PRIVATE grpc_messages perdure::compiled_replicated perdure::compiled_standby perdure::snapshot_protobuf)
+
+configure_file(stock.py stock.py COPYONLY) # The client imports stock_pb2.py from its own directory.

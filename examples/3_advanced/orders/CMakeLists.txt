@@ -1,2 +1,11 @@
-# tests/system/orders has its tests.
-perdure_program(orders SOURCES main.cpp fulfil.cpp http.cpp settings.cpp PARTS detector replicated_tls snapshot_s3 standby workflow)
+# Install perdure, copy this directory, and run: cmake -B build -G Ninja && cmake --build build
+cmake_minimum_required(VERSION 3.16...3.25)
+project(orders LANGUAGES CXX)
+
+if(NOT TARGET perdure::perdure) # An enclosing project may have it already.
+  find_package(perdure 0.6 REQUIRED COMPONENTS detector replicated_tls snapshot_s3 standby workflow)
+endif()
+
+add_executable(orders main.cpp fulfil.cpp http.cpp settings.cpp)
+target_link_libraries(orders PRIVATE
+  perdure::compiled_detector perdure::compiled_standby perdure::compiled_workflow perdure::replicated_tls perdure::snapshot_s3)

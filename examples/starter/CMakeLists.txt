@@ -1,0 +1,25 @@
+# Install perdure, copy this directory, and run:
+#
+#   cmake -B build -G Ninja && cmake --build build && ctest --test-dir build
+cmake_minimum_required(VERSION 3.20)
+project(starter LANGUAGES CXX)
+
+find_package(perdure 0.6 REQUIRED COMPONENTS durable replicated)
+
+# The compiled targets build perdure's engines once, so an edit compiles only your own code.
+# Precompile only headers that a program uses and that you never edit. A broad list makes GCC slower.
+set(common_headers <boost/asio/co_spawn.hpp> <boost/asio/io_context.hpp> <boost/asio/steady_timer.hpp> <iostream>)
+
+add_executable(durable durable.cpp)
+target_link_libraries(durable PRIVATE perdure::compiled_durable)
+target_precompile_headers(durable PRIVATE <perdure/durable.hpp> ${common_headers})
+
+add_executable(replicated replicated.cpp)
+target_link_libraries(replicated PRIVATE perdure::compiled_replicated)
+target_precompile_headers(replicated PRIVATE <perdure/replicated.hpp> ${common_headers})
+
+enable_testing()
+add_executable(counter_test counter_test.cpp)
+target_link_libraries(counter_test PRIVATE perdure::compiled_durable)
+target_precompile_headers(counter_test REUSE_FROM durable)
+add_test(NAME counter COMMAND counter_test)
