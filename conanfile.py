@@ -44,7 +44,7 @@ class PerdureConan(ConanFile):
         "with_postgresql": False,
     }
     no_copy_source = True
-    # The first defines perdure::compiled, which the consumer builds with its own flags. The package stays header-only.
+    # The first defines the compiled targets, which the consumer builds with its own flags. The package stays header-only.
     _build_modules = ("perdure-compiled.cmake", "perdure-gcc12.cmake")
     # clone: for a public registry, packaging/registries.py replaces this block with a download.
     _sources = "."

@@ -4,7 +4,7 @@
 # Runs `conan create .` on this clone, with Conan 2 from its Python package.
 #   packaging/conan/run.sh                        with the compilers that are installed
 #   packaging/conan/run.sh g++-12 clang++-16      with these
-# With PERDURE_TEST_COMPILED=1, the test package also builds and links perdure::compiled.
+# With PERDURE_TEST_COMPILED=1, the test package builds all engines, not only those of the log and snapshots.
 #
 # Boost and the others come from the system, in both ways that Conan knows: as platform requirements,
 # and as packages that wrap the system's (packaging/conan/wrappers), where the recipe's components meet those of the

@@ -3,11 +3,19 @@
 # SPDX-License-Identifier: BSL-1.0
 # Builds and runs the project in defaults/ with the newest CMake, GCC and Boost: once against the installed package, and once
 # with FetchContent.
+#   tests/packages/consumer.sh          links perdure::compiled_wal, and hides Boost.Serialization
+#   tests/packages/consumer.sh --all    links perdure::compiled, which builds all engines
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 source scripts/system.sh
 source scripts/toolchains.sh
 checkout=$PWD place=$PWD/build/consumer
+
+case $* in
+    "") engines=compiled_wal hide_serialization=ON ;;
+    --all) engines=compiled hide_serialization=OFF ;;
+    *) echo "usage: tests/packages/consumer.sh [--all]" >&2; exit 2 ;;
+esac
 
 refresh_package_lists
 need ninja ninja-build
@@ -22,10 +30,18 @@ step() { "$@" >"$place/log" 2>&1 || { cat "$place/log"; echo "failed: $*"; exit 
 consume() {
     local way=$1
     shift
-    CXX=$newest_gcc CMAKE_PREFIX_PATH=$newest step "$cmake" -S "$checkout/tests/packages/defaults" -B "$way" -G Ninja "$@"
+    CXX=$newest_gcc CMAKE_PREFIX_PATH=$newest step "$cmake" -S "$checkout/tests/packages/defaults" -B "$way" -G Ninja "$@" \
+        -DENGINES=$engines -DCMAKE_DISABLE_FIND_PACKAGE_boost_serialization=$hide_serialization
     step grep -q "CXX_SCAN__consumer" "$way/build.ninja" # The scan for modules is on.
     step grep "^Boost_DIR:PATH=$newest/" "$way/CMakeCache.txt"
     step "$cmake" --build "$way"
+    if [[ $hide_serialization == ON ]]; then # Its headers lie among Boost's others here, but vcpkg installs them separately.
+        step ninja -C "$way" -t deps
+        if grep -E -m 3 'boost/(archive|serialization)/|(lib|-l)boost_serialization' log "$way/build.ninja"; then
+            echo "failed: the log needs Boost.Serialization"
+            exit 1
+        fi
+    fi
     step "$way/consumer"
     echo "$way: $(<log)"
 }

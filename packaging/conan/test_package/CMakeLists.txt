@@ -4,16 +4,22 @@ project(test_package LANGUAGES CXX)
 find_package(perdure REQUIRED CONFIG)
 
 add_executable(test_package test_package.cpp)
-target_link_libraries(test_package PRIVATE perdure::ring)
 target_compile_features(test_package PRIVATE cxx_std_20)
-if(TARGET perdure::snapshot)
-  target_link_libraries(test_package PRIVATE perdure::snapshot)
+# A compiled target builds its part's engines once. For headers alone, link perdure::wal.
+target_link_libraries(test_package PRIVATE perdure::ring perdure::compiled_wal)
+
+set(expected compiled_detector compiled_retry)
+if(TARGET perdure::snapshot) # The option with_serialization.
+  target_link_libraries(test_package PRIVATE perdure::compiled_snapshot)
   target_compile_definitions(test_package PRIVATE WITH_SNAPSHOT)
+  list(APPEND expected compiled_durable compiled_replicated compiled_standby compiled_workflow compiled_transaction compiled)
 endif()
 
-# Building it takes minutes, so only on request.
-if(TARGET perdure::durable AND NOT TARGET perdure::compiled)
-  message(FATAL_ERROR "perdure::compiled is missing")
-elseif(TARGET perdure::durable AND DEFINED ENV{PERDURE_TEST_COMPILED})
-  target_link_libraries(test_package PRIVATE perdure::compiled)
-endif()
+# Building the other engines takes minutes, so only on request.
+foreach(target IN LISTS expected)
+  if(NOT TARGET perdure::${target})
+    message(FATAL_ERROR "perdure::${target} is missing")
+  elseif(DEFINED ENV{PERDURE_TEST_COMPILED})
+    target_link_libraries(test_package PRIVATE perdure::${target})
+  endif()
+endforeach()
