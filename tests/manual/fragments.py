@@ -47,7 +47,7 @@ def numbered(path: Path, text: str, first: int = 1) -> list[Line]:
 
 def is_built(source: Path) -> bool:
     """CMake's files name a source in a call, or without its suffix in a loop."""
-    call = rf"^ *perdure_\w+\([^)]*\b{source.stem}\.cpp\b|^ *foreach\([^)]* {source.stem}[ )\n]"
+    call = rf"^ *(?:perdure_\w+|add_executable)\([^)]*\b{source.stem}\.cpp\b|^ *foreach\([^)]* {source.stem}[ )\n]"
     lists = [*source.parent.glob("CMakeLists.txt"), *source.parent.glob("*.cmake")]
     return source.suffix == ".cpp" and source.is_file() and any(re.search(call, file.read_text(), re.M) for file in lists)
 
