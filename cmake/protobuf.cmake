@@ -9,6 +9,7 @@ else()
 endif()
 
 # perdure_messages(<library> <name of a .proto without suffix>... [GRPC <plugin>]): the generated code, without our warnings.
+# Only the released examples use GRPC.
 function(perdure_messages library)
   cmake_parse_arguments(arg "" "GRPC" "" ${ARGN})
   add_library(${library} STATIC)

@@ -42,6 +42,7 @@ address compilers availability placement ring | the address sanitizer on arithme
 packages | the package, a subdirectory, a copy and pkg-config | tests/run.sh --label packages
 packages | the vcpkg port | packaging/vcpkg/run.sh
 packages | the Conan recipe | packaging/conan/run.sh
+released headers | the released macros of src.hpp | tests/headers/released_macros.sh
 released | programs and data of all releases | tests/released.sh --quick
 bugs | planted bugs, at the recorded seeds | tests/evidence/bugs.sh replay
 CHECKS

@@ -12,8 +12,7 @@ if(NOT PERDURE_HAS_PROTOBUF OR NOT GRPC_PLUGIN OR PERDURE_SANITIZER OR NOT EXIST
   return()
 endif()
 find_package(PkgConfig QUIET)
-pkg_check_modules(PERDURE_GRPC QUIET grpc++)
-if(NOT PERDURE_GRPC_FOUND)
+if(NOT PKG_CONFIG_FOUND OR NOT EXISTS /usr/include/grpcpp/grpcpp.h) # Asking pkg-config for gRPC takes half a minute.
   return()
 endif()
 

@@ -30,7 +30,7 @@ install_needed
 checkout=$PWD place=$(realpath "$(mktemp -d)")
 trap 'rm -rf "$place"' EXIT
 export DESTDIR=$place/system CMAKE_PREFIX_PATH=$place/system/usr/local
-export CXXFLAGS="-Wall -Wextra -Werror" CTEST_OUTPUT_ON_FAILURE=1
+export CXXFLAGS="-Wall -Wextra -Werror" CTEST_OUTPUT_ON_FAILURE=1 CMAKE_BUILD_PARALLEL_LEVEL=${CMAKE_BUILD_PARALLEL_LEVEL:-$(nproc)}
 # All projects below share one compilation of each engine.
 export CMAKE_CXX_COMPILER_LAUNCHER=ccache CCACHE_BASEDIR=$place
 

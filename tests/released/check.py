@@ -395,10 +395,12 @@ def check_stored(check: Check, today: pathlib.Path) -> Results:
     results = {}
     with stored_host(check) as host:
         for name in asked_stored(check):
-            if (data / name).exists():  # Otherwise the program is newer than the archive.
-                age = int(time.time() - max(file.stat().st_mtime for file in (data / name).rglob("*"))) - 1
-                commands = commands_of(name, "read", [today] * 3, data / name, host)
-                results[f"stored/{name}"] = run_together([["env", f"DATA_AGE={age}", *command] for command in commands])
+            if not (data / name).exists():
+                results[f"stored/{name}"] = f"fails\n    {check.archive} lacks the data of this program\n"
+                continue
+            age = int(time.time() - max(file.stat().st_mtime for file in (data / name).rglob("*"))) - 1
+            commands = commands_of(name, "read", [today] * 3, data / name, host)
+            results[f"stored/{name}"] = run_together([["env", f"DATA_AGE={age}", *command] for command in commands])
     return results
 
 
