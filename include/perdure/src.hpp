@@ -244,8 +244,10 @@ template std::shared_ptr<retry_engine> make_retry_engine(any_world, retry_option
 #if defined(PERDURE_COMPILE_GROUP)
 #include <perdure/durable/detail/state_runner.hpp>
 #endif
-#if defined(PERDURE_COMPILE_WORKFLOW)
+#if defined(PERDURE_COMPILE_WORKFLOW) && !defined(PERDURE_COMPILE_STATE)
 #include <perdure/durable/detail/make_durable_engine.hpp>
+#endif
+#if defined(PERDURE_COMPILE_WORKFLOW) && !defined(PERDURE_COMPILE_GROUP)
 #include <perdure/replicated/group/detail/make_replicated_engine.hpp>
 #include <perdure/replicated/link/detail/make_peer_engine.hpp>
 #endif

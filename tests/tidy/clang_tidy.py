@@ -35,6 +35,7 @@ class Unit(NamedTuple):
     name: str
     paths: str  # a regular expression for the beginning of a path
     first_headers: tuple[str, ...] = ()
+    starts_first: bool = False  # It is slow, although its files are small.
 
 
 # A file belongs to the first unit that matches.
@@ -44,7 +45,7 @@ UNITS = [
     Unit("renamed library", r"tests/placement/owners_fast\.cpp"),
     Unit("library", r"include/|cmake/", ("perdure/src.hpp",)),  # That header instantiates the engines.
     Unit("tests of groups", r"tests/(evidence|replicated|standby|transaction)/"),
-    Unit("tests of headers and tools", r"tests/(headers|tools)/"),
+    Unit("tests of headers and tools", r"tests/(headers|tools)/", starts_first=True),
     Unit("other libraries", r"tests/(types|databases)/|examples/3_advanced/grpc/"),
     Unit("the search", r"tests/search/"),
     Unit("other tests", r"tests/(?!fuzz/|released/|system/)"),
@@ -154,7 +155,7 @@ def main(files: set[str]) -> int:
     for file in sorted(files):
         members.setdefault(next(unit for unit in UNITS if re.match(unit.paths, file)), []).append(file)
     # The largest units start first, so that both jobs end together.
-    units = sorted(members, key=lambda unit: -sum(map(os.path.getsize, members[unit])))
+    units = sorted(members, key=lambda unit: (not unit.starts_first, -sum(map(os.path.getsize, members[unit]))))
     with tempfile.TemporaryDirectory() as directory, ThreadPoolExecutor(2) as jobs:
         work = Path(directory)
         linux = linux_flags(work)
