@@ -173,7 +173,7 @@ foreach(library IN LISTS PERDURE_ENGINE_LIBRARIES ITEMS perdure_compiled)
   set_target_properties(${library} PROPERTIES POSITION_INDEPENDENT_CODE "${CMAKE_POSITION_INDEPENDENT_CODE}" OPTIMIZE_DEPENDENCIES OFF)
   perdure_use_common_headers(${library})
 endforeach()
-add_library(perdure_engines INTERFACE) # CMake takes much longer if each program names the libraries.
+add_library(perdure_engines INTERFACE)
 target_link_libraries(perdure_engines INTERFACE ${PERDURE_ENGINE_LIBRARIES})
 
 # perdure_program(<name> SOURCES <files> PARTS <parts> [LINK <more targets>] [HEADER_ONLY|OPTIMISED])
