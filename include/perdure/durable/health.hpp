@@ -35,6 +35,7 @@ enum class problem_kind : std::uint8_t {
     not_a_member,         ///< The group has removed this member, or has not added it yet.
     /// A database has worked on one batch, query or sync for ten times wal_options::stall_after.
     database_stalled,
+    keys_run_out, ///< The table of idempotency keys is full, or will fill at the present rate.
 };
 
 /// The enumerator's name, which is also its label in metrics. Empty for any other value.
@@ -69,6 +70,8 @@ constexpr std::string_view to_string(problem_kind k) noexcept
         return "not_a_member";
     case problem_kind::database_stalled:
         return "database_stalled";
+    case problem_kind::keys_run_out:
+        return "keys_run_out";
     }
     return {};
 }
