@@ -6,7 +6,7 @@
 #include "availability/support.hpp"
 #include "tools/availability/input_text.hpp"
 #include "tools/availability/output_file.hpp"
-#include "tools/availability/period_report.hpp"
+#include "tools/availability/period_question.hpp"
 
 #include <filesystem>
 #include <fstream>
@@ -62,6 +62,24 @@ tool::period_report november(std::string const& list, double percent = 99.9,
 std::string no_list(std::string const& list)
 {
     return message_of<tool::text_error>([&] { (void)november(list); });
+}
+
+/// As the tool answers for November 2026, in December.
+tool::period_report judged(tool::period_question question)
+{
+    question.percent = 99.9;
+    question.when = tool::period{year(2026) / 11};
+    auto const now = sys_days(year(2026) / 12 / 18);
+    return tool::judge(question, now, now);
+}
+std::string refusal(tool::period_question const& question)
+{
+    return message_of<std::invalid_argument>([&] { (void)judged(question); });
+}
+bool mentions(std::string const& text, std::string_view part)
+{
+    UNSCOPED_INFO(text);
+    return text.find(part) != std::string::npos;
 }
 
 /// A directory of its own that goes with the test.
@@ -573,4 +591,128 @@ TEST_CASE("incidents: the status of a maintenance window", "[availability]")
     CHECK(message_of<tool::text_error>([&] {
               (void)windows("Down", "Up");
           }).starts_with("line 3: 'Up'"));
+}
+
+TEST_CASE("incidents: months are not taken for minutes", "[availability]")
+{
+    std::string const october = "start,duration\n2026-10-10 06:00,";
+    for (auto const* length : {"2M 3d 4h", "2m 3d", "2M", "1M 5m", "2 m and 3 d", "2 mo", "90"})
+        CHECK(mentions(refusal({.incidents = october + length}), "--columns"));
+    std::string const list = "start,duration\n2026-11-10 06:00,";
+    for (auto const* length : {"90m", "1H 30M", "89M 60S", "90 MIN", "30 min 1 h"})
+        CHECK(november(list + length).down == 90min);
+    tool::period_question named{.incidents = list + "90M"};
+    tool::read_column_names("minutes=duration", named.columns);
+    CHECK(judged(named).down == 90min);
+    CHECK(november("start,end,duration\n2026-10-10 06:00,2026-12-12 10:00,2M 3d 4h").down ==
+          30 * 24h);
+}
+
+TEST_CASE("incidents: an unknown status is not taken for downtime", "[availability]")
+{
+    using action = tool::row_filter::action;
+    // A row starts each hour, so rows of 60 minutes leave no time for being up.
+    auto const hourly = [](int minutes, std::vector<char const*> const& statuses) {
+        tool::period_question q{.incidents = "start,minutes,status\n"};
+        int hour = 0;
+        for (auto const* status : statuses)
+            q.incidents += "2026-11-03 " + std::to_string(++hour) + ":00," +
+                           std::to_string(minutes) + "," + status + "\n";
+        return q;
+    };
+    for (auto const& q : {hourly(5, {"1", "2", "0"}), hourly(5, {"true", "", "false"}),
+                          hourly(5, {"2", "9"}), hourly(60, {"1", "1", "1"}),
+                          hourly(60, {"200", "503", "200"}), hourly(60, {"pass", "fail", "pass"})})
+        CHECK(mentions(refusal(q), "--only 'status=VALUE'"));
+    CHECK(judged(hourly(5, {"500", "503", "500"})).down == 15min);
+    CHECK(judged(hourly(60, {"fail", "fail", "FAIL"})).down == 3h);
+
+    auto q = hourly(60, {"1", "2", "0", "0", "1"});
+    q.filters = {tool::read_filter(action::only, "status=0")};
+    CHECK(judged(q).down == 2h);
+    q.filters = {tool::read_filter(action::except, "status=1")};
+    CHECK(judged(q).down == 3h);
+    q.filters = {tool::read_filter(action::except, "status=2")};
+    CHECK(mentions(refusal(q), "--only"));
+}
+
+TEST_CASE("incidents: a bad row is skipped only if it cannot reach the period", "[availability]")
+{
+    auto const with = [](std::string const& row) {
+        return tool::period_question{.incidents =
+                                         "start,end,minutes,status,fixed\n" + row +
+                                         "\n2026-11-03 14:00,,7,Down\n2026-11-03 14:07,,9,Up\n"};
+    };
+    for (auto const* row : {
+             "2026-10-03 14:00,2026-10-03 13:00,,Down",
+             "2026-10-03 14:00Z,2026-10-03 13:00Z,,Down",
+             "2026-10-03 14:00,15:00,999,Down",
+             "2026-10-03 14:00,15:00,,Down,2026-10-09",
+             "2026-10-03 14:00 CET,2026-10-04,,Down",
+             "2026-10-31 23:00,,60,Slow",
+             "2026-12-01 00:00,,a while,Down",
+             "2026-12-03 14:00,,1,500",
+             "2062-11-03 14:00,,5,Down",
+         }) {
+        CAPTURE(row);
+        auto const r = judged(with(row));
+        CHECK(r.down == 7min);
+        REQUIRE(r.source.skipped.size() == 1);
+        CHECK(r.source.skipped.front().starts_with("line 2: "));
+    }
+    for (auto const* row : {
+             "2026-10-03 14:00,,a while,Down",
+             "2026-10-03 14:00,,,Slow",
+             "2026-10-03 14:00,15:00,99999,Down",
+             "2026-10-03 14:00,15:00,,Down,2026-11-09",
+             "2026-10-03 14:00,2026-11-31 10:00,5,Down",
+             "2026-10-03 14:00,,99,500",
+             "2026-10-31 23:00,,61,Slow",
+             "2026-10-31 23:00 PST,,5,Down",
+             "2026-12-03 14:00,2026-10-03 14:00,,Down",
+             "some day,2026-12-03 14:00,,Down",
+         }) {
+        CAPTURE(row);
+        CHECK(refusal(with(row)).starts_with("line 2: "));
+    }
+}
+
+TEST_CASE("incidents: another service's maintenance hides no downtime", "[availability]")
+{
+    tool::period_question q{.incidents =
+                                "start,minutes,monitor,status\n2026-11-03 14:00,60,shop,bad\n"};
+    for (auto const* filter : {"monitor=shop", "status=bad"})
+        q.filters.push_back(tool::read_filter(tool::row_filter::action::only, filter));
+    q.maintenance.emplace_back("windows.csv", "start,minutes,Monitor,status\n"
+                                              "2026-11-03 14:00,1,shop,done\n"
+                                              "2026-11-03 14:10,2,,done\n"
+                                              "2026-11-09 14:00,60,blog,done\n"
+                                              "2026-10-09 14:00,60,shop,cancelled\n");
+    CHECK(judged(q).down == 57min);
+    q.maintenance.front().second += "2026-11-03 14:30,20,blog,done\n";
+    CHECK(mentions(refusal(q), "20.0 min of downtime; say --windows matching"));
+    q.windows = tool::window_choice::matching;
+    CHECK(judged(q).down == 57min);
+    q.windows = tool::window_choice::all;
+    CHECK(judged(q).down == 37min);
+}
+
+TEST_CASE("incidents: the answer shows how the list was read", "[availability]")
+{
+    auto const r =
+        november("Began,Duration (h),Event\n2026-09-03 14:00,9,Down\n2026-10-31 23:00,3,Down\n"
+                 "2026-11-01 02:00,50,Up\n2026-11-05 14:00,1,Down\n");
+    std::ostringstream text, json;
+    tool::print_period(r, text);
+    CHECK(mentions(text.str(),
+                   "longest       3.00 h, from 2026-10-31 23:00 to 2026-11-01 02:00, in line 3\n"
+                   "columns       start=Began, hours=Duration (h)\n"
+                   "status        Event\n"
+                   "  counted     'Down' in 3 rows\n"
+                   "  not counted 'Up' in 1 row\n"));
+    tool::print_period_json(r, json);
+    CHECK(mentions(json.str(), R"("columns": {"start": "Began", "hours": )"));
+    CHECK(mentions(json.str(), R"("counted": {"Down": 3}, "not_counted": {"Up": 1})"));
+    CHECK(mentions(json.str(), R"({"line": 3, "start": "2026-10-31 23:00", "seconds": 10800})"));
+    CHECK(november("start,minutes\n2026-10-03 14:00,5\n").longest.value().line == 2);
 }

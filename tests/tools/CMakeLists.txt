@@ -41,6 +41,11 @@ file(WRITE ${tool_availability_unrepaired} [[<opsa-mef><define-gate name="top"><
 <define-basic-event name="pump"><exponential><float value="1e-5"/><system-mission-time/></exponential></define-basic-event></opsa-mef>]])
 perdure_tool_run(unrepaired "in 30 days\nminimal cut sets" ${tool_availability_unrepaired})
 perdure_tool_run(unrepaired_json "\"mean_down_hours\": null" --json ${tool_availability_unrepaired})
+# This model is 1 / t, which has no value at 0.
+set(tool_availability_falling ${CMAKE_CURRENT_BINARY_DIR}/availability_falling.xml)
+file(WRITE ${tool_availability_falling} [[<opsa-mef><define-gate name="top"><basic-event name="pump"/></define-gate>
+<define-basic-event name="pump"><div><float value="1"/><system-mission-time/></div></define-basic-event></opsa-mef>]])
+perdure_tool_run(own_curve "\"curve\": ..2, 0\\.5., .4, 0\\.25.," --json --mission 400 ${tool_availability_falling})
 perdure_tool_run(part "three_tiers, network.*unavailability   6\\.39898e-09\n" --top network ${tool_availability_models}/three_tiers.txt)
 perdure_tool_run(no_part "no formula 'lan'" --top lan ${tool_availability_models}/three_tiers.txt)
 perdure_tool_run(usage "which model\\?")

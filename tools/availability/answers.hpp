@@ -4,7 +4,9 @@
 #ifndef PERDURE_TOOLS_AVAILABILITY_ANSWERS_HPP
 #define PERDURE_TOOLS_AVAILABILITY_ANSWERS_HPP
 
+#include "curve.hpp"
 #include "model_text.hpp"
+#include "plain_text.hpp"
 #include <perdure/availability/propagate.hpp>
 #include <perdure/availability/structure/cut_sets.hpp>
 #include <perdure/availability/structure/diagram.hpp>
@@ -34,11 +36,6 @@ struct ranked_event {
     availability::importance importance;
 };
 
-struct point {
-    availability::duration time;
-    double down;
-};
-
 /// Everything that is printed of a model.
 struct answers {
     std::string title;
@@ -50,8 +47,9 @@ struct answers {
     std::vector<availability::cut_set> worst; ///< the most probable ones
     std::vector<std::string> worst_names;
     std::vector<ranked_event> events; ///< most critical first
-    std::vector<point> curve;         ///< from everything up
+    std::vector<point> curve;
     availability::duration mission{};
+    bool long_run = true; ///< `down` holds in the long run; else at the mission time
 };
 
 /// A learnt component's distribution, or one number.
@@ -64,13 +62,15 @@ struct uncertain_input {
     }
 };
 
+/// @param over_time  empty if no curve is needed
 inline answers answer(std::string title, availability::fault_tree const& tree,
-                      availability::duration mission, model const* text)
+                      availability::duration mission, model const* text, model_at const& over_time)
 {
     using namespace availability;
     answers a;
     a.title = std::move(title);
     a.mission = mission;
+    a.long_run = text != nullptr;
     diagram const built(tree);
     a.down = built.evaluate().yes;
     auto const sets = cut_sets::minimal(built);
@@ -97,21 +97,11 @@ inline answers answer(std::string title, availability::fault_tree const& tree,
     } catch (std::invalid_argument const&) {
         // a component without rates: no frequency
     }
-    // The curve: components with rates start up, the others are as they are.
-    std::vector<chance> now(tree.events().size()), scratch;
-    for (int i = 0; i <= 200; ++i) {
-        duration const t = mission * (i / 200.);
-        for (std::size_t e = 0; e < now.size(); ++e) {
-            auto const& event = tree.events()[e];
-            now[e] = event.happens;
-            if (event.failures == event.failures && event.repairs == event.repairs) {
-                two_state const unit(rate::per_hour(event.failures), rate::per_hour(event.repairs));
-                now[e] = chance(unit.at(t).value());
-            }
-        }
-        a.curve.push_back({t, built.evaluate(now, scratch).yes});
+    if (over_time) {
+        a.curve = curve_of(over_time, built, mission);
     }
     if (text != nullptr) {
+        std::vector<chance> now(tree.events().size()), scratch;
         std::vector<uncertain_input> inputs(tree.events().size());
         bool any = false;
         for (std::size_t e = 0; e < inputs.size(); ++e) {
@@ -153,16 +143,6 @@ inline std::string json_number(double x)
     return std::isfinite(x) ? short_number(x, "%.17g") : "null";
 }
 using perdure::detail::json_text;
-
-/// What a terminal may show of a name.
-inline std::string plain(std::string_view text)
-{
-    std::string out;
-    for (char const c : perdure::detail::valid_text(text)) {
-        out += static_cast<unsigned char>(c) < 32 || c == 127 ? '?' : c;
-    }
-    return out;
-}
 
 /// At most `width` characters of a name, and so many spaces that there are as many.
 inline std::string padded(std::string_view name, std::size_t width)

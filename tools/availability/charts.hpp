@@ -34,7 +34,7 @@ inline double round_step(double range, int wanted)
 
 } // namespace detail
 
-/// The unavailability from a start with everything up, and where it settles.
+/// The unavailability over time, and the value that the table gives.
 inline void draw_curve(answers const& a, std::ostream& out)
 {
     using namespace detail;
@@ -58,8 +58,10 @@ inline void draw_curve(answers const& a, std::ostream& out)
     most = most > 0 ? most * 1.1 : 1;
     auto const x = [&](double t) { return left + (width - left - right) * t / last; };
     auto const y = [&](double u) { return height - bottom - (height - top - bottom) * u / most; };
-    c.text(24, 28, a.title + ": unavailability from a start with everything up", "start", 15, ink,
-           "font-weight='bold'");
+    c.text(24, 28,
+           a.title + ": unavailability " +
+               (a.long_run ? "from a start with everything up" : "over time"),
+           "start", 15, ink, "font-weight='bold'");
     double const step = round_step(most, 5);
     for (double u = 0; u <= most; u += step) {
         c.line(left, y(u), width - right, y(u), "#e4e7eb", 1);
@@ -72,7 +74,9 @@ inline void draw_curve(answers const& a, std::ostream& out)
     }
     c.text((left + width - right) / 2, height - 14, unit_name, "middle", 12);
     c.line(left, y(a.down), width - right, y(a.down), accent, 1.2, "stroke-dasharray='6 4'");
-    c.text(width - right - 4, y(a.down) - 6, "in the long run " + short_number(a.down, "%.3g"),
+    c.text(width - right - 4, y(a.down) - 6,
+           (a.long_run ? "in the long run " : "at the mission time ") +
+               short_number(a.down, "%.3g"),
            "end", 11, accent);
     std::ostringstream points;
     for (auto const& p : a.curve) {

@@ -214,6 +214,26 @@ public:
             ends, [&](auto word) { return word != "to" && titles[c].has_word({word}); });
     }
 
+    /// The used columns: pairs of a role, as --columns names it, and a title.
+    [[nodiscard]] std::vector<std::pair<std::string, std::string>> roles() const
+    {
+        char const* length = "duration";
+        for (auto const* word : {"seconds", "minutes", "hours", "days"}) {
+            length = seconds_of_unit(word) == unit ? word : length;
+        }
+        std::vector<std::pair<std::string, std::string>> used;
+        for (auto const& [role, c] : {std::pair{"start-day", begin_day},
+                                      {"start", begin},
+                                      {"end-day", end_day},
+                                      {"end", end},
+                                      {length, duration}}) {
+            if (c != none) {
+                used.emplace_back(role, titles[c].written);
+            }
+        }
+        return used;
+    }
+
     std::vector<column_title> titles;
     std::size_t begin = none;
     std::size_t end = none;

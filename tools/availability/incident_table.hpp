@@ -122,7 +122,9 @@ inline void refuse_swallowed_rows(incident_table const& table)
 }
 
 /// A comma in a number splits its cell: 1,500 would be 1 minute with the remark "500".
-inline void refuse_split_numbers(incident_table const& table)
+/// @param refuse  takes each such row and its error
+template <class Refuse>
+void refuse_split_numbers(incident_table const& table, Refuse const& refuse)
 {
     auto const& columns = table.columns;
     if (table.separator != ',' || columns.duration == incident_columns::none) {
@@ -148,17 +150,20 @@ inline void refuse_split_numbers(incident_table const& table)
                                       ? has_surplus || (has_words && digits == 3)
                                       : has_surplus && !unit.empty(); // 1 hrs, 5 mins
         if (continues && may_be_split) {
-            throw text_error(row.line, "the duration may be '" +
-                                           std::string(row.cell(columns.duration)) + "," +
-                                           std::string(row.cell(next)) +
-                                           "', whose comma separates two cells; write it without a "
-                                           "comma, or in quotes with its unit");
+            refuse(row,
+                   text_error(row.line,
+                              "the duration may be '" + std::string(row.cell(columns.duration)) +
+                                  "," + std::string(row.cell(next)) +
+                                  "', whose comma separates two cells; write it without a "
+                                  "comma, or in quotes with its unit"));
         }
     }
 }
 
 /// Returns the first row with cells to the right of the last title, if these can only be the rest of a remark.
-inline table_row const* check_surplus_cells(incident_table const& table)
+/// @param refuse  takes the other rows with such cells, each with its error
+template <class Refuse>
+table_row const* check_surplus_cells(incident_table const& table, Refuse const& refuse)
 {
     auto const count = table.columns.titles.size();
     bool follows_free_text = false; // A separator in such text shifts the duration.
@@ -179,10 +184,12 @@ inline table_row const* check_surplus_cells(incident_table const& table)
                 read_time(cell, date_order::unknown) ||
                 (is_digit(cell.front()) && (table.columns.is_used(count - 1) || follows_free_text));
             if (may_be_time) {
-                throw text_error(
-                    row.line, "the row has more cells than there are titles, and " +
-                                  in_quotes(cell) +
-                                  " has none; put quotes around cells that contain the separator");
+                refuse(row,
+                       text_error(
+                           row.line,
+                           "the row has more cells than there are titles, and " + in_quotes(cell) +
+                               " has none; put quotes around cells that contain the separator"));
+                break;
             }
             first = first != nullptr ? first : &row;
         }

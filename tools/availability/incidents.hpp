@@ -4,6 +4,8 @@
 #ifndef PERDURE_TOOLS_AVAILABILITY_INCIDENTS_HPP
 #define PERDURE_TOOLS_AVAILABILITY_INCIDENTS_HPP
 
+#include "bad_rows.hpp"
+#include "counted_rows.hpp"
 #include "incident_columns.hpp"
 #include "incident_table.hpp"
 #include "row_selection.hpp"
@@ -35,7 +37,10 @@ struct incident {
 struct incident_list {
     std::vector<incident> incidents; ///< in the order of the file
     bool zoned = false; ///< times are UTC; else they are of the clock on somebody's wall
-    std::vector<std::string> unused{}; ///< the parts of the file that do not count, for the user
+    std::vector<std::string> unused{};  ///< the parts of the file that do not count, for the user
+    std::vector<std::string> skipped{}; ///< the errors of bad rows outside the period
+    std::vector<std::pair<std::string, std::string>> columns{}; ///< roles and titles
+    std::vector<status_tally> statuses{};
 };
 
 namespace detail {
@@ -110,18 +115,6 @@ inline date_order order_of(incident_table const& table)
     return day_first.line != 0 ? date_order::day_first : date_order::unknown;
 }
 
-inline std::optional<std::chrono::milliseconds> try_length(std::string_view cell, double unit)
-{
-    if (cell.empty() || !is_digit(cell.front())) {
-        return {};
-    }
-    try {
-        return read_length(cell, unit, 0);
-    } catch (text_error const&) {
-        return {};
-    }
-}
-
 /// How far a written length may be off: one step of its last digit, and at least a minute.
 inline std::chrono::milliseconds rounding_of(std::string_view cell, double unit)
 {
@@ -151,12 +144,13 @@ class incident_reader {
 public:
     /// @param trusts  the user has named the columns, so the others cannot contradict them
     incident_reader(incident_table const& table, row_selection const& selection, date_order order,
-                    bool trusts)
+                    bool trusts, bad_rows& bad)
         : table_(table),
           columns_(table.columns),
           selection_(selection),
           order_(order),
-          trusts_(trusts)
+          trusts_(trusts),
+          bad_(bad)
     {
     }
 
@@ -180,6 +174,13 @@ public:
         if (!ignored.empty()) {
             list_.unused.push_back("the columns " + ignored);
         }
+        check_statuses();
+        std::erase_if(list_.incidents,
+                      [this](incident const& x) { return bad_.skipped().contains(x.line); });
+        for (auto const& [line, error] : bad_.skipped()) {
+            list_.skipped.push_back(error);
+        }
+        list_.columns = columns_.roles();
         list_.zoned = zoned_.value_or(false);
         return std::move(list_);
     }
@@ -202,17 +203,24 @@ private:
     {
         std::size_t filtered = 0, not_down = 0;
         for (auto const& row : table_.rows) {
-            auto const kind = selection_.kind_of(row);
-            if (kind == row_kind::filtered) {
-                ++filtered;
-            } else if (kind == row_kind::not_down) {
-                ++not_down;
-            } else {
-                rows_.push_back(&row);
-                list_.incidents.push_back(read(row));
-                if (kind == row_kind::maintenance) {
-                    mark_planned(list_.incidents.back());
+            auto const zoned = zoned_;
+            try {
+                auto const kind = selection_.kind_of(row);
+                if (kind == row_kind::filtered) {
+                    ++filtered;
+                } else if (kind == row_kind::not_down) {
+                    ++not_down;
+                } else {
+                    auto x = read(row);
+                    if (kind == row_kind::maintenance) {
+                        mark_planned(x);
+                    }
+                    rows_.push_back(&row);
+                    list_.incidents.push_back(x);
                 }
+            } catch (text_error const& error) {
+                bad_.refuse(row, error);
+                zoned_ = zoned; // A skipped row does not set the list's clock.
             }
         }
         auto const rows = [](std::size_t n) {
@@ -227,6 +235,19 @@ private:
         }
     }
 
+    void check_statuses()
+    {
+        counted_rows counted{table_, selection_};
+        for (std::size_t i = 0; i != rows_.size(); ++i) {
+            if (auto const& x = list_.incidents[i]; !x.planned) {
+                counted.rows.push_back(rows_[i]);
+                counted.spans.emplace_back(x.begin, x.end.value_or(x.begin));
+            }
+        }
+        counted.refuse_unclear(bad_);
+        list_.statuses = counted.statuses(bad_);
+    }
+
     incident read(table_row const& row)
     {
         incident x{row.line, time_of(table_.begin_of(row), row.line, {}), {}};
@@ -236,9 +257,16 @@ private:
         } else if (!length.empty()) {
             if (length.find(':') != std::string_view::npos &&
                 columns_.titles[columns_.duration].begins_with_days()) {
+                throw text_error(x.line, place(row, columns_.duration) +
+                                             " is no h:mm:ss; write 1 d 2 h 30 min, or name the "
+                                             "end with --columns end=TITLE");
+            }
+            if (may_have_months(length, columns_.unit)) {
                 throw text_error(x.line,
-                                 place(row, columns_.duration) +
-                                     " is no h:mm:ss; write 1 d 2 h 30 min, or add the end");
+                                 place(row, columns_.duration) + " may have months or minutes; " +
+                                     (may_have_months(length, 60) ? "write it in days"
+                                                                  : "say --columns minutes=TITLE") +
+                                     ", or name the end with --columns end=TITLE");
             }
             x.end = x.begin + read_length(length, columns_.unit, x.line);
         }
@@ -293,12 +321,15 @@ private:
         return t->at;
     }
 
-    /// Returns false if the cell is no length.
+    /// Returns false if the cell is no length, or fits the end only if it has months.
     bool compare_length(table_row const& row, std::size_t c, double unit, incident const& x) const
     {
         auto const length = try_length(row.cell(c), unit);
         if (length && x.end &&
             std::chrono::abs(x.begin + *length - *x.end) > rounding_of(row.cell(c), unit)) {
+            if (may_have_months(row.cell(c), unit) && *x.end - x.begin >= std::chrono::days(28)) {
+                return false;
+            }
             throw text_error(
                 x.line,
                 "the incident lasts " +
@@ -345,21 +376,27 @@ private:
             return; // These happen while an incident lasts.
         }
         for (std::size_t i = 0; i != rows_.size(); ++i) {
-            auto const& row = *rows_[i];
-            auto const& x = list_.incidents[i];
-            if (columns_.is_length(c) && row.cell(c) != "0") {
-                compare_length(row, c, t.unit, x);
-            }
-            if (auto const end = table_.end_of(row); x.end && !end.empty() &&
-                                                     !read_time(end, order_) &&
-                                                     has_later_day(row.cell(c), *x.end)) {
-                throw text_error(x.line, "the end " + in_quotes(end) + " has no day, and " +
-                                             place(row, c) +
-                                             " may be that; name the columns that count with "
-                                             "--columns end=TITLE,end-day=TITLE");
+            try {
+                compare_unused(*rows_[i], c, list_.incidents[i]);
+            } catch (text_error const& error) {
+                bad_.refuse(*rows_[i], error, c);
             }
         }
         refuse_hidden_end(c);
+    }
+
+    void compare_unused(table_row const& row, std::size_t c, incident const& x) const
+    {
+        if (columns_.is_length(c) && row.cell(c) != "0") {
+            compare_length(row, c, columns_.titles[c].unit, x);
+        }
+        if (auto const end = table_.end_of(row); x.end && !end.empty() && !read_time(end, order_) &&
+                                                 has_later_day(row.cell(c), *x.end)) {
+            throw text_error(x.line, "the end " + in_quotes(end) + " has no day, and " +
+                                         place(row, c) +
+                                         " may be that; name the columns that count with "
+                                         "--columns end=TITLE,end-day=TITLE");
+        }
     }
 
     [[nodiscard]] bool has_later_day(std::string_view cell, time_point end) const
@@ -398,7 +435,7 @@ private:
     /// has a moment before the end of another incident.
     void refuse_hidden_end(std::size_t c) const
     {
-        table_row const* hidden = nullptr;
+        std::vector<table_row const*> hidden;
         for (std::size_t i = 0; i != rows_.size(); ++i) {
             auto const& row = *rows_[i];
             auto const& x = list_.incidents[i];
@@ -411,12 +448,16 @@ private:
             bool const is_over = (said && *said > x.begin) || word == "resolved" ||
                                  word == "closed" || word == "fixed" || word == "completed" ||
                                  word == "behoben";
-            hidden = hidden == nullptr && !x.end && is_over ? &row : hidden;
+            if (!x.end && is_over) {
+                hidden.push_back(&row);
+            }
         }
-        if (hidden != nullptr) {
-            throw text_error(hidden->line, "the incident has no end, but " + place(*hidden, c) +
-                                               " may say that it is over; add its end, or name the "
-                                               "columns that count with --columns");
+        for (auto const* row : hidden) {
+            text_error const error(row->line,
+                                   "the incident has no end, but " + place(*row, c) +
+                                       " may say that it is over; add its end, or name the "
+                                       "columns that count with --columns");
+            bad_.refuse(*row, error, c);
         }
     }
 
@@ -425,6 +466,7 @@ private:
     row_selection const& selection_;
     date_order order_;
     bool trusts_;
+    bad_rows& bad_;
     incident_list list_;
     std::vector<table_row const*> rows_; ///< of the list's incidents
     std::optional<bool> zoned_;
@@ -432,13 +474,18 @@ private:
 };
 
 inline incident_list read_list(incident_table const& table, row_selection const& selection,
-                               date_order order, bool trusts)
+                               date_order order, bool trusts,
+                               std::optional<time_span> const& period)
 {
     refuse_swallowed_rows(table);
-    refuse_split_numbers(table);
-    auto const* const surplus = check_surplus_cells(table);
     order = order == date_order::unknown ? order_of(table) : order;
-    auto list = incident_reader(table, selection, order, trusts).read();
+    bad_rows bad(table, order, period);
+    auto const refuse = [&](table_row const& row, text_error const& error) {
+        bad.refuse_shifted(row, error);
+    };
+    refuse_split_numbers(table, refuse);
+    auto const* const surplus = check_surplus_cells(table, refuse);
+    auto list = incident_reader(table, selection, order, trusts, bad).read();
     if (surplus != nullptr) {
         list.unused.push_back("cells without a title, first in line " +
                               std::to_string(surplus->line));
@@ -459,22 +506,27 @@ inline incident_list read_list(incident_table const& table, row_selection const&
  *  Separators are commas, semicolons, tabs or strokes. The result lists the cells that it does not use.
  *  @param text     as decode() gives it
  *  @param order    of dates like 03/04/2026; unknown: as the other dates of the list tell
+ *  @param period   bad rows outside it are skipped
  *  @throws text_error with the line, if a row is unclear or contradicts itself; std::invalid_argument
  *          if a filter does not fit the table
  */
 inline incident_list read_incidents(std::string_view text, date_order order = date_order::unknown,
                                     column_names const& names = {},
-                                    std::vector<row_filter> const& filters = {})
+                                    std::vector<row_filter> const& filters = {},
+                                    std::optional<time_span> const& period = {})
 {
     auto const table = detail::find_table(text, names);
-    return detail::read_list(table, {table, filters}, order, names.has_end());
+    return detail::read_list(table, {table, filters}, order, names.has_end(), period);
 }
 
-/// Reads a list whose rows are all maintenance windows. @throws text_error if one may be none
-inline incident_list read_maintenance(std::string_view text, date_order order = date_order::unknown)
+/// Reads a list of maintenance windows. @throws text_error if a row may be none
+inline incident_list read_maintenance(std::string_view text, date_order order = date_order::unknown,
+                                      std::vector<row_filter> const& filters = {},
+                                      std::optional<time_span> const& period = {})
 {
     auto const table = detail::find_table(text, {});
-    return detail::read_list(table, detail::row_selection::of_windows(table), order, false);
+    return detail::read_list(table, detail::row_selection::of_windows(table, filters), order, false,
+                             period);
 }
 
 /** Adds the rows of another list as maintenance windows.
@@ -491,6 +543,9 @@ inline void add_maintenance(incident_list& list, incident_list const& windows)
     }
     for (auto const& part : windows.unused) {
         list.unused.push_back("of the maintenance, " + part);
+    }
+    for (auto const& error : windows.skipped) {
+        list.skipped.push_back("of the maintenance, " + error);
     }
 }
 

@@ -9,10 +9,11 @@
 #include "input_text.hpp"
 #include "model_text.hpp"
 #include "output_file.hpp"
-#include "period_report.hpp"
+#include "period_question.hpp"
 #include "pictures.hpp"
 #include <perdure/availability/open_psa.hpp>
 
+#include <algorithm>
 #include <chrono>
 #include <cstddef>
 #include <cstdlib>
@@ -24,6 +25,7 @@
 #include <stdexcept>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 namespace {
@@ -37,7 +39,7 @@ constexpr char const* usage =
     "\n"
     "  --json                 everything as JSON instead of a table\n"
     "  --svg structure        a picture: block diagram or fault tree\n"
-    "  --svg curve            the unavailability over time, from everything up\n"
+    "  --svg curve            the unavailability over time\n"
     "  --svg importance       which components it is made of\n"
     "  --output <file>        where to write it; standard output otherwise\n"
     "  --top <gate>           the gate or named formula to calculate\n"
@@ -51,6 +53,7 @@ constexpr char const* usage =
     "                         these rows are planned, and downtime during them does not count\n"
     "  --maintenance-file <file>\n"
     "                         the same for all rows of another list\n"
+    "  --windows <which>      of that list: all, or only those matching --only and --except\n"
     "  --dates <dmy or mdy>   of incidents: what comes first in 03/04/2026\n"
     "  --columns <roles>      of incidents: their titles, as start=Opened,end=Fixed. Other roles "
     "are\n"
@@ -76,6 +79,7 @@ struct options {
     int period_months = 1;
     std::vector<tool::row_filter> filters;
     std::vector<std::string> maintenance_files;
+    tool::window_choice windows = tool::window_choice::unknown;
     tool::date_order dates = tool::date_order::unknown;
     std::optional<tool::column_names> columns;
     bool json = false;
@@ -134,6 +138,12 @@ options read_options(int argc, char** argv)
             add_filter(tool::row_filter::action::maintenance);
         } else if (word == "--maintenance-file") {
             o.maintenance_files.push_back(value());
+        } else if (word == "--windows") {
+            auto const which = value();
+            if (which != "all" && which != "matching") {
+                throw wrong_usage{"--windows is '" + which + "'; allowed are all and matching"};
+            }
+            o.windows = which == "all" ? tool::window_choice::all : tool::window_choice::matching;
         } else if (word == "--dates") {
             auto const order = value();
             if (order != "dmy" && order != "mdy") {
@@ -176,10 +186,14 @@ options read_options(int argc, char** argv)
     if (o.files.empty()) {
         throw wrong_usage{"which model?"};
     }
+    if (o.windows != tool::window_choice::unknown && o.maintenance_files.empty()) {
+        throw wrong_usage{"--windows belongs to --maintenance-file"};
+    }
     bool const of_incidents = !o.period.empty() || o.dates != tool::date_order::unknown ||
                               o.columns || !o.filters.empty() || !o.maintenance_files.empty();
     if (o.objective.empty() && of_incidents) {
-        throw wrong_usage{"periods, filters, maintenance, --dates and --columns belong to --objective"};
+        throw wrong_usage{
+            "periods, filters, maintenance, --dates and --columns belong to --objective"};
     }
     if (!o.objective.empty() && (!o.picture.empty() || !o.top.empty() || o.mission)) {
         throw wrong_usage{"--svg, --top and --mission are for models, not for an --objective"};
@@ -200,25 +214,64 @@ tool::time_point clock_now(bool utc)
 /// Returns the parts of the input that were not read.
 std::vector<std::string> judge_period(options const& o, std::ostream& out)
 {
-    double const percent = tool::read_objective(o.objective);
-    auto list = tool::read_incidents(tool::read_input(o.files.front(), o.encoding).text, o.dates,
-                                     o.columns.value_or(tool::column_names()), o.filters);
+    tool::period_question q;
+    q.percent = tool::read_objective(o.objective);
+    if (!o.period.empty()) {
+        q.when = tool::read_period(o.period, o.period_months);
+    }
+    q.incidents = tool::read_input(o.files.front(), o.encoding).text;
+    q.dates = o.dates;
+    q.columns = o.columns.value_or(tool::column_names());
+    q.filters = o.filters;
+    q.windows = o.windows;
     for (auto const& file : o.maintenance_files) {
         try {
-            tool::add_maintenance(
-                list, tool::read_maintenance(tool::read_input(file, o.encoding).text, o.dates));
+            q.maintenance.emplace_back(file, tool::read_input(file, o.encoding).text);
         } catch (std::exception const& e) {
             throw std::invalid_argument(file + ": " + e.what());
         }
     }
-    auto const now = clock_now(list.zoned);
-    std::chrono::year_month_day const today(std::chrono::floor<std::chrono::days>(now));
-    auto const when = o.period.empty() && o.period_months == 1
-                          ? tool::period{today.year() / today.month()}
-                          : tool::read_period(o.period, o.period_months);
-    auto const report = tool::report_period(list, percent, when, now);
+    auto const report = tool::judge(q, clock_now(true), clock_now(false));
     o.json ? tool::print_period_json(report, out) : tool::print_period(report, out);
-    return list.unused;
+    constexpr std::size_t shown_max = 10;
+    auto notes = report.source.unused;
+    auto const& skipped = report.source.skipped;
+    for (std::size_t i = 0; i != std::min(skipped.size(), shown_max); ++i) {
+        notes.push_back("outside the period, " + skipped[i]);
+    }
+    if (skipped.size() > shown_max) {
+        notes.push_back("outside the period, " + std::to_string(skipped.size() - shown_max) +
+                        " more");
+    }
+    return notes;
+}
+
+/// Reads the model again for each time. `notes` gets the first time at which it has no value.
+/// @param tree  the model at any time; it must outlive the result, like `notes` and the files' texts
+tool::model_at open_psa_at(std::vector<perdure::availability::open_psa_file> const& files,
+                           perdure::availability::open_psa_options read,
+                           perdure::availability::fault_tree const& tree,
+                           std::vector<std::string>& notes)
+{
+    using namespace perdure::availability;
+    if (std::ranges::all_of(files, [](open_psa_file const& file) {
+            return file.text.find("system-mission-time") == std::string_view::npos;
+        })) {
+        return [&tree](duration) { return tree; };
+    }
+    return [files, read = std::move(read), &notes,
+            noted = false](duration t) mutable -> std::optional<fault_tree> {
+        read.mission_time = t / hours(1);
+        try {
+            return read_open_psa_files(files, read).tree;
+        } catch (std::invalid_argument const& e) {
+            if (!std::exchange(noted, true)) {
+                notes.push_back("the curve's points without a value, first at " + to_text(t) +
+                                ": " + e.what());
+            }
+            return std::nullopt;
+        }
+    };
 }
 
 /// Returns the parts of the input that were not read.
@@ -245,6 +298,7 @@ std::vector<std::string> run(options const& o, std::ostream& out)
     std::optional<tool::model> model;
     duration mission;
     std::vector<std::string> skipped;
+    tool::model_at over_time;
     if (xml) {
         open_psa_options read;
         read.top = o.top;
@@ -258,6 +312,7 @@ std::vector<std::string> run(options const& o, std::ostream& out)
         title += ", " + psa.top;
         mission = hours(read.mission_time);
         skipped = std::move(psa.skipped);
+        over_time = open_psa_at(files, read, tree, skipped);
     } else {
         model = tool::read_model(text);
         if (!o.top.empty() && o.top != (model->works ? "system" : "top")) {
@@ -268,13 +323,16 @@ std::vector<std::string> run(options const& o, std::ostream& out)
             title += ", " + o.top;
         }
         tree = model->tree();
+        over_time = [&model](duration t) { return model->tree(t); };
         mission = o.mission ? duration(hours(*o.mission)) : model->mission;
     }
     if (o.picture == "structure") {
         model ? tool::draw_structure(*model, title, out) : tool::draw_structure(tree, title, out);
         return skipped;
     }
-    auto const a = tool::answer(title, tree, mission, model ? &*model : nullptr);
+    bool const shows_curve = o.picture.empty() ? o.json : o.picture == "curve";
+    auto const a = tool::answer(title, tree, mission, model ? &*model : nullptr,
+                                shows_curve ? over_time : nullptr);
     if (o.picture == "curve") {
         tool::draw_curve(a, out);
     } else if (o.picture == "importance") {

@@ -34,6 +34,12 @@ struct component {
     availability::chance down; ///< in the long run
     std::optional<availability::two_state> unit;
     std::optional<availability::unavailability_posterior> learnt; ///< where data were given
+
+    /// The chance to be down `t` after the start. A component with rates starts up.
+    [[nodiscard]] availability::chance down_at(availability::duration t) const
+    {
+        return unit ? availability::chance(unit->at(t).value()) : down;
+    }
 };
 
 struct model {
@@ -43,8 +49,9 @@ struct model {
     bool works = true; ///< `system = ...` says what must work, `top = ...` what must happen
     availability::duration mission = availability::days(30);
 
-    /// What has to happen that the system is down.
-    [[nodiscard]] availability::fault_tree tree() const;
+    /// What has to happen that the system is down: at a time, or else in the long run.
+    [[nodiscard]] availability::fault_tree
+    tree(std::optional<availability::duration> at = {}) const;
 };
 
 namespace detail {
@@ -52,7 +59,7 @@ namespace detail {
 /// Turns formulas into nodes: those of a block diagram into what makes them fail.
 class tree_builder {
 public:
-    explicit tree_builder(model const& m) : model_(m)
+    tree_builder(model const& m, std::optional<availability::duration> at) : model_(m), at_(at)
     {
         for (auto const& c : m.components) {
             components_.emplace(c.name, &c);
@@ -104,7 +111,7 @@ private:
                 return known->second;
             }
             auto const& c = *components_.at(f.name);
-            availability::basic_event event{c.name, c.down};
+            availability::basic_event event{c.name, at_ ? c.down_at(*at_) : c.down};
             if (c.unit) {
                 event.failures = c.unit->failures().per_hour();
                 event.repairs = c.unit->repairs().per_hour();
@@ -131,6 +138,7 @@ private:
     }
 
     model const& model_;
+    std::optional<availability::duration> at_;
     std::map<std::string, component const*> components_;
     std::map<std::string, node> nodes_;
     availability::fault_tree tree_;
@@ -138,9 +146,9 @@ private:
 
 } // namespace detail
 
-inline availability::fault_tree model::tree() const
+inline availability::fault_tree model::tree(std::optional<availability::duration> at) const
 {
-    return detail::tree_builder(*this).build();
+    return detail::tree_builder(*this, at).build();
 }
 
 } // namespace tool

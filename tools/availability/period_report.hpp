@@ -5,8 +5,10 @@
 #define PERDURE_TOOLS_AVAILABILITY_PERIOD_REPORT_HPP
 
 #include "incidents.hpp"
+#include "plain_text.hpp"
 #include <perdure/availability/slo.hpp>
 #include <perdure/availability/text.hpp>
+#include <perdure/detail/valid_text.hpp>
 
 #include <algorithm>
 #include <charconv>
@@ -14,6 +16,7 @@
 #include <cmath>
 #include <cstddef>
 #include <cstdio>
+#include <map>
 #include <optional>
 #include <ostream>
 #include <stdexcept>
@@ -35,6 +38,11 @@ struct period {
     {
         return months == 1 ? "month" : months == 3 ? "quarter" : "year";
     }
+    [[nodiscard]] time_span span() const
+    {
+        using std::chrono::sys_days;
+        return {sys_days(first / 1), sys_days((first + std::chrono::months(months)) / 1)};
+    }
 };
 
 /// A period's downtime against its objective.
@@ -50,14 +58,16 @@ struct period_report {
     std::optional<time_point> latest; ///< the start of the list's last incident, in any period
     /// The length of the maintenance windows so far; nothing if the list has none.
     std::optional<std::chrono::milliseconds> maintenance{};
+    /// The longest of `incidents`, or of the whole list if there are none, because a misread length
+    /// may be the reason. It is not cut to the period, and ends now if it lasts.
+    std::optional<incident> longest{};
+    incident_list source{}; ///< shows how the file was read
 
     [[nodiscard]] bool met() const { return down <= budget; }
     [[nodiscard]] bool over() const { return gone == length; }
 };
 
 namespace detail {
-
-using time_span = std::pair<time_point, time_point>;
 
 /// Sorts spans, and joins those that touch.
 inline std::vector<time_span> merged(std::vector<time_span> spans)
@@ -89,19 +99,26 @@ inline bool is_within(time_span const& span, std::vector<time_span> const& windo
     return window != windows.end() && window->first <= span.first;
 }
 
+inline constexpr std::chrono::days clock_lead_max{1};
+
+inline text_error starts_in_future(incident const& x)
+{
+    return {x.line, "the incident starts in the future"};
+}
+
 /** The present by the list's clock. That is ahead of ours if an incident starts after `now`.
  *  @throws text_error if it would be more than a day ahead
  */
 inline time_point present_of(incident_list const& list, time_point now)
 {
-    auto const limit = now + std::chrono::days(1);
+    auto const limit = now + clock_lead_max;
     auto present = now;
     for (auto const& x : list.incidents) {
         if (x.planned || x.begin <= now) {
             continue;
         }
         if (x.begin > limit) {
-            throw text_error(x.line, "the incident starts in the future");
+            throw starts_in_future(x);
         }
         present = std::max(present, std::min(x.end.value_or(x.begin), limit));
     }
@@ -119,25 +136,33 @@ inline period_report report_period(incident_list const& list, double percent, pe
 {
     using namespace std::chrono;
     now = detail::present_of(list, now);
-    time_point const begin = sys_days(when.first / 1);
-    time_point const end = sys_days((when.first + months(when.months)) / 1);
+    time_point const begin = when.span().first;
+    time_point const end = when.span().second;
     if (now < begin) {
         throw std::invalid_argument("the " + when.kind() + " has not begun yet");
     }
     period_report r{percent, when, end - begin, std::min(now, end) - begin, {}, {}, 0, false, {}};
+    r.source = list;
     r.budget =
         milliseconds(std::llround((100 - percent) / 100 * static_cast<double>(r.length.count())));
     auto const clipped = [&](incident const& x) {
-        return detail::time_span(std::clamp(x.begin, begin, begin + r.gone),
-                                 std::clamp(x.end.value_or(now), begin, begin + r.gone));
+        return time_span(std::clamp(x.begin, begin, begin + r.gone),
+                         std::clamp(x.end.value_or(now), begin, begin + r.gone));
     };
-    std::vector<detail::time_span> spans;
+    std::vector<time_span> spans;
     for (auto const& x : list.incidents) {
         if (x.planned) {
             spans.push_back(clipped(x));
         }
     }
     auto const windows = detail::merged(spans);
+    auto const keep_longer = [now](std::optional<incident>& longest, incident const& x) {
+        auto const until = x.end.value_or(std::max(now, x.begin));
+        if (!longest || until - x.begin > *longest->end - longest->begin) {
+            longest = incident{x.line, x.begin, until};
+        }
+    };
+    std::optional<incident> longest_of_all;
     for (auto const& x : list.incidents) {
         if (x.planned) {
             continue;
@@ -148,8 +173,11 @@ inline period_report report_period(incident_list const& list, double percent, pe
             spans.push_back(span);
             ++r.incidents;
             r.lasting = r.lasting || !x.end;
+            keep_longer(r.longest, x);
         }
+        keep_longer(longest_of_all, x);
     }
+    r.longest = r.longest ? r.longest : longest_of_all;
     auto const planned = detail::covered_by(windows);
     r.down = detail::covered_by(spans) - planned;
     if (!windows.empty()) {
@@ -242,6 +270,64 @@ inline std::string iso_time(time_point t)
     return text;
 }
 
+/// "'Down' in 2 rows, 'Slow' in 1 row"
+inline std::string tally_text(std::map<std::string, std::size_t> const& values)
+{
+    constexpr std::size_t shown_max = 10;
+    std::string text;
+    std::size_t shown = 0;
+    for (auto const& [value, rows] : values) {
+        if (shown++ == shown_max) {
+            return text + ", and " + std::to_string(values.size() - shown_max) + " more";
+        }
+        text += (text.empty() ? "" : ", ") + plain(in_quotes(value)) + " in " +
+                std::to_string(rows) + (rows == 1 ? " row" : " rows");
+    }
+    return text.empty() ? "none" : text;
+}
+
+inline void print_reading(incident_list const& list, std::ostream& out)
+{
+    char const* separator = "columns       ";
+    for (auto const& [role, title] : list.columns) {
+        out << std::exchange(separator, ", ") << role << "=" << plain(title);
+    }
+    out << "\n";
+    if (list.statuses.empty()) {
+        out << "status        no column; all rows are downtime, unless --only or --except selects "
+               "some\n";
+    }
+    for (auto const& status : list.statuses) {
+        out << "status        " << plain(status.title) << "\n";
+        out << "  counted     " << tally_text(status.counted) << "\n";
+        out << "  not counted " << tally_text(status.not_counted) << "\n";
+    }
+    if (!list.skipped.empty()) {
+        out << "bad rows      " << list.skipped.size() << " outside the period, skipped\n";
+    }
+}
+
+inline void print_reading_json(incident_list const& list, std::ostream& out)
+{
+    using perdure::detail::json_text;
+    auto const object = [](auto const& pairs, auto const& to_json) {
+        std::string text;
+        for (auto const& [key, value] : pairs) {
+            text += (text.empty() ? "" : ", ") + json_text(key) + ": " + to_json(value);
+        }
+        return "{" + text + "}";
+    };
+    auto const number = [](std::size_t n) { return std::to_string(n); };
+    out << ",\n  \"columns\": " << object(list.columns, json_text) << ",\n  \"statuses\": [";
+    char const* separator = "";
+    for (auto const& status : list.statuses) {
+        out << std::exchange(separator, ", ") << "{\"column\": " << json_text(status.title)
+            << ", \"counted\": " << object(status.counted, number)
+            << ", \"not_counted\": " << object(status.not_counted, number) << "}";
+    }
+    out << "],\n  \"skipped_rows\": " << list.skipped.size();
+}
+
 } // namespace detail
 
 /// The answer in one line, and the numbers behind it.
@@ -275,6 +361,12 @@ inline void print_period(period_report const& r, std::ostream& out)
         << "\n";
     out << "last incident " << (r.latest ? detail::iso_time(*r.latest) : "none in the list")
         << "\n";
+    if (auto const& x = r.longest) {
+        out << "longest       " << to_text(duration(*x->end - x->begin)) << ", from "
+            << detail::iso_time(x->begin) << " to " << detail::iso_time(*x->end) << ", in line "
+            << x->line << (r.incidents == 0 ? ", not counted\n" : "\n");
+    }
+    detail::print_reading(r.source, out);
 }
 
 inline void print_period_json(period_report const& r, std::ostream& out)
@@ -285,8 +377,14 @@ inline void print_period_json(period_report const& r, std::ostream& out)
     out << "{\n  \"met\": " << (r.met() ? "true" : "false")
         << ",\n  \"objective_percent\": " << detail::percentage(r.percent, "%.15g") << ",\n  \""
         << r.when.kind() << "\": \"" << detail::period_text(r.when) << "\",\n  \"" << r.when.kind()
-        << "_over\": " << (r.over() ? "true" : "false") << ",\n  \"incidents\": " << r.incidents
-        << ",\n  \"down_seconds\": " << seconds(r.down)
+        << "_over\": " << (r.over() ? "true" : "false");
+    detail::print_reading_json(r.source, out);
+    if (auto const& x = r.longest) {
+        out << ",\n  \"longest\": {\"line\": " << x->line << ", \"start\": \""
+            << detail::iso_time(x->begin) << "\", \"seconds\": " << seconds(*x->end - x->begin)
+            << "}";
+    }
+    out << ",\n  \"incidents\": " << r.incidents << ",\n  \"down_seconds\": " << seconds(r.down)
         << (r.maintenance ? ",\n  \"maintenance_seconds\": " + seconds(*r.maintenance) : "")
         << ",\n  \"budget_seconds\": " << seconds(r.budget)
         << ",\n  \"left_seconds\": " << seconds(r.budget - r.down) << "\n}\n";

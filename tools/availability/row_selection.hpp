@@ -82,6 +82,25 @@ inline bool says_unwatched(std::string_view cell)
     return is_one_of(cell, {"started", "paused", "resumed"});
 }
 
+inline bool is_status_title(column_title const& t)
+{
+    return is_one_of(t.name, {"status", "state", "event", "event type", "monitor status",
+                              "service status", "service state", "component status"});
+}
+/// Under these titles, a digit is a status, and not an event's number.
+inline bool may_have_codes(column_title const& t)
+{
+    return is_one_of(t.name, {"status", "state", "up", "is up"});
+}
+inline bool is_set(std::string_view cell)
+{
+    return is_one_of(cell, {"1", "true"});
+}
+inline bool is_clear(std::string_view cell)
+{
+    return is_one_of(cell, {"0", "false"});
+}
+
 enum class row_kind { down, maintenance, not_down, filtered };
 
 class row_selection {
@@ -98,23 +117,17 @@ public:
         find_status();
     }
 
-    /// Selects all rows. @throws text_error for one that would hide downtime although it is no window
-    static row_selection of_windows(incident_table const& table)
+    /// Selects maintenance windows. A filter applies only if the table has its column.
+    static row_selection of_windows(incident_table const& table,
+                                    std::vector<row_filter> const& filters)
     {
-        row_selection all(table, {});
-        for (auto const& row : table.rows)
-            for (std::size_t c = 0; c != table.columns.titles.size(); ++c) {
-                auto const cell = row.cell(c);
-                if (is_one_of(cell,
-                              {"cancelled", "canceled", "postponed", "rejected", "abgesagt"}) ||
-                    (all.is_log_ && c == all.status_ && !says_down(cell)))
-                    throw text_error(row.line, in_quotes(cell) + " in the column " +
-                                                   in_quotes(all.title(c)) +
-                                                   " may be no maintenance window; remove such "
-                                                   "rows, or that column");
-            }
-        all.status_ = incident_columns::none;
-        return all;
+        row_selection windows(table, {});
+        windows.of_windows_ = true;
+        for (auto const& f : filters)
+            for (std::size_t c = 0; c != table.columns.titles.size(); ++c)
+                if (lower(windows.title(c)) == lower(f.title))
+                    windows.filters_.push_back({f.does, c, lower(f.value)});
+        return windows;
     }
 
     /// @throws text_error if the row's status may or may not mean downtime
@@ -122,28 +135,57 @@ public:
     {
         if (any_filter([&](filter const& f) { return rejects(f, row); }))
             return row_kind::filtered;
+        if (of_windows_) {
+            require_window(row);
+            return row_kind::maintenance;
+        }
         if (any_filter([&](filter const& f) { return f.does == action::maintenance && f(row); }))
             return row_kind::maintenance;
-        auto const is_users_choice = [this](filter const& f) {
-            return f.does == action::only && f.column == status_;
-        };
-        if (status_ == incident_columns::none || any_filter(is_users_choice))
+        if (status_ == incident_columns::none || has_filter(action::only, status_))
             return row_kind::down;
         auto const cell = row.cell(status_);
         if (is_log_ && (says_up(cell) || says_unwatched(cell)))
             return row_kind::not_down;
         if (is_log_ ? says_down(cell) : !says_up(cell))
             return row_kind::down;
-        throw text_error(row.line, in_quotes(cell) + " in the column " + in_quotes(title(status_)) +
-                                       " may or may not be downtime; name each value that is with "
-                                       "--only '" +
-                                       title(status_) +
-                                       "=VALUE', or leave this one out with --except");
+        throw unclear_status(row, status_);
+    }
+
+    [[nodiscard]] text_error unclear_status(table_row const& row, std::size_t c) const
+    {
+        return {row.line, in_quotes(row.cell(c)) + " in the column " + in_quotes(title(c)) +
+                              " may or may not be downtime; name each value that is with --only '" +
+                              title(c) + "=VALUE', or leave this one out with --except"};
+    }
+
+    /// The column whose words kind_of() understands, or else those with the title of a status.
+    [[nodiscard]] std::vector<std::size_t> status_columns() const
+    {
+        if (understands_status())
+            return {status_};
+        std::vector<std::size_t> found;
+        for (std::size_t c = 0; c != table_.columns.titles.size(); ++c) {
+            auto const& t = table_.columns.titles[c];
+            if (may_be_status(c) &&
+                (is_status_title(t) || may_have_codes(t) || t.has_word({"status", "state"})))
+                found.push_back(c);
+        }
+        return found;
+    }
+    [[nodiscard]] bool understands_status() const { return status_ != incident_columns::none; }
+    [[nodiscard]] bool has_filter(row_filter::action does, std::size_t c) const
+    {
+        return any_filter([&](filter const& f) { return f.does == does && f.column == c; });
+    }
+    [[nodiscard]] bool is_filtered_by_other_than(std::size_t c, table_row const& row) const
+    {
+        return any_filter([&](filter const& f) { return f.column != c && rejects(f, row); });
     }
 
     [[nodiscard]] bool uses(std::size_t c) const
     {
-        return c == status_ || any_filter([c](filter const& f) { return f.column == c; });
+        return (c == status_ && !of_windows_) ||
+               any_filter([c](filter const& f) { return f.column == c; });
     }
     /// Precondition: a row is row_kind::not_down.
     [[nodiscard]] std::string const& status_title() const { return title(status_); }
@@ -178,9 +220,25 @@ private:
         return table_.columns.titles[c].written;
     }
 
+    /// Refuses a row that would hide downtime although it is no window.
+    void require_window(table_row const& row) const
+    {
+        for (std::size_t c = 0; c != table_.columns.titles.size(); ++c) {
+            auto const cell = row.cell(c);
+            if (is_one_of(cell, {"cancelled", "canceled", "postponed", "rejected", "abgesagt"}) ||
+                (is_log_ && c == status_ && !says_down(cell)))
+                throw text_error(
+                    row.line,
+                    in_quotes(cell) + " in the column " + in_quotes(title(c)) +
+                        " may be no maintenance window; remove such rows, or that column");
+        }
+    }
+
     /// The wanted values of one column are alternatives.
     [[nodiscard]] bool rejects(filter const& f, table_row const& row) const
     {
+        if (of_windows_ && row.cell(f.column).empty()) // The window concerns everything.
+            return false;
         auto const wants = [&](filter const& other) {
             return other.does != action::except && other.column == f.column && other(row);
         };
@@ -208,21 +266,25 @@ private:
                                         in_quotes(table_.rows.front().cell(f.column)));
     }
 
+    [[nodiscard]] bool may_be_status(std::size_t c) const
+    {
+        return !table_.columns.is_used(c) &&
+               !table_.columns.titles[c].has_word({"current", "now", "previous", "old"});
+    }
+
     /// Looks at all rows, so that a filter does not change the meaning of the remaining ones.
     void find_status()
     {
         int best = 0;
         for (std::size_t c = 0; c != table_.columns.titles.size(); ++c) {
             auto const& t = table_.columns.titles[c];
-            if (table_.columns.is_used(c) || t.has_word({"current", "now", "previous", "old"}))
+            if (!may_be_status(c))
                 continue;
             auto const has = [this, c](std::string_view word) {
                 return any_cell(c, [word](auto cell) { return is_one_of(cell, {word}); });
             };
             // A "backup status" or a "type" may be "ok" or "operational" during an outage.
-            bool const is_titled =
-                is_one_of(t.name, {"status", "state", "event", "event type", "monitor status",
-                                   "service status", "service state", "component status"});
+            bool const is_titled = is_status_title(t);
             bool const has_up = (is_titled && any_cell(c, says_up)) || has("up") ||
                                 (has("online") && has("offline")) ||
                                 (has("uptime") && has("downtime")) || (has("ok") && has("down"));
@@ -247,18 +309,17 @@ private:
     /// Monitors disagree on whether 1 is up or down, so kind_of() asks the user.
     [[nodiscard]] bool has_only_flags(std::size_t c) const
     {
-        auto const is_set = [](std::string_view cell) { return is_one_of(cell, {"1", "true"}); };
-        auto const is_clear = [](std::string_view cell) { return is_one_of(cell, {"0", "false"}); };
-        return is_one_of(table_.columns.titles[c].name, {"status", "state", "up", "is up"}) &&
-               any_cell(c, is_set) && any_cell(c, is_clear) &&
-               !any_cell(c,
-                         [&](std::string_view cell) { return !is_set(cell) && !is_clear(cell); });
+        return may_have_codes(table_.columns.titles[c]) && any_cell(c, is_set) &&
+               any_cell(c, is_clear) && !any_cell(c, [&](std::string_view cell) {
+                   return !is_set(cell) && !is_clear(cell);
+               });
     }
 
     incident_table const& table_;
     std::vector<filter> filters_;
     std::size_t status_ = incident_columns::none;
     bool is_log_ = false; ///< The table lists the times of being up too.
+    bool of_windows_ = false;
 };
 
 } // namespace detail

@@ -16,11 +16,13 @@
 #include <string>
 #include <string_view>
 #include <system_error>
+#include <utility>
 
 // Dates, times of day and lengths of time as people and spreadsheets write them.
 namespace tool {
 
 using time_point = std::chrono::sys_time<std::chrono::milliseconds>;
+using time_span = std::pair<time_point, time_point>;
 
 /// Whether the day or the month comes first in 03/04/2026.
 enum class date_order { unknown, day_first, month_first };
@@ -336,7 +338,8 @@ inline std::chrono::milliseconds read_length(std::string_view text, double unit,
         int const m = in.accept(':') ? small_number(in.digits()) : -1;
         int const s = in.accept(':') ? small_number(in.digits()) : -1;
         if (h < 0 || m < 0 || m > 59 || s < 0 || s > 59 || !in.done()) {
-            refuse("is no h:mm:ss; write 1:30:00 or 90 min");
+            refuse(
+                "is no h:mm:ss; write 1:30:00 or 90 min, or name the end with --columns end=TITLE");
         }
         seconds = 3600. * h + 60. * m + s;
         return std::chrono::milliseconds(std::llround(seconds * 1000));
@@ -379,10 +382,12 @@ inline std::chrono::milliseconds read_length(std::string_view text, double unit,
         }
         double const own = seconds_of_unit(word);
         if (own == 0 && !word.empty()) {
-            refuse("has an unknown unit; allowed are s, min, h and d");
+            refuse("has an unknown unit; allowed are s, min, h and d, or name the end with "
+                   "--columns end=TITLE");
         }
         if (word.empty() && (unit == 0 || any || !in.done())) {
-            refuse("has no unit; name it there, or in the column's title as in 'duration (min)'");
+            refuse("has no unit; name it there, or with --columns seconds=TITLE, minutes=TITLE or "
+                   "hours=TITLE");
         }
         seconds += value * (own == 0 ? unit : own);
         in.skip(", ");
@@ -395,6 +400,46 @@ inline std::chrono::milliseconds read_length(std::string_view text, double unit,
     }
     return std::chrono::milliseconds(std::llround(seconds * 1000));
 }
+
+namespace detail {
+
+/// As read_length(), but returns nothing if the cell is no length.
+inline std::optional<std::chrono::milliseconds> try_length(std::string_view cell, double unit)
+{
+    if (cell.empty() || !is_digit(cell.front())) {
+        return {};
+    }
+    try {
+        return read_length(cell, unit, 0);
+    } catch (text_error const&) {
+        return {};
+    }
+}
+
+/// Whether an "m" that read_length() takes for minutes may be months. Lengths begin with their
+/// largest unit, so only the first one can be.
+inline bool may_have_months(std::string_view length, double unit)
+{
+    constexpr std::string_view number = "0123456789.,' ";
+    time_scanner in(length);
+    in.skip(number);
+    bool const is_capital = in.rest().starts_with('M');
+    if (in.word() != "m") {
+        return false;
+    }
+    in.skip(number);
+    if (in.done()) {
+        return is_capital && unit != 60;
+    }
+    for (auto word = in.word(); !word.empty(); in.skip(number), word = in.word()) {
+        if (seconds_of_unit(word) >= 60) {
+            return true;
+        }
+    }
+    return false;
+}
+
+} // namespace detail
 
 } // namespace tool
 

@@ -1,0 +1,127 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_TOOLS_AVAILABILITY_BAD_ROWS_HPP
+#define PERDURE_TOOLS_AVAILABILITY_BAD_ROWS_HPP
+
+#include "incident_table.hpp"
+#include "text_error.hpp"
+#include "written_time.hpp"
+
+#include <algorithm>
+#include <chrono>
+#include <cstddef>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+
+namespace tool::detail {
+
+/// Decides whether a bad row is an error or only a note. It is a note if no reading of its cells
+/// reaches the period. An early start alone proves nothing, because the incident may have lasted.
+class bad_rows {
+public:
+    /// @param period  nothing makes every bad row an error
+    bad_rows(incident_table const& table, date_order order, std::optional<time_span> const& period)
+        : table_(table), order_(order), period_(period)
+    {
+        bool zoned = false, local = false;
+        for (auto const& row : table.rows)
+            for (auto const& text : {table.begin_of(row), table.end_of(row)})
+                if (auto const t = read_time(text, order))
+                    (t->zoned ? zoned : local) = true;
+        margin_ = zoned && local ? widest_zone : std::chrono::hours(0);
+    }
+
+    /// Throws `error`, unless the row lies outside the period.
+    /// @param suspect  another column that may have the row's end
+    void refuse(table_row const& row, text_error const& error,
+                std::size_t suspect = incident_columns::none)
+    {
+        skip_or_throw(row, error, reach_of(row, suspect));
+    }
+    /// The same for a row whose cells may have shifted, so that its end is unknown.
+    void refuse_shifted(table_row const& row, text_error const& error)
+    {
+        skip_or_throw(row, error, {reach_of(row, incident_columns::none).first, time_point::max()});
+    }
+
+    /// The errors of the rows outside the period, by their lines.
+    [[nodiscard]] std::map<std::size_t, std::string> const& skipped() const { return skipped_; }
+
+private:
+    static constexpr std::chrono::hours widest_zone{14}, day{24};
+
+    void skip_or_throw(table_row const& row, text_error const& error, time_span const& reach)
+    {
+        if (!period_ || (reach.first < period_->second && reach.second > period_->first))
+            throw error;
+        skipped_.emplace(row.line, error.what());
+    }
+
+    /// The moments that a cell may mean: its time, or else its day in any zone.
+    [[nodiscard]] std::optional<time_span> moments_of(std::string_view cell) const
+    {
+        if (auto const t = read_time(cell, order_))
+            return time_span(t->at - margin_, t->at + margin_);
+        time_scanner in(cell);
+        auto const date = scan_day(in, order_);
+        if (!date || (order_ == date_order::unknown && (date->ambiguous || date->short_year)))
+            return {};
+        return time_span(date->at - widest_zone, date->at + day + widest_zone);
+    }
+
+    /// From the row's earliest possible start to its latest possible end.
+    [[nodiscard]] time_span reach_of(table_row const& row, std::size_t suspect) const
+    {
+        auto const& columns = table_.columns;
+        auto const start = moments_of(table_.begin_of(row));
+        if (!start)
+            return {time_point::min(), time_point::max()};
+        auto reach = *start;
+        bool has_end = false, has_unclear_cell = false;
+        for (std::size_t c = 0; c != columns.titles.size(); ++c) {
+            auto const cell = row.cell(c);
+            bool const is_end = c == columns.end || c == columns.end_day || c == columns.duration;
+            bool const may_be_end = c == suspect || columns.is_end(c) || columns.is_length(c);
+            if (c == columns.begin || cell.empty() || !(columns.is_used(c) || may_be_end))
+                continue;
+            if (auto const said = moments_in(cell, c, *start)) {
+                reach = {std::min(reach.first, said->first), std::max(reach.second, said->second)};
+                has_end = has_end || is_end || columns.is_end(c);
+            } else if (c == columns.end || c == columns.end_day) {
+                has_unclear_cell = true;
+            }
+        }
+        return {reach.first, has_end && !has_unclear_cell ? reach.second : time_point::max()};
+    }
+
+    /// As moments_of(), but the cell may also be a length or a time of day after `start`.
+    [[nodiscard]] std::optional<time_span> moments_in(std::string_view cell, std::size_t c,
+                                                      time_span const& start) const
+    {
+        auto const& columns = table_.columns;
+        if (c != columns.duration && !columns.is_length(c)) {
+            if (auto const moments = moments_of(cell))
+                return moments;
+            if (read_clock_after(cell, start.first))
+                return time_span(start.first, start.second + day);
+        }
+        double const unit = c == columns.duration ? columns.unit : columns.titles[c].unit;
+        auto const length = try_length(cell, unit);
+        if (!length || may_have_months(cell, unit) || columns.titles[c].begins_with_days())
+            return {};
+        return time_span(start.first, start.second + *length);
+    }
+
+    incident_table const& table_;
+    date_order order_;
+    std::optional<time_span> period_;
+    std::chrono::hours margin_{}; ///< how far a time may be off, if the list mixes clocks
+    std::map<std::size_t, std::string> skipped_;
+};
+
+} // namespace tool::detail
+
+#endif
