@@ -7,6 +7,7 @@
 #include <perdure/durable/detail/process_memory.hpp>
 #include <perdure/durable/detail/session_slices.hpp>
 #include <perdure/durable/detail/snapshot_schedule.hpp>
+#include <perdure/durable/detail/snapshot_trials.hpp>
 #include <perdure/durable/durable.hpp>
 #include <perdure/simulation/disk_world.hpp>
 #include <perdure/snapshot/detail/chunk_pipe.hpp>
@@ -21,6 +22,8 @@
 #include <cstdint>
 #include <cstring>
 #include <functional>
+#include <new>
+#include <stdexcept>
 #include <string>
 #include <vector>
 
@@ -185,6 +188,53 @@ TEST_CASE("large states: the lowest limit of memory counts", "[durable]")
     put_file(d, "/sys/fs/cgroup/memory", "memory.limit_in_bytes", "900\n");
     put_file(d, "/sys/fs/cgroup/memory", "memory.usage_in_bytes", "901\n");
     CHECK(available() == 0);
+}
+
+TEST_CASE("large states: a trial measures its memory, and stops before it runs out", "[durable]")
+{
+    // It takes memory on the simulated machine for each byte that it reads.
+    struct swelling {
+        disk& d;
+        std::int64_t& left;
+        std::int64_t factor;
+        std::function<void()> at_end;
+
+        void report() const
+        {
+            put_file(d, "/proc", "meminfo", "MemAvailable: " + std::to_string(left));
+        }
+        void decode(perdure::byte_source& source, perdure::detail::durable_image&) const
+        {
+            for (; source.rest() != 0; report())
+                left -= factor * std::ssize(source.next());
+            at_end();
+        }
+    };
+    disk d;
+    auto const is_skipped = [&](std::int64_t factor, std::function<void()> const& at_end) {
+        std::int64_t left = 100'000'000;
+        swelling const codec{d, left, factor, at_end};
+        codec.report();
+        std::vector<std::byte> const encoded(100'000);
+        perdure::memory_source source(encoded);
+        perdure::detail::snapshot_trials trials{perdure::trial_options()};
+        trials.run(codec, source, disk_files(d));
+        CHECK(left > 10'000'000);
+        return !trials.take_skipped().empty();
+    };
+    auto const succeeds = [] {};
+    auto const lacks_memory = [] { throw std::bad_alloc(); };
+    auto const rejects = [] { throw std::runtime_error("no"); };
+
+    put_file(d, "/proc/self", "status", "RssAnon: 900000 kB");
+    CHECK(!is_skipped(700, succeeds)); // A large process may have a small state.
+    CHECK(is_skipped(1100, succeeds));
+    CHECK(is_skipped(9000, succeeds));
+    CHECK(is_skipped(1, lacks_memory));
+    CHECK_THROWS_AS(is_skipped(1, rejects), std::runtime_error);
+    // With plenty of memory, a failed allocation is the fault of the type.
+    put_file(d, "/proc/self", "status", "RssAnon: 9000 kB");
+    CHECK_THROWS_AS(is_skipped(1, lacks_memory), std::bad_alloc);
 }
 
 TEST_CASE("large states: bytes flow to and from the file, and a trial needs memory", "[durable]")

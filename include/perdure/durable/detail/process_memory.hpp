@@ -41,9 +41,11 @@ public:
         auto const status = read("/proc/self/status"), limits = read("/proc/self/limits");
         if (auto const resident = number(status, "\nRssAnon:"))
             used_ = *resident + number(status, "\nVmSwap:").value_or(0);
-        limit(number(limits, "\nMax address space"), number(status, "\nVmSize:").value_or(0));
-        limit(number(limits, "\nMax data size"), number(status, "\nVmData:").value_or(0));
-        limit(number(read("/proc/meminfo"), "\nMemAvailable:"), 0);
+        auto const mapped = number(status, "\nVmSize:").value_or(0),
+                   data = number(status, "\nVmData:").value_or(0);
+        limit(number(limits, "\nMax address space"), mapped, mapped);
+        limit(number(limits, "\nMax data size"), data, data);
+        limit(number(read("/proc/meminfo"), "\nMemAvailable:"), 0, used_);
         auto const groups = read("/proc/self/cgroup");
         limit_by_cgroup("/sys/fs/cgroup", line(groups, "\n0::"), "/memory.max", "/memory.current",
                         "\n");
@@ -55,6 +57,8 @@ public:
     std::uint64_t used() const noexcept { return used_; }
     /// The bytes that it can take before it reaches a limit.
     std::uint64_t available() const noexcept { return available_; }
+    /// Whether each limit leaves room for all that it has once more, and a margin.
+    bool can_double() const noexcept { return can_double_; }
 
 private:
     /// Each line of the result follows a line break. These files report no size.
@@ -86,10 +90,14 @@ private:
         return text.ends_with(" kB") ? n * 1024 : n;
     }
 
-    void limit(std::optional<std::uint64_t> most, std::uint64_t taken) noexcept
+    /// @param own  the size of this process, as that limit counts it
+    void limit(std::optional<std::uint64_t> most, std::uint64_t taken, std::uint64_t own) noexcept
     {
-        if (most)
-            available_ = (std::min)(available_, *most - (std::min)(*most, taken));
+        if (!most)
+            return;
+        auto const room = *most - (std::min)(*most, taken);
+        available_ = (std::min)(available_, room);
+        can_double_ = can_double_ && own <= room - room / 8;
     }
 
     /// The limits of all parents count too. A container may see its own group as the root.
@@ -103,12 +111,13 @@ private:
             auto const cached = number(stat, prefix + "active_file ").value_or(0) +
                                 number(stat, prefix + "inactive_file ").value_or(0);
             auto const all = number(read(path + taken)).value_or(0);
-            limit(number(read(path + most)), all - (std::min)(all, cached));
+            limit(number(read(path + most)), all - (std::min)(all, cached), used_);
         }
     }
 
     Files& files_;
     std::uint64_t used_ = UINT64_MAX, available_ = UINT64_MAX;
+    bool can_double_ = true;
 };
 
 } // namespace perdure::detail

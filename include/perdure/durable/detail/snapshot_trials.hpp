@@ -7,6 +7,7 @@
 #include <perdure/detail/new_shared.hpp>
 #include <perdure/durable/detail/durable_image.hpp>
 #include <perdure/durable/detail/process_memory.hpp>
+#include <perdure/durable/detail/watched_source.hpp>
 #include <perdure/durable/options.hpp>
 #include <perdure/snapshot/archive_io.hpp>
 
@@ -14,6 +15,8 @@
 #include <cstdint>
 #include <memory>
 #include <mutex>
+#include <new>
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -45,25 +48,39 @@ public:
         since_ = 0;
     }
 
-    /// Smaller snapshots are not worth a look at the process's memory.
-    static constexpr std::uint64_t large_bytes = 4 << 20;
-
-    /// Whether the process has memory for the state in a snapshot of that size. It blocks.
-    template <class Files>
-    bool fits(std::uint64_t bytes, Files files)
+    /// Loads a snapshot and forgets it, or gives up if memory runs short. It blocks, and throws the
+    /// other exceptions of the codec.
+    template <class Codec, class Files>
+    void run(Codec const& codec, byte_source& source, Files files)
     {
-        // A std::set<int> takes twelve times its encoded size. But the process has the state already.
-        process_memory const memory(files);
-        auto const needed = (std::min)(16 * bytes, memory.used());
-        if (needed + needed / 8 <= memory.available()) // Commands continue meanwhile.
-            return true;
+        auto const bytes = source.rest();
+        // The process has the state already, so a second one fits if the process can double.
+        auto const scarce_room = [&] {
+            process_memory const memory(files);
+            return memory.can_double() ? std::nullopt : std::optional(memory.available());
+        };
+        auto room = bytes >= watched_bytes ? scarce_room() : std::nullopt;
+        memory_guard const guard{room || bytes >= large_bytes};
+        watched_source watched(source, files, room.value_or(0) / 4); // Commands continue meanwhile.
+        try {
+            durable_image forgotten{.use = state_use::trial};
+            codec.decode(room ? watched : source, forgotten);
+            if (!watched.has_stopped())
+                return loaded(bytes);
+        } catch (std::bad_alloc const&) {
+            room = room ? room : scarce_room();
+            if (!room)
+                throw; // The type asks for more than it has saved, so a restart would fail too.
+        } catch (...) {
+            if (!watched.has_stopped())
+                throw;
+        }
         std::lock_guard const lock(mutex_);
-        skipped_ = "it may take " + std::to_string(needed >> 20) + " MiB, and the process has " +
-                   std::to_string(memory.available() >> 20) +
-                   " MiB left; give it more memory, or lower trial_options::bytes_max";
-        return false;
+        skipped_ = "the process has " + std::to_string(room.value_or(0) >> 20) +
+                   " MiB left, which is too little for a second state; give it more memory, or "
+                   "lower trial_options::bytes_max";
     }
-    /// Why fits() has returned false since the last call; empty if it has not.
+    /// Why run() has given up since the last call; empty if it has not.
     std::string take_skipped()
     {
         std::lock_guard const lock(mutex_);
@@ -71,6 +88,20 @@ public:
     }
 
 private:
+    /// For smaller snapshots, a look at the memory would take longer than the trial.
+    static constexpr std::uint64_t watched_bytes = 16 << 10;
+    /// For smaller ones, returning the memory is not worth a walk through the heap.
+    static constexpr std::uint64_t large_bytes = 4 << 20;
+
+    struct memory_guard {
+        bool returns;
+        ~memory_guard()
+        {
+            if (returns)
+                return_free_memory();
+        }
+    };
+
     trial_options options_;
     std::mutex mutex_;
     std::string skipped_;
@@ -86,21 +117,8 @@ std::shared_ptr<snapshot_trials> try_snapshots(durable_options& options, Codec c
     if (!options.snapshots.trial_load)
         options.snapshots.trial_load = [trials, codec = std::move(codec),
                                         files = std::move(files)](byte_source& source) {
-            auto const bytes = source.rest();
-            bool const is_large = bytes >= snapshot_trials::large_bytes;
-            if (!trials->due(bytes) || (is_large && !trials->fits(bytes, files)))
-                return;
-            struct memory_guard {
-                bool returns;
-                ~memory_guard()
-                {
-                    if (returns)
-                        return_free_memory();
-                }
-            } const guard{is_large};
-            durable_image forgotten{.use = state_use::trial};
-            codec.decode(source, forgotten);
-            trials->loaded(bytes);
+            if (trials->due(source.rest()))
+                trials->run(codec, source, files);
         };
     return trials;
 }
