@@ -8,8 +8,9 @@
  *            Floor: a bare loop over the same map into a 1 MiB buffer, written and synced; for
  *            loading, a read of the file and a bare loop that inserts.
  *   vector:  1 GiB of std::vector<std::uint64_t>. Floor: the same bytes written and synced.
+ *   memory:  the peak of a process that loads the map, to that of one that only builds it.
  *
- * Every figure is a wall-clock time in a process of its own, before which what is to be written to disk
+ * Every other figure is a wall-clock time in a process of its own, before which what is to be written to disk
  * is on disk. The measures take turns, and every second turn goes backwards: a disk that was just written
  * to may be slower or faster for whoever comes next. The medians of all turns are printed.
  *
@@ -19,9 +20,11 @@
 #include "support/measure.hpp"
 #include "support/summary.hpp"
 #include <perdure/snapshot/file.hpp>
+#include <perdure/snapshot/store.hpp>
 
 #include <boost/archive/binary_iarchive.hpp>
 #include <boost/archive/binary_oarchive.hpp>
+#include <boost/asio/io_context.hpp>
 #include <boost/serialization/string.hpp>
 #include <boost/serialization/unordered_map.hpp>
 
@@ -30,10 +33,12 @@
 #include <cstdio>
 #include <cstdlib>
 #include <fcntl.h>
+#include <filesystem>
 #include <fstream>
 #include <functional>
 #include <initializer_list>
 #include <string>
+#include <sys/resource.h>
 #include <sys/wait.h>
 #include <unistd.h>
 #include <unordered_map>
@@ -166,9 +171,9 @@ map load_boost(std::string const& path)
     return m;
 }
 
-/// Seconds that `work` takes in a process of its own, behind `prepare`.
+/// Seconds that `work` takes in a process of its own, behind `prepare`. `usage` gets that process's resources.
 template <class Prepare, class Work>
-double in_own_process(Prepare prepare, Work work)
+double in_own_process(Prepare prepare, Work work, rusage* usage = nullptr)
 {
     ::sync();
     int pipe_ends[2];
@@ -190,7 +195,7 @@ double in_own_process(Prepare prepare, Work work)
     bool const got = ::read(pipe_ends[0], &seconds, sizeof seconds) == sizeof seconds;
     ::close(pipe_ends[0]);
     int status = 0;
-    ::waitpid(child, &status, 0);
+    ::wait4(child, &status, 0, usage);
     if (!got || status != 0) {
         std::fprintf(stderr, "a measured process failed\n");
         std::exit(1);
@@ -285,13 +290,29 @@ int main(int argc, char** argv)
         saving.take_turn(turn);
         loading.take_turn(turn);
     }
+    auto const peak_of = [&](std::function<void()> const& work) {
+        rusage usage{};
+        in_own_process(nothing, [&](int) { return work(), 0; }, &usage);
+        return static_cast<double>(usage.ru_maxrss);
+    };
+    auto const peak_with_store = [&](std::function<void(perdure::snapshot_store&)> const& work) {
+        return peak_of([&] {
+            boost::asio::io_context io;
+            perdure::snapshot_store store(io, directory + "/store");
+            work(store);
+            io.run();
+        });
+    };
+    peak_with_store([&](auto& store) { store.async_save(the_map(), [](auto const&...) {}); });
+    double const built = peak_of(the_map);
+    double const from_file = peak_of([&] { checked(perdure::load<map>(ours)); });
+    double const from_store = peak_with_store(
+        [&](perdure::snapshot_store& store) { checked(store.load_newest<map>().value.value()); });
     for (int turn = 0; turn != 2 * turns; ++turn) // The disk's own pace changes; large files show it most.
         saving_numbers.take_turn(turn);
     for (int turn = 0; turn != turns; ++turn)
         loading_numbers.take_turn(turn);
-    for (auto const& path : {ours, boosts, bare})
-        ::unlink(path.c_str());
-    ::rmdir(directory.c_str());
+    std::filesystem::remove_all(directory);
 
     benchmark::print_header();
     std::string const entries_text = std::to_string(entries) + " entries";
@@ -309,6 +330,8 @@ int main(int argc, char** argv)
     totals.add("save a map: perdure / bare loop", saving[0] / saving[2], "times");
     totals.add("load a map: perdure / bare loop", loading[0] / loading[2], "times");
     totals.add("save a vector: raw write and sync / perdure", saving_numbers[1] / saving_numbers[0], "times");
+    totals.add("memory: load a map from a file / build it", from_file / built, "times");
+    totals.add("memory: load a map from a store / build it", from_store / built, "times");
     if (!settings.smoke)
         totals.print();
 }

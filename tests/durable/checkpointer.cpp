@@ -249,6 +249,17 @@ TEST_CASE("checkpointer: a gap between snapshot and log is an error", "[durable]
         }
         CHECK(service(disk_files(d), 2, "new log", 2).recover() == errc::acknowledged_data_lost);
     }
+    SECTION("the snapshots are intact, but of another type")
+    {
+        service s{disk_files(d)};
+        s.log->open();
+        checkpointer<int> other(*s.log, "snapshots");
+        int number = 0;
+        CHECK_THROWS_WITH(other.recover(number, [](auto, auto) {}),
+                          Catch::Contains(snapshot_path(3) + " is intact") &&
+                              Catch::Contains(make_error_code(errc::cannot_decode).message()));
+        CHECK(!s.recover());
+    }
     SECTION("somebody has trimmed one record too many")
     {
         service s{disk_files(d)};

@@ -12,6 +12,7 @@
 #include <perdure/snapshot/codec.hpp>
 #include <perdure/snapshot/memory_backend.hpp>
 #include <perdure/snapshot/reader.hpp>
+#include <perdure/snapshot/slices.hpp>
 #include <perdure/snapshot/writer.hpp>
 
 #include <boost/serialization/map.hpp>
@@ -147,6 +148,25 @@ TEST_CASE("archive: a damaged archive takes no more memory than its bytes explai
     check_archive(std::vector<std::string>{"a", std::string(100, 'b'), "", "c"}, 64);
     check_archive(std::map<std::string, std::vector<std::uint64_t>>{{"a", {1, 2}}, {"b", {}}}, 128);
     check_archive(golden_types::sample(), 128);
+}
+
+TEST_CASE("archive: a vector loads with little more than its own memory", "[snapshot][core]")
+{
+    auto const check_load = [](auto const& saved, auto codec, std::size_t own) {
+        memory_sink sink;
+        codec.encode(saved, sink);
+        memory_source source(sink.bytes());
+        std::decay_t<decltype(saved)> loaded;
+        CHECK(memory_of([&] { codec.decode(source, loaded); }) <= own + own / 5);
+    };
+    struct numbers {
+        std::vector<std::uint64_t> all;
+        auto slices() const { return sequence_slices(all); }
+        void load_slices(portable_iarchive& archive) { load_slices_of(archive, all); }
+    };
+    check_load(std::vector<std::string>(10'000, "a"), portable_codec(), 10'000 * sizeof(std::string));
+    for (std::size_t const n : {100'000U, 200'000U, 400'000U})
+        check_load(numbers{std::vector<std::uint64_t>(n)}, slices_codec(), 8 * n);
 }
 
 TEST_CASE("snapshot: a damaged file takes no more memory than its bytes explain, also when its "

@@ -27,6 +27,7 @@
 #include <fcntl.h>
 #include <filesystem>
 #include <memory>
+#include <sstream>
 #include <system_error>
 #include <thread>
 
@@ -958,4 +959,73 @@ TEST_CASE("snapshot_store: a blocking call may follow a cancellation at once", "
     io.restart();
     io.run();
     CHECK(loaded == 1);
+}
+
+TEST_CASE("snapshot_store: a snapshot that the program cannot read is named, with the reason",
+          "[snapshot][asio]")
+{
+    temporary_directory const dir;
+    asio::io_context io;
+    auto const intact = dir / file_of(2) + " is intact, but this program cannot read it: ";
+    error_code ec;
+    {
+        snapshot_store store(io, dir.path(), {.type = "names"});
+        REQUIRE(!save(io, store, {}, 1));
+        REQUIRE(!save(io, store, {}, 2));
+        auto const expected = intact + "the archive ends within a value (in " +
+                              boost::core::demangle(typeid(kiosk::till).name()) + ", at byte 8)";
+        auto const loaded = store.load_newest<kiosk>(ec);
+        CHECK(loaded.info.detail == expected);
+        std::ostringstream printed;
+        printed << loaded.report;
+        CHECK_THAT(printed.str(), Catch::Contains(expected));
+        CHECK_THROWS_WITH(store.load_newest<kiosk>(), Catch::Contains(expected));
+        CHECK_THROWS_WITH(perdure::load<kiosk>(dir / file_of(2)), Catch::Contains(expected));
+    }
+    snapshot_store other(io, dir.path(), {.type = "sums"});
+    other.async_load_newest<state>([&](error_code e, auto const&) { ec = e; });
+    io.restart();
+    io.run();
+    CHECK_THAT(ec.what(), Catch::Contains(intact + "its type is 'names', not 'sums'"));
+}
+
+TEST_CASE("snapshot_store: a load decodes from the file, and notices damage even then",
+          "[snapshot][asio]")
+{
+    // It damages the second chunk after it has got the first, and hides the exception.
+    struct rotting : perdure::bytes_codec {
+        std::string path;
+        void decode(perdure::byte_source& source, bytes&) const
+        try {
+            source.next();
+            if (source.rest() != 0)
+                flip(path, (1 << 20) + 1000);
+            source.next();
+        } catch (std::exception const&) {
+        }
+    };
+    temporary_directory const dir;
+    asio::io_context io;
+    snapshot_store store(io, dir.path());
+    for (auto const size : {1U, (1U << 20) + 2000}) {
+        store.async_save_bytes(bytes(size), 0, [](error_code e, auto const&) { CHECK(!e); });
+        io.restart();
+        io.run();
+    }
+    rotting const codec{{}, dir / file_of(2)};
+    error_code ec;
+    SECTION("a store")
+    {
+        auto const loaded = store.load_newest<bytes>(ec, codec);
+        CHECK(loaded.info.id == 1);
+        REQUIRE(loaded.report.passed.size() == 1);
+        CHECK(loaded.report.passed[0].reason == errc::checksum_mismatch);
+        CHECK(loaded.report.passed[0].put_aside);
+        CHECK(loaded.report.passed[0].detail.empty());
+    }
+    SECTION("one file")
+    {
+        static_cast<void>(perdure::load<bytes>(codec.path, ec, {}, codec));
+        CHECK(ec == errc::checksum_mismatch);
+    }
 }

@@ -76,6 +76,7 @@ public:
      *
      *  @returns which snapshots were passed over.
      *  @throws boost::system::system_error with errc::acknowledged_data_lost if records after the snapshot are missing;
+     *          errc::cannot_decode, with the file and the reason, if State cannot read an intact snapshot that the log cannot replace;
      *          errc::wrong_log if the snapshots belong to another log; errc::closed if the log is not open; errc::already_open after an
      *          earlier success; or another error of basic_snapshot_store::load_newest or basic_wal::replay. Exceptions of `apply` pass
      *          through. After an exception, discard `state`; the files are unchanged, except that damaged snapshots were renamed.

@@ -223,7 +223,8 @@ public:
 
     /** Finds the newest snapshot that is intact and that `decode` accepts.
      *
-     *  decode(snapshot_content const&, error_code&) gets verified bytes of the right type and codec.
+     *  decode(snapshot_content const&, error_code&) gets verified bytes of the right type and codec. They are all
+     *  in memory, unlike in the loads of a basic_snapshot_store.
      *
      *  @par Errors  see basic_snapshot_store::load_newest.
      */
@@ -250,7 +251,7 @@ public:
         report = {};
         detail::snapshot_choice<Backend> choice(store_, std::nullopt);
         auto info = choice.load(&detail::snapshot_inventory<Backend>::read, refusal, decode, ec);
-        report = !ec || ec == errc::no_good_snapshot ? choice.settle() : choice.report();
+        report = choice.conclude(ec);
         return info;
     }
 

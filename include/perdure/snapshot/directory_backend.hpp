@@ -187,6 +187,11 @@ public:
     }
 
 private:
+    friend std::string const& snapshot_directory_of(directory_backend const& b) noexcept
+    {
+        return b.directory_;
+    }
+
     static constexpr std::string_view temporary_prefix = ".tmp-";
     static inline std::string const aside_suffix = ".corrupt";
 

@@ -6,9 +6,11 @@
 
 #include <perdure/snapshot/codec.hpp>
 #include <perdure/snapshot/detail/replaced_file.hpp>
+#include <perdure/snapshot/detail/unreadable.hpp>
 #include <perdure/snapshot/options.hpp>
 #include <perdure/snapshot/reader.hpp>
 #include <perdure/snapshot/writer.hpp>
+#include <perdure/world/detail/explained.hpp>
 #include <perdure/world/detail/temporary_file.hpp>
 #include <perdure/world/files.hpp>
 #include <perdure/world/posix_files.hpp>
@@ -142,12 +144,13 @@ void save(std::string const& path, T const& value, snapshot_options const& optio
                          : ""));
 }
 
-/** Loads a value that save wrote. Everything is verified before the type sees a byte.
+/** Loads a value that save wrote. Everything is verified before the type sees a byte, so the file is read twice, a chunk at a time.
  *
  *  @par Errors  condition::corruption: the file is not what was saved. errc::wrong_type: of another type or codec.
  *               errc::wrong_log: of another log. errc::wrong_key: `options.keys` lacks its key.
  *               errc::unsupported_version: written by a newer program. no_such_file_or_directory. Else
- *               what the system reported. The result is then a default-constructed value.
+ *               what the system reported. The result is then a default-constructed value. If this program cannot read an
+ *               intact file, the error's what() has the reason.
  */
 template <class T, class Codec = portable_codec, world_file_operations Files = posix_files<>>
     requires snapshot_codec<Codec, T> && std::default_initializable<T>
@@ -161,29 +164,45 @@ template <class T, class Codec = portable_codec, world_file_operations Files = p
     auto known = options.decompressors;
     if (options.compression.decompress != nullptr)
         known.push_back(options.compression);
-    auto const content = read_snapshot(file, known, detail::no_packs{}, options.keys.get(), ec);
+    std::uint64_t const size = file.size(ec);
+    auto const frame = ec ? detail::snapshot_frame() : detail::read_frame(file, size, ec);
+    detail::no_packs packs;
+    detail::chunk_reader chunks(file, frame, known, packs, options.keys.get());
+    if (!ec)
+        chunks.lacks_keys() ? chunks.verify_without_keys(ec) : chunks.verify(ec);
     if (ec)
         return T();
-    auto const& h = content.header();
-    if (!detail::same_type(options, h) || h.codec != codec.id() || content.partitions() != 1)
+    auto const explain = [&](std::string const& reason) {
+        ec = detail::explained(ec, detail::unreadable(path, reason));
+    };
+    auto const& h = frame.header;
+    if (!detail::same_type(options, h) || h.codec != codec.id() || frame.footer.partitions != 1)
         ec = errc::wrong_type;
     else if (!detail::same_log(options, h))
         ec = errc::wrong_log;
     else if (!codec.reads(h.codec_version))
         ec = errc::unsupported_version;
-    if (ec)
+    if (ec) {
+        explain(frame.footer.partitions != 1 ? detail::partitions_reason : detail::header_reason(options, h));
         return T();
+    }
+    detail::partition_source source(chunks, frame, 0);
     // With a single return, compilers do not move the value, so pointers to its members stay valid.
     auto const decoded = [&]() -> T {
         T fresh{};
-        segmented_source source(content.bytes());
         codec.decode(source, fresh);
+        if (source.read_error()) // The type has caught it.
+            throw boost::system::system_error(source.read_error());
         return fresh;
     };
     try {
         return decoded();
     } catch (...) {
         detail::translate_decode([] { throw; }, ec);
+        if (source.read_error())
+            ec = source.read_error();
+        else
+            explain(detail::with_place(detail::thrown_reason(), source.where()));
     }
     return T();
 }

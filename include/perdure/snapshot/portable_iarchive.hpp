@@ -237,7 +237,9 @@ private:
             std::size_t const n = get_count();
             auto const start = remaining();
             // Elements to which pointers are read stay where they are.
-            v.reserve(detail::may_be_named<T> ? n : reservable<T>(n));
+            // A string takes at least its count, and a vector that grows needs its memory twice.
+            using least = std::conditional_t<std::is_class_v<T>, std::uint64_t, T>;
+            v.reserve(detail::may_be_named<T> ? n : reservable<least>(n));
             for (std::size_t i = 0; i < n; ++i) {
                 if constexpr (std::is_default_constructible_v<T>)
                     get(v.emplace_back());

@@ -20,6 +20,7 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <mutex>
 #include <new>
 #include <optional>
 #include <span>
@@ -55,6 +56,8 @@ struct snapshot_frame {
     std::vector<std::byte> outline{};
     chunk_cipher::tag tag{};
     std::uint64_t size = 0; // of the file
+    // The number of each partition's first chunk, and of each chunk's successor; chunks.size() ends them.
+    std::vector<std::uint32_t> first_chunk{}, next_chunk{};
 };
 
 /// Reads header, index and footer, and no chunk.
@@ -99,6 +102,14 @@ snapshot_frame read_frame(Object& object, std::uint64_t size, error_code& ec)
                                                result.footer.partitions);
         std::copy_n(index.data() + entries, result.tag.size(), result.tag.begin());
     }
+    if (ec)
+        return result;
+    auto number = static_cast<std::uint32_t>(result.chunks.size());
+    result.first_chunk = std::vector<std::uint32_t>(result.footer.partitions, number);
+    result.next_chunk = std::vector<std::uint32_t>(number, number);
+    while (number-- != 0)
+        result.next_chunk[number] =
+            std::exchange(result.first_chunk[result.chunks[number].partition], number);
     return result;
 }
 
@@ -142,6 +153,32 @@ public:
         if (!ec && cipher_.encrypts())
             cipher_.check_index(frame_->outline, frame_->tag, ec);
         is_authenticated_ = !ec;
+    }
+
+    // Reads all chunks, with memory for one.
+    void verify(error_code& ec)
+    {
+        authenticate(ec);
+        std::vector<std::byte> raw;
+        for (std::uint32_t i = 0; !ec && i != frame_->chunks.size(); ++i) {
+            raw.resize(frame_->chunks[i].raw_size);
+            read(i, raw, ec);
+        }
+    }
+
+    bool lacks_keys() const noexcept
+    {
+        return keys_ == nullptr && snapshot_format::is_encrypted(frame_->header.flags);
+    }
+    // Ends with errc::wrong_key if all checksums are right.
+    void verify_without_keys(error_code& ec)
+    {
+        for (std::uint32_t i = 0; !ec && i != frame_->chunks.size(); ++i) {
+            stored_.resize(frame_->chunks[i].stored_size);
+            read_stored(i, stored_, ec);
+        }
+        if (!ec)
+            ec = errc::wrong_key;
     }
 
     // Fills `raw`, which has the chunk's raw size.
@@ -228,28 +265,26 @@ private:
 template <class Chunks>
 class partition_source final : public byte_source {
 public:
-    // Both outlive it.
-    partition_source(Chunks& chunks, snapshot_frame const& frame, std::uint32_t partition)
-        : chunks_(&chunks), frame_(&frame), partition_(partition)
+    // The arguments outlive it. Sources on several threads share `chunks` under the mutex `turns`.
+    partition_source(Chunks& chunks, snapshot_frame const& frame, std::uint32_t partition,
+                     std::mutex* turns = nullptr)
+        : chunks_(&chunks), frame_(&frame), turns_(turns), at_(frame.first_chunk[partition])
     {
-        for (auto const& c : frame.chunks)
-            rest_ += c.partition == partition ? c.raw_size : 0;
+        for (auto i = at_; i != frame.chunks.size(); i = frame.next_chunk[i])
+            rest_ += frame.chunks[i].raw_size;
     }
 
     std::span<std::byte const> next() override
     {
-        auto const& all = frame_->chunks;
-        while (at_ != all.size() && all[at_].partition != partition_)
-            ++at_;
-        if (at_ == all.size())
+        if (at_ == frame_->chunks.size())
             return {};
-        buffer_.resize(all[at_].raw_size);
         if (!error_) // A type that catches the exception must not get the chunks after a gap.
-            chunks_->read(at_++, buffer_, error_);
+            read();
         if (error_)
             throw boost::system::system_error(error_);
         BOOST_ASSERT(buffer_.size() <= rest_);
         rest_ -= buffer_.size();
+        at_ = frame_->next_chunk[at_];
         return buffer_;
     }
     std::uint64_t rest() const override { return rest_; }
@@ -261,10 +296,24 @@ public:
     std::string const& where() const noexcept { return where_; }
 
 private:
+    // An exception would count against the type, and an older snapshot would be loaded.
+    void read() noexcept
+    {
+        try {
+            buffer_.resize(frame_->chunks[at_].raw_size);
+            auto const held = turns_ ? std::unique_lock(*turns_) : std::unique_lock<std::mutex>();
+            chunks_->read(at_, buffer_, error_);
+        } catch (std::bad_alloc const&) {
+            error_ = make_error_code(boost::system::errc::not_enough_memory);
+        } catch (...) {
+            error_ = make_error_code(boost::system::errc::io_error);
+        }
+    }
+
     Chunks* chunks_;
     snapshot_frame const* frame_;
-    std::uint32_t partition_;
-    std::uint32_t at_ = 0; // of the next chunk
+    std::mutex* turns_;
+    std::uint32_t at_; // of the next chunk
     std::uint64_t rest_ = 0;
     std::vector<std::byte> buffer_;
     error_code error_;
@@ -300,15 +349,10 @@ snapshot_content read_snapshot(Object& object, std::span<compressor const> known
     content.header_ = frame.header;
     content.info_ = describe(content.header_, frame.footer, size);
     detail::chunk_reader chunks(object, frame, known, find, keys);
-    if (keys == nullptr && snapshot_format::is_encrypted(frame.header.flags)) {
-        std::vector<std::byte> stored;
-        for (std::uint32_t i = 0; i != frame.chunks.size(); ++i) {
-            stored.resize(frame.chunks[i].stored_size);
-            chunks.read_stored(i, stored, ec);
-            if (ec)
-                return {};
-        }
-        ec = errc::wrong_key;
+    if (chunks.lacks_keys()) {
+        chunks.verify_without_keys(ec);
+        if (ec != errc::wrong_key)
+            return {};
         return content;
     }
     chunks.authenticate(ec);

@@ -35,7 +35,8 @@ struct snapshot_info {
     /// The log in which `position` counts; zero if none was named.
     hash128 log_id{};
     hash128 digest{}; ///< Of the whole content: equal for equal bytes and header.
-    /// After a save that failed: what the type said, and where in the state. Empty if there is nothing to add to the error.
+    /// After a save that failed: what the type said, and where in the state. After a load that failed: the intact file
+    /// that this program cannot read, and the reason. Empty if there is nothing to add to the error.
     std::string detail{};
 
     friend bool operator==(snapshot_info const&, snapshot_info const&) = default;
@@ -60,8 +61,14 @@ struct passed_over {
         false; ///< Renamed, so that no later load meets it. Otherwise it is tried again next time.
     bool crashed_before =
         false; ///< Earlier loads began and did not end: the snapshot is suspected of it.
+    /// If the type rejected the snapshot: its file, the type's reason, and the place in the state. Comparisons ignore it.
+    std::string detail{};
 
-    friend bool operator==(passed_over const&, passed_over const&) = default;
+    friend bool operator==(passed_over const& a, passed_over const& b) noexcept
+    {
+        return a.id == b.id && a.reason == b.reason && a.put_aside == b.put_aside &&
+               a.crashed_before == b.crashed_before;
+    }
 };
 
 /// What a load met on its way to the newest good snapshot.
@@ -103,6 +110,8 @@ inline std::ostream& operator<<(std::ostream& os, snapshot_report const& r)
     for (auto const& p : r.passed) {
         os << "; " << p.id << ": "
            << (p.crashed_before ? "earlier loads did not end" : p.reason.message());
+        if (!p.detail.empty())
+            os << ": " << p.detail;
         if (p.put_aside)
             os << ", put aside";
     }

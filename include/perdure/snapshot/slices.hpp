@@ -515,11 +515,14 @@ void load_slices_of(portable_iarchive& ar, Container& elements)
                 auto const before = elements.size();
                 auto const wanted = detail::checked_size(before + n);
                 // Steps of twice the size would copy all of it once more. What follows may be something else.
+                // The steps count back from the largest possible size, so the last one copies only an eighth of that.
                 if constexpr (requires { elements.reserve(elements.capacity()); })
-                    if (wanted > elements.capacity())
-                        elements.reserve((std::min)(
-                            8 * wanted, before + static_cast<std::size_t>(ar.remaining() /
-                                                                          sizeof(value_type))));
+                    if (wanted > elements.capacity()) {
+                        std::uint64_t step = before + ar.remaining() / sizeof(value_type);
+                        while (step / 8 >= wanted)
+                            step /= 8;
+                        elements.reserve(detail::checked_size(step));
+                    }
                 elements.resize(wanted);
                 auto array = boost::serialization::make_array(elements.data() + before,
                                                               static_cast<std::size_t>(n));

@@ -239,7 +239,8 @@ public:
      *  tried; so is one with `load_attempts` interrupted loads, if an older one loads. One whose bytes the
      *  type rejects is passed over and stays where it is. `report` says which. After a fallback the log is needed from the older position.
      *
-     *  The value is a fresh object: a failure leaves nothing half loaded.
+     *  The value is a fresh object: a failure leaves nothing half loaded. The file is read twice, a chunk at a time:
+     *  first to verify it, and then to decode it.
      *  Precondition: no operation of this object is outstanding.
      *
      *  @par Errors  errc::no_snapshot: there never was one. errc::no_good_snapshot: there are, and none is good.
@@ -247,7 +248,8 @@ public:
      *               errc::unsupported_version: it was written by a newer program, and an older
      *               snapshot would silently lose data. errc::wrong_key: it is encrypted, and its key is missing.
      *               errc::locked: another store has the directory. Else what the system reported.
-     *               The value is empty and nothing but bad snapshots was touched.
+     *               The value is empty and nothing but bad snapshots was touched. If this program cannot read an intact
+     *               snapshot, `info.detail` and the error's what() name the file and the reason.
      */
     template <class T, class Codec = portable_codec>
         requires snapshot_codec<Codec, T> && std::default_initializable<T>

@@ -38,12 +38,16 @@ struct encoded_portable_codec : bytes_codec {
 };
 
 /// A portable_codec that notes whether the loaded value has pointers to its own members.
+template <class State>
 struct pointer_noting_codec : portable_codec {
     bool* points_into_itself = nullptr;
+    State* place = nullptr; ///< If set, it gets the value instead of the store's object.
 
-    template <class T>
-    void decode(byte_source& source, T& value) const
+    void decode(byte_source& source, State& fresh) const
     {
+        if (place != nullptr)
+            *place = std::move(fresh);
+        State& value = place != nullptr ? *place : fresh;
         portable_iarchive ar(source, limits);
         ar >> value;
         if (ar.remaining() != 0)
@@ -117,7 +121,8 @@ public:
         basic_snapshot_store<any_world> store(world_, directory_, options_);
         error_code ec;
         bool points_into_itself = false;
-        auto loaded = store.load_newest<State>(ec, pointer_noting_codec{{}, &points_into_itself});
+        pointer_noting_codec<State> codec{{}, &points_into_itself};
+        auto loaded = store.load_newest<State>(ec, codec);
         // The log alone may still have everything. But an empty one cannot be the log that these snapshots were taken of.
         if (ec == errc::no_good_snapshot && log->next() == 1)
             refuse(errc::acknowledged_data_lost, "no snapshot can be loaded, and the log is empty");
@@ -126,14 +131,18 @@ public:
 
         position const from = loaded.value ? loaded.info.position : 1;
         if (!reaches_end(from, {log->front(), log->next()}))
-            refuse(errc::acknowledged_data_lost,
-                   "the replay must start at position " + std::to_string(from) +
-                       ", but the log starts at " + std::to_string(log->front()) +
-                       " and ends before " + std::to_string(log->next()));
-        if (loaded.value && points_into_itself)
-            copy_through_archive(*loaded.value, state);
-        else if (loaded.value)
+            refuse_gap(*log, from, loaded.report);
+        if (loaded.value && points_into_itself) {
+            // A move would not correct the pointers, and a copy would need the memory twice.
+            loaded.value.reset();
+            codec.place = std::addressof(state);
+            if (store.load_newest<State>(ec, codec).info.id != loaded.info.id)
+                refuse(ec ? ec
+                          : make_error_code(boost::system::errc::resource_unavailable_try_again),
+                       "the snapshot cannot be loaded a second time");
+        } else if (loaded.value) {
             state = std::move(*loaded.value);
+        }
         replay(*log, from, visitor);
 
         kept_ = {from};
@@ -234,6 +243,19 @@ private:
     {
         if (auto const caller = std::move(caller_))
             caller->complete_all(ec, info);
+    }
+
+    [[noreturn]] void refuse_gap(log_engine& log, position from,
+                                 snapshot_report const& report) const
+    {
+        // Nothing is lost if another program can read a newer snapshot.
+        for (auto const& snapshot : report.passed)
+            if (from < log.front() && !snapshot.detail.empty())
+                refuse(errc::cannot_decode, snapshot.detail);
+        refuse(errc::acknowledged_data_lost, "the replay must start at position " +
+                                                 std::to_string(from) + ", but the log starts at " +
+                                                 std::to_string(log.front()) + " and ends before " +
+                                                 std::to_string(log.next()));
     }
 
     [[noreturn]] void refuse(error_code ec, std::string const& why) const

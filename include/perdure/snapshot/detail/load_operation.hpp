@@ -9,35 +9,25 @@
 #include <perdure/snapshot/codec.hpp>
 #include <perdure/snapshot/detail/snapshot_engine.hpp>
 #include <perdure/snapshot/detail/store_state.hpp>
+#include <perdure/snapshot/detail/unreadable.hpp>
 #include <perdure/world/detail/run_on.hpp>
 
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <mutex>
 #include <optional>
+#include <string>
 #include <tuple>
 #include <utility>
 #include <vector>
 
 namespace perdure::detail {
 
-inline void decode_partition(snapshot_content const& content, std::uint32_t partition,
-                             snapshot_loader& loader, error_code& ec)
-{
-    translate_decode(
-        [&] {
-            segmented_source source(content.bytes(partition));
-            loader.decode(partition, source);
-        },
-        ec);
-}
-
-/* Decodes the partitions of a snapshot side by side on `elsewhere`, and waits for them: on the
- * blocking side, which is made for that.
- */
-inline void decode_side_by_side(snapshot_content const& content,
-                                asio::any_io_executor const& elsewhere, snapshot_loader& loader,
-                                error_code& ec)
+/// Calls `work(i)` for each i below `count` on `elsewhere`, and blocks until that executor has run
+/// or dropped all calls.
+template <class Work>
+void run_side_by_side(std::uint32_t count, asio::any_io_executor const& elsewhere, Work const& work)
 {
     struct countdown {
         waiting_word<std::uint32_t>* left;
@@ -49,69 +39,99 @@ inline void decode_side_by_side(snapshot_content const& content,
                 left->notify_all();
         }
     };
-    auto const count = content.partitions();
-    // A part that an executor drops was not decoded.
-    std::vector<error_code> errors(count, make_error_code(boost::system::errc::operation_canceled));
     waiting_word<std::uint32_t> left(count);
     for (std::uint32_t i = 0; i != count; ++i)
-        run_on(elsewhere, [&content, &loader, &errors, i, counted = countdown(left)] {
-            decode_partition(content, i, loader, errors[i]);
-        });
+        run_on(elsewhere, [&work, i, counted = countdown(left)] { work(i); });
     for (auto n = left.load(); n != 0; n = left.load())
         left.wait(n);
-    for (auto const& e : errors)
-        if (e && !ec)
-            ec = e;
 }
 
-/// Decodes a verified snapshot with the loader, as the catalogue wants it.
-inline auto decoder(snapshot_loader& loader, std::optional<asio::any_io_executor> const& elsewhere)
+/// Returns the reason if the type has failed, and nothing if the file has.
+template <class Chunks>
+std::string decode_partition(partition_source<Chunks>& source, std::uint32_t partition,
+                             snapshot_loader& loader, error_code& ec) noexcept
 {
-    return [&loader, elsewhere](snapshot_content const& content, error_code& failed) {
-        // It may construct values. An exception would leave the mark that counts as a crash.
-        bool takes = false;
-        translate_decode([&] { takes = loader.begin(content.partitions()); }, failed);
-        if (!takes)
-            failed = failed ? failed : error_code(errc::wrong_type);
-        else if (elsewhere)
-            decode_side_by_side(content, *elsewhere, loader, failed);
-        else
-            decode_partition(content, 0, loader, failed);
-        if (failed)
-            loader.clear();
-    };
+    std::string reason;
+    translate_decode(
+        [&] {
+            try {
+                loader.decode(partition, source);
+            } catch (...) {
+                if (!source.read_error())
+                    reason = with_place(thrown_reason(), source.where());
+                throw;
+            }
+        },
+        ec);
+    if (source.read_error())
+        ec = source.read_error();
+    return reason;
 }
 
-/// The same from the file, with memory for one chunk. Each chunk is verified again before it is decoded.
+/// Decodes a snapshot from its file, with memory for one chunk in each thread. Each chunk is
+/// verified again before it is decoded. Returns the reason if the loader has failed.
 template <class Backend>
-auto streaming_decoder(snapshot_inventory<Backend>& store, snapshot_loader& loader)
+std::string decode_snapshot(snapshot_inventory<Backend>& store, std::uint64_t id,
+                            snapshot_loader& loader,
+                            std::optional<asio::any_io_executor> const& elsewhere, error_code& ec)
 {
-    return [&store, &loader](verified_snapshot const& snapshot, error_code& failed) {
-        snapshot_frame frame;
-        auto object = store.find(snapshot.header().id, frame, failed);
-        if (!failed && !loader.begin(frame.footer.partitions))
-            failed = errc::wrong_type;
-        if (failed)
-            return;
-        auto packs = store.packs();
-        chunk_reader chunks(object, frame, store.known, packs, store.options.keys.get());
-        partition_source source(chunks, frame, 0);
-        translate_decode([&] { loader.decode(0, source); }, failed);
-        if (source.read_error())
-            failed = source.read_error();
-        if (failed)
-            loader.clear();
+    snapshot_frame frame;
+    auto object = store.find(id, frame, ec);
+    auto const count = frame.footer.partitions;
+    bool takes = false;
+    if (!ec) // It may construct values. An exception would leave the mark that counts as a crash.
+        translate_decode([&] { takes = loader.begin(count); }, ec);
+    if (ec)
+        return {};
+    if (!takes) {
+        ec = errc::wrong_type;
+        return partitions_reason;
+    }
+
+    auto packs = store.packs();
+    chunk_reader chunks(object, frame, store.known, packs, store.options.keys.get());
+    std::mutex turns; // A back end takes one call at a time. It also guards the results.
+    std::string reason;
+    std::uint32_t ended = 0, first_failed = count;
+    auto const decode = [&](std::uint32_t partition) {
+        partition_source source(chunks, frame, partition, &turns);
+        error_code failed;
+        auto why = decode_partition(source, partition, loader, failed);
+        std::lock_guard const held(turns);
+        ++ended;
+        if (failed && partition < first_failed) {
+            first_failed = partition;
+            ec = failed;
+            reason = std::move(why);
+        }
     };
+    if (elsewhere)
+        run_side_by_side(count, *elsewhere, decode);
+    else
+        decode(0);
+    if (!ec && ended != count)
+        ec = make_error_code(boost::system::errc::operation_canceled);
+    if (ec)
+        loader.clear();
+    return reason;
 }
 
-/// Refuses the snapshots of other codecs and versions than the loader's.
-inline auto refusal(snapshot_loader const& loader)
+/// Loads the snapshot that `choice` picks. It reads the file twice, so that the type sees no byte of a
+/// damaged snapshot.
+template <class Backend>
+snapshot_info load_chosen(snapshot_choice<Backend>& choice, snapshot_inventory<Backend>& store,
+                          snapshot_loader& loader,
+                          std::optional<asio::any_io_executor> const& elsewhere, error_code& ec)
 {
-    return [&loader](snapshot_header const& h) {
+    auto const refusal = [&](snapshot_header const& h) {
         return h.codec != loader.codec()        ? error_code(errc::wrong_type)
                : !loader.reads(h.codec_version) ? error_code(errc::unsupported_version)
                                                 : error_code();
     };
+    auto const decode = [&](verified_snapshot const& snapshot, error_code& failed) {
+        return decode_snapshot(store, snapshot.header().id, loader, elsewhere, failed);
+    };
+    return choice.load(&snapshot_inventory<Backend>::verified, refusal, decode, ec);
 }
 
 /* One load under way, or the settling of one: a single file job. If it is cancelled, its result is

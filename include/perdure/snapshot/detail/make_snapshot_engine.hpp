@@ -71,8 +71,7 @@ public:
         return loading([s = state_.get(), loader = std::move(loader),
                         elsewhere = std::move(elsewhere)](snapshot_info& info,
                                                           snapshot_report& report, error_code& ec) {
-            info = s->catalogue.load_newest_of(refusal(*loader), decoder(*loader, elsewhere),
-                                               report, ec);
+            info = load_alone(*s, *loader, elsewhere, report, ec);
         });
     }
 
@@ -83,8 +82,7 @@ public:
         return loading([s = state_.get(), loader = std::move(loader),
                         log_start](snapshot_info& info, snapshot_report& report, error_code& ec) {
             auto& choice = s->choice.emplace(s->inventory(), log_start);
-            info = choice.load(&snapshot_inventory<Backend>::verified, refusal(*loader),
-                               streaming_decoder(s->inventory(), *loader), ec);
+            info = load_chosen(choice, s->inventory(), *loader, {}, ec);
             report = choice.report();
         });
     }
@@ -107,9 +105,7 @@ public:
                               error_code& ec) override
     {
         auto const held = hold();
-        return open(ec) ? state_->catalogue.load_newest_of(refusal(loader), decoder(loader, {}),
-                                                           report, ec)
-                        : snapshot_info();
+        return open(ec) ? load_alone(*state_, loader, {}, report, ec) : snapshot_info();
     }
     std::vector<std::uint64_t> ids(error_code& ec) override
     {
@@ -137,6 +133,17 @@ protected:
     std::shared_ptr<state> const& shared() const noexcept { return state_; }
 
 private:
+    /// For a store without a log.
+    static snapshot_info load_alone(state& s, snapshot_loader& loader,
+                                    std::optional<asio::any_io_executor> const& elsewhere,
+                                    snapshot_report& report, error_code& ec)
+    {
+        snapshot_choice<Backend> choice(s.inventory(), std::nullopt);
+        auto info = load_chosen(choice, s.inventory(), loader, elsewhere, ec);
+        report = choice.conclude(ec);
+        return info;
+    }
+
     std::shared_ptr<snapshot_load> loading(typename load_operation<state>::job work) const
     {
         return new_shared<load_operation<state>>(state_, std::move(work));

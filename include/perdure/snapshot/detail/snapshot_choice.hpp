@@ -9,12 +9,16 @@
 #include <perdure/snapshot/content.hpp>
 #include <perdure/snapshot/detail/snapshot_inventory.hpp>
 #include <perdure/snapshot/detail/snapshot_listing.hpp>
+#include <perdure/snapshot/detail/unreadable.hpp>
 #include <perdure/snapshot/report.hpp>
+#include <perdure/world/detail/explained.hpp>
 
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <string>
+#include <type_traits>
 #include <utility>
 #include <vector>
 
@@ -40,7 +44,8 @@ public:
     }
 
     /// See snapshot_catalogue::load_newest_of.
-    /// @param read  the inventory's read() or verified(). `decode` gets its result.
+    /// @param read  the inventory's read() or verified(). `decode` gets its result. After verified(),
+    ///              it reads the file again, and returns the reason if it rejects the bytes.
     template <class Read, class Refusal, class Decode>
     snapshot_info load(Read read, Refusal&& refusal, Decode&& decode, error_code& ec)
     {
@@ -53,7 +58,23 @@ public:
             if (!ec && round == 2)
                 ec = make_error_code(boost::system::errc::resource_unavailable_try_again);
         }
-        return {};
+        snapshot_info none;
+        if (ec == errc::no_good_snapshot) {
+            for (auto const& [id, v] : verdicts_) // The newest comes last.
+                if (!v.passed.detail.empty())
+                    none.detail = v.passed.detail;
+        } else if (ec == refused_) {
+            none.detail = refusal_detail_;
+        }
+        if (!none.detail.empty())
+            ec = explained(ec, none.detail);
+        return none;
+    }
+
+    /// Without a log: the final report of a load that has ended with `ec`.
+    snapshot_report conclude(error_code const& ec)
+    {
+        return !ec || ec == errc::no_good_snapshot ? settle() : report();
     }
 
     snapshot_report report() const
@@ -116,8 +137,11 @@ private:
                 pass(id, std::exchange(ec, {}), false);
                 continue;
             }
-            if (!ec)
+            if (!ec) {
                 ec = refusal_of(content.header(), refusal);
+                if (ec)
+                    note_refusal(id, ec, header_reason(store_->options, content.header()));
+            }
             if (postpones(id))
                 continue;
             // Another program or a later attempt may read it, so an older one would lose data.
@@ -126,17 +150,25 @@ private:
             if (read_error_ && content.header().position < log_start_.value_or(0))
                 continue;
             begin_decoding(id);
-            decode(content, ec);
+            constexpr bool reads_again = std::is_same_v<decltype(content), verified_snapshot const>;
+            std::string reason;
+            if constexpr (reads_again)
+                reason = decode(content, ec);
+            else
+                decode(content, ec);
             // With a log, a fallback has only worked once the state is recovered. If that fails
             // again and again, the mark makes the suspected snapshots take their turn.
             if (ec || !log_start_ || !has_newer_suspect(id))
                 store_->remove_marks(id, std::exchange(all_.ids[id].marks, {}));
-            // Intact bytes stay in place for the right program. With a log, `decode` reads the
-            // file again, so it may find damage too.
-            if (ec == errc::cannot_decode || (log_start_ && is_damage(ec))) {
+            // Intact bytes stay in place for the right program.
+            if (ec == errc::cannot_decode || (reads_again && is_damage(ec))) {
                 pass(id, std::exchange(ec, {}), false);
+                if (!reason.empty())
+                    verdicts_[id].passed.detail = unreadable(store_->path_of(id), reason);
                 continue;
             }
+            if (!reason.empty())
+                note_refusal(id, ec, reason);
             if (postpones(id))
                 continue;
             if (ec)
@@ -250,6 +282,12 @@ private:
         verdicts_[id] = {{id, reason, false, crashed}};
     }
 
+    void note_refusal(std::uint64_t id, error_code const& ec, std::string const& reason)
+    {
+        refused_ = ec;
+        refusal_detail_ = unreadable(store_->path_of(id), reason);
+    }
+
     void put_aside(passed_over& snapshot)
     {
         error_code failed;
@@ -263,6 +301,8 @@ private:
     snapshot_listing all_;
     id_map<std::uint64_t, verdict> verdicts_;
     error_code read_error_; ///< Of a damaged snapshot.
+    error_code refused_;    ///< Of the last intact snapshot that ruled out older ones.
+    std::string refusal_detail_;
     std::uint64_t loaded_ = 0;
 };
 

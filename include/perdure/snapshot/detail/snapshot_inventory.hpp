@@ -20,6 +20,7 @@
 #include <memory>
 #include <optional>
 #include <set>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -107,6 +108,15 @@ public:
 
     // -- reading
 
+    /// For messages.
+    std::string path_of(std::uint64_t id) const
+    {
+        if constexpr (requires { snapshot_directory_of(backend); })
+            return snapshot_directory_of(backend) + '/' + listing::name_of(id);
+        else
+            return listing::name_of(id);
+    }
+
     auto packs() { return open_packs(backend, &listing::pack_of); }
 
     /// Opens a snapshot, and reads everything but its chunks.
@@ -138,12 +148,7 @@ public:
         auto open = packs();
         chunk_reader chunks(object, frame, known, open, options.keys.get());
         if (!ec)
-            chunks.authenticate(ec);
-        std::vector<std::byte> raw;
-        for (std::uint32_t i = 0; !ec && i != frame.chunks.size(); ++i) {
-            raw.resize(frame.chunks[i].raw_size);
-            chunks.read(i, raw, ec);
-        }
+            chunks.verify(ec);
         if (!ec && frame.header.id != id)
             ec = errc::malformed;
         if (ec)
