@@ -46,7 +46,7 @@ struct pointer_noting_codec : portable_codec {
     void decode(byte_source& source, State& fresh) const
     {
         if (place != nullptr)
-            *place = std::move(fresh);
+            *place = State{};
         State& value = place != nullptr ? *place : fresh;
         portable_iarchive ar(source, limits);
         ar >> value;
