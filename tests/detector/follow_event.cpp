@@ -101,4 +101,27 @@ TEST_CASE("follow_event: live availability counts the time from down to up", "[d
     CHECK_THROWS_AS(follow_event(seen, 2, {8, peer_change::down, begin + 11s}), std::out_of_range);
 }
 
+TEST_CASE("follow_event: units are found by id, and keep their evidence when members change",
+          "[detector]")
+{
+    namespace av = perdure::availability;
+    av::assumption const plan{av::two_state(av::mtbf(100s), av::mttr(1s))};
+    time_point const begin{};
+    av::live<> seen([](auto parts) { return av::series(parts); }, {{"7", plan}, {"30", plan}},
+                    begin);
+    CHECK(!follow_event(seen, {4, peer_change::down, begin + 1s}));
+    CHECK(seen.works_now());
+    CHECK(follow_event(seen, {30, peer_change::down, begin + 2s}));
+
+    CHECK_THROWS_AS(seen.assign({{"4", plan}, {"4", plan}}, begin + 3s), std::invalid_argument);
+    CHECK(seen.index_of("30") == 1U);
+    seen.assign({{"30", plan}, {"5", plan}, {"4", plan, false}}, begin + 3s);
+    CHECK(!follow_event(seen, {7, peer_change::down, begin + 4s}));
+    CHECK(follow_event(seen, {30, peer_change::up, begin + 5s}));
+    CHECK(!seen.works_now());
+    CHECK(follow_event(seen, {4, peer_change::up, begin + 6s}));
+    CHECK(seen.seen(0, begin + 10s) == av::evidence(1, 1, 7s, 3s));
+    CHECK(seen.seen(2, begin + 10s) == av::evidence(0, 1, 4s, 3s));
+}
+
 } // namespace

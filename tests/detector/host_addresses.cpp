@@ -70,9 +70,16 @@ TEST_CASE("host_addresses: follows a name, even if it changes while its node is 
     });
     machines.run_for(1s);
     CHECK(sent_to == std::set<std::string>{"10.0.0.2:71", "fd00::2:71"});
+    auto const failing = [&] {
+        std::string all;
+        hosts->for_each_failure([&](node_id, auto const& name, error_code) { all += name.host; });
+        return all;
+    };
+    CHECK(failing() == "c");
     dns->known["c"] = {"10.0.0.3"}; // It gets its name only now.
     machines.run_for(5s);
     CHECK(sent_to.contains("10.0.0.3:72"));
+    CHECK(failing().empty());
 
     up = {{2, 1}, {3, 1}};
     machines.run_for(5s);

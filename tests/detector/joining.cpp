@@ -204,6 +204,105 @@ TEST_CASE("join: listed peers are passed on and never forgotten, and need not jo
     CHECK(f[4].peers() == std::vector<node_id>{1});
 }
 
+TEST_CASE("join: a peer without an address is watched from the start, and never forgotten",
+          "[detector][sim]")
+{
+    fleet f;
+    auto first = f.options(1);
+    first.peers = {{1}, {2}};
+    f.start(first);
+    f.start(f.options(3));
+    f.machines.run_for(8s);
+    CHECK(f[1].status(2) == peer_status::down);
+    CHECK(f[1].add_peer(heartbeat_peer{3})); // It has joined before.
+    CHECK_FALSE(f[1].add_peer(heartbeat_peer{3}));
+    CHECK_FALSE(f[1].add_peer(heartbeat_peer{1}));
+    f.start(f.options(2));
+    REQUIRE(f.completes(3));
+    CHECK(f[1].address(2) == f.at("2"));
+
+    f.machines.crash("3");
+    f.machines.run_for(15s);
+    CHECK(f[1].status(3) == peer_status::down);
+    CHECK_FALSE(f[2].status(3).has_value());
+    f.start(f.options(3), "elsewhere");
+    CHECK(f.completes(3));
+    CHECK(f[1].problems().empty());
+}
+
+TEST_CASE("heartbeats: each mistake is reported once, by name", "[detector][sim]")
+{
+    udp::endpoint const any(udp::v4(), 7100);
+    std::vector<std::pair<node::options_type, std::string>> const rows{
+        {{.node = 1, .join = {.seeds = {"ordres:7100"}}}, "seed 'ordres:7100' does not resolve"},
+        {{.node = 1, .peers = {{1, any}, {2, {}, "tow:1"}}}, "'tow:1' of node 2 does not resolve"},
+        {{.peers = {{1, any}}}, "`node` is 0"},
+        {{.join = {.enabled = true}}, "`node` is 0"},
+        {{.node = 4, .peers = {{1, any}}}, "this node, 4, is missing from `peers`"},
+        {{.node = 1, .peers = {{1, any}, {1, any}, {1, any}}},
+         "node 1 is in `peers` more than once"},
+        {{.node = 1, .peers = {{1, any}, {2}}}, "node 2 has no address"},
+        {{.node = 0, .peers = {{0, any}}}, ""},
+        {{.node = 4, .peers = {{1, any}}, .listen = "0.0.0.0:7101"}, ""}};
+    for (auto const& row : rows) {
+        INFO(row.second);
+        std::vector<std::string> reported;
+        fleet f;
+        auto o = row.first;
+        o.on_problem = [&](std::string const& text) { reported.push_back(text); };
+        f.start(o);
+        f.machines.run_for(12s);
+        CHECK(reported == f[o.node].problems());
+        REQUIRE(reported.size() == (row.second.empty() ? 0U : 1U));
+        for (auto const& text : reported)
+            CHECK(text.find(row.second) != text.npos);
+    }
+}
+
+TEST_CASE("heartbeats: a second process with the same id is a problem until it ends",
+          "[detector][sim]")
+{
+    fleet f;
+    auto o = f.options(2);
+    if (GENERATE(false, true))
+        o = {.node = 2, .peers = {{1, f.at("1")}}, .listen = o.listen};
+    f.start(o, "twin");
+    f.start(o, "1"); // It also gets its own messages.
+    f.machines.run_for(3s);
+    CHECK(f[2].problems().at(0).starts_with("another process also runs as node 2"));
+    f.machines.crash("twin");
+    f.machines.run_for(61s);
+    CHECK(f[2].problems().empty());
+}
+
+TEST_CASE("heartbeats: on_problem may destroy the node", "[detector][sim]")
+{
+    simulation::cluster machines(1);
+    machines.add("1", [](simulation::world const&) {});
+    std::unique_ptr<node> n;
+    int calls = 0;
+    node::options_type o{.peers = {{1}, {2}}};
+    o.on_problem = [&](std::string const&) {
+        if (++calls == 2)
+            n.reset();
+    };
+    n = std::make_unique<node>(machines.world_of("1"), o);
+    CHECK(n->problems().size() == 3);
+    n->open();
+    machines.run_for(3s);
+    CHECK(calls == 2);
+}
+
+TEST_CASE("heartbeats: addresses may come from the lines of a file", "[detector][sim]")
+{
+    fleet f;
+    auto const seed = f.options(2).join.seeds.at(0);
+    f.start({.node = 1, .listen = " 0.0.0.0:7100\r", .join = {.enabled = true}});
+    f.start({.node = 2, .join = {.seeds = {"\xef\xbb\xbf " + seed + " \r", "\r"}}});
+    f.start({.node = 3, .peers = {{1, {}, '\t' + seed + "\r\n"}}, .join = {.enabled = true}});
+    CHECK(f.completes(3));
+}
+
 TEST_CASE("join: heartbeats go to the announced address", "[detector][sim]")
 {
     fleet f;
@@ -265,8 +364,8 @@ TEST_CASE("join: bad options are named", "[detector][asio]")
         heartbeats::options_type const o{.listen = listen, .join = std::move(join)};
         return test::thrown([&] { heartbeats const refused(io, o); });
     };
-    for (std::string const seed :
-         {"", "db", "db:0", "db:70000", " db:1", "a:1,b:1", "a,b:1", "udp://db:1", "::1:7100"})
+    for (std::string const seed : {"", "db", "db:0", "db:70000", "d b:1", " \r", "a:1,b:1", "a,b:1",
+                                   "udp://db:1", "::1:7100"})
         CHECK(error({.seeds = {seed}}) % ("join_options::seeds is '" + seed + "'"));
     for (auto const* const place : {"db:1", "10.0.0.1", "10.0.0.1:0", "224.0.0.1:1"})
         CHECK(error({.announce = place}) % "join_options::announce is");

@@ -124,6 +124,8 @@ TEST_CASE("heartbeats: reports peers that hang or lag, and when they recover", "
     write_metrics(out, with_name("lan", *one));
     CHECK(out.str().find("perdure_members_work{name=\"lan\",state=\"hung\"} 1\n") !=
           std::string::npos);
+    write_metrics(out, *two); // It is missing from its own peers.
+    CHECK(out.str().find("perdure_detector_problems 1\n") != std::string::npos);
     run(2, 1, 1000);
     run(2, 1, 0);
     CHECK(reported == std::vector{work_status::hung, work_status::lagging, work_status::idle});

@@ -18,6 +18,7 @@
 #include <cstdint>
 #include <functional>
 #include <numeric>
+#include <optional>
 #include <span>
 #include <stdexcept>
 #include <string>
@@ -62,48 +63,76 @@ public:
     live(Model model, std::vector<live_unit> units, time_point begin, detector_quality quality = {})
         : model_(std::move(model)), quality_(quality)
     {
+        assign(std::move(units), begin);
+        static_cast<void>(corrected({}, quality));
+    }
+
+    /** Replaces the units, to add or remove some for good. The model must accept their number.
+     *
+     *  A unit whose name stays keeps its evidence and its state, and takes the new plan and index.
+     *  The observation of the others begins at `now`.
+     *  @throws std::invalid_argument as the constructor does; nothing is changed then
+     */
+    void assign(std::vector<live_unit> units, time_point now)
+    {
+        std::vector<part> parts;
         for (auto& u : units) {
             detail::check_evidence_name(u.name);
             // Throws if the assumption is unusable.
             static_cast<void>(unavailability_posterior({}, u.before));
-            parts_.push_back({std::move(u.name), u.before, {}, recorder<time_point>(begin, u.up)});
+            if (auto const known = index_of(u.name)) {
+                parts.emplace_back(parts_[*known]).before = u.before;
+            } else {
+                parts.push_back({std::move(u.name), u.before, {}, recorder<time_point>(now, u.up)});
+            }
         }
-        by_name_.resize(parts_.size());
-        std::iota(by_name_.begin(), by_name_.end(), std::size_t{0});
-        auto const name = [this](std::size_t i) -> std::string const& { return parts_[i].name; };
-        std::ranges::sort(by_name_, {}, name);
-        if (auto const twice = std::ranges::adjacent_find(by_name_, {}, name);
-            twice != by_name_.end()) {
+        std::vector<std::size_t> by_name(parts.size());
+        std::iota(by_name.begin(), by_name.end(), std::size_t{0});
+        auto const name = [&](std::size_t i) -> std::string const& { return parts[i].name; };
+        std::ranges::sort(by_name, {}, name);
+        if (auto const twice = std::ranges::adjacent_find(by_name, {}, name);
+            twice != by_name.end()) {
             throw std::invalid_argument("the unit '" + name(*twice) + "' is named twice");
         }
-        static_cast<void>(corrected({}, quality));
-        values_.resize(parts_.size(), unavailability(0));
+        values_.resize(parts.size(), unavailability(0));
+        parts_ = std::move(parts);
+        by_name_ = std::move(by_name);
+    }
+    /// The index of the unit with this name, or nothing. O(log units).
+    [[nodiscard]] std::optional<std::size_t> index_of(std::string_view name) const
+    {
+        auto const place = std::ranges::lower_bound(
+            by_name_, name, {}, [this](std::size_t i) { return std::string_view(parts_[i].name); });
+        if (place == by_name_.end() || parts_[*place].name != name) {
+            return std::nullopt;
+        }
+        return *place;
     }
 
     // Inputs. `i` counts the units from 0; `now` never decreases.
     /// Unit `i` is down since `now`; without effect while it is down.
-    void handle_down(std::size_t i, time_point now) { parts_.at(i).now.handle_down(now); }
+    void handle_down(std::size_t i, time_point now) { parts_[checked(i)].now.handle_down(now); }
     /// Unit `i` is up since `now`; without effect while it is up.
-    void handle_up(std::size_t i, time_point now) { parts_.at(i).now.handle_up(now); }
+    void handle_up(std::size_t i, time_point now) { parts_[checked(i)].now.handle_up(now); }
     /// The unit is up, and its last "down" was a false suspicion (it did not restart).
     void handle_false_alarm(std::size_t i, time_point now)
     {
-        parts_.at(i).now.handle_false_alarm(now);
+        parts_[checked(i)].now.handle_false_alarm(now);
     }
 
     [[nodiscard]] std::size_t size() const { return parts_.size(); }
     /// Whether unit `i` is up after the latest event.
-    [[nodiscard]] bool is_up(std::size_t i) const { return parts_.at(i).now.is_up(); }
+    [[nodiscard]] bool is_up(std::size_t i) const { return parts_[checked(i)].now.is_up(); }
     /// What was seen of a unit in all runs, corrected for the detector.
     [[nodiscard]] evidence seen(std::size_t i, time_point now) const
     {
-        auto const& p = parts_.at(i);
+        auto const& p = parts_[checked(i)];
         return corrected(p.before_this_run + p.now.until(now), quality_);
     }
     /// What is believed of a unit's unavailability: its plan and all that was seen until `now`.
     [[nodiscard]] unavailability_posterior posterior(std::size_t i, time_point now) const
     {
-        return {seen(i, now), parts_.at(i).before};
+        return {seen(i, now), parts_[checked(i)].before};
     }
 
     /// The whole's long-run unavailability, with the mean rates of every part.
@@ -194,8 +223,8 @@ public:
     {
         std::vector<std::string> unknown;
         for (auto const& saved : read_evidence(text)) {
-            if (auto* part = find(saved.name)) {
-                part->before_this_run += saved.seen;
+            if (auto const i = index_of(saved.name)) {
+                parts_[*i].before_this_run += saved.seen;
             } else {
                 unknown.push_back(saved.name);
             }
@@ -210,11 +239,13 @@ private:
         history before_this_run;
         recorder<time_point> now;
     };
-    part* find(std::string_view name)
+    std::size_t checked(std::size_t i) const
     {
-        auto const place = std::ranges::lower_bound(
-            by_name_, name, {}, [this](std::size_t i) { return std::string_view(parts_[i].name); });
-        return place != by_name_.end() && parts_[*place].name == name ? &parts_[*place] : nullptr;
+        if (i >= parts_.size()) {
+            throw std::out_of_range("live availability has no unit " + std::to_string(i) +
+                                    "; its " + std::to_string(size()) + " units count from 0");
+        }
+        return i;
     }
 
     Model model_;

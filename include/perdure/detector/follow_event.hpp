@@ -7,6 +7,7 @@
 #include <perdure/detector/event.hpp>
 
 #include <cstddef>
+#include <string>
 #include <utility>
 
 // The detector depends on neither the ring nor the availability calculator, so these functions are templates. Include those parts yourself.
@@ -15,6 +16,14 @@ namespace perdure {
 template <class T>
 class published;
 
+namespace detail {
+
+template <class T>
+concept has_named_units =
+    requires(T& seen, peer_event const& event) { seen.handle_down(*seen.index_of(""), event.at); };
+
+} // namespace detail
+
 /** Makes a ring follow a detector. A suspicion changes nothing, because most are short.
  *
  *  A failover_ring marks a node that is down, and removes the mark when the node is up or has restarted. Its nodes stay the same.
@@ -22,7 +31,8 @@ class published;
  *  Any other ring removes the node, and adds it again with `weight` and perhaps another index. Processes that saw different events can
  *  then disagree for good, so prefer a failover_ring.
  *
- *  `heartbeats` never reports its own node, so put that one into the ring yourself.
+ *  `heartbeats` never reports its own node, so put that one into the ring yourself. Nor does it report a node that it does not watch,
+ *  so make all nodes of the ring its peers, even if seeds supply their addresses.
  *
  *  @param ring    a failover_ring whose nodes are the detector's ids; or a `basic_hash_ring<node_id>`, or another hash with its
  *                 `contains`, `add` and `remove`.
@@ -32,6 +42,7 @@ class published;
  *  @par Thread safety  As a change of the ring.
  */
 template <class Ring>
+    requires(!detail::has_named_units<Ring>)
 bool follow_event(Ring& ring, peer_event const& event, [[maybe_unused]] double weight = 1)
 {
     if (event.change == peer_change::suspect)
@@ -83,6 +94,21 @@ void follow_event(Live& seen, std::size_t unit, peer_event const& event)
         seen.handle_down(unit, event.at);
     else if (event.change != peer_change::suspect)
         seen.handle_up(unit, event.at);
+}
+
+/** The same for units that are named by their nodes' ids, as std::to_string writes them: "1", "2".
+ *
+ *  Events of other nodes have no effect, because a node may join before it becomes a member.
+ *
+ *  @returns whether `seen` has a unit for the event's node.
+ */
+template <detail::has_named_units Live>
+bool follow_event(Live& seen, peer_event const& event)
+{
+    auto const unit = seen.index_of(std::to_string(event.node));
+    if (unit)
+        follow_event(seen, *unit, event);
+    return unit.has_value();
 }
 
 } // namespace perdure

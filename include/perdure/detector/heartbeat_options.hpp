@@ -89,7 +89,8 @@ struct heartbeat_sender_counters {
  */
 struct join_options {
     /// Addresses or DNS names of some nodes: "10.0.0.1:7100", "orders:7100". One that answers is
-    /// enough, and this node may be among them. Listed peers serve as seeds too.
+    /// enough, and this node may be among them. Listed peers serve as seeds too. White space around
+    /// an entry is ignored. So are blank entries, unless all are blank.
     std::vector<std::string> seeds{};
     /// Learns addresses even without `seeds`, as the first node of a cluster must.
     bool enabled = false;

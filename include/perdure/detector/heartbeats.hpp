@@ -8,6 +8,7 @@
 // Qt's macros are hidden until the end of this file.
 
 #include <perdure/detector/detail/host_addresses.hpp>
+#include <perdure/detector/detail/list_mistakes.hpp>
 #include <perdure/detector/detail/roster_engine.hpp>
 #include <perdure/detector/detector.hpp>
 #include <perdure/detector/heartbeat_sender.hpp>
@@ -42,13 +43,15 @@ concept looks_up_names = std::same_as<World, system_world> || has_streams<World>
 
 } // namespace detail
 
-/// A node that sends and receives heartbeats.
+/// A node that sends and receives heartbeats. With neither `at` nor `host`, joining supplies its
+/// address. It is still watched from the start and never forgotten, so it is down if it never appears.
 struct heartbeat_peer {
     node_id node = 0;             ///< The node's id.
     asio::ip::udp::endpoint at{}; ///< The address at which it listens.
     /// A host name and port instead of `at`: "orders-3:7100". The name is resolved at once, then
     /// every 5 s while the node is not up, and every 15 s while it is. If this node's own entry has a
-    /// name, it listens at that port on all its addresses, of IPv4 and IPv6.
+    /// name, it listens at that port on all its addresses, of IPv4 and IPv6. White space around the
+    /// text is ignored.
     std::string host{};
 };
 
@@ -79,6 +82,9 @@ struct basic_heartbeats_options {
     /// The IP address and port to listen at, instead of this node's entry in `peers`: "0.0.0.0:7100".
     std::string listen{};
     join_options join{}; ///< Learns the other nodes from a seed. It is off by default.
+    /// Called once with each new entry of basic_heartbeats::problems(), which is checked every second.
+    /// It runs on the object's executor while that object is open, and must not throw.
+    std::function<void(std::string const&)> on_problem{};
 };
 
 /** Exchanges heartbeats with the other nodes: a detector and a sender with one set of options.
@@ -144,6 +150,7 @@ public:
     using detector::add_peer;
     /// Watches a node, if it is not watched yet, and sends to it.
     /// @returns false, without effect, if you have given the node an address before, or too many are watched.
+    ///          An entry without an address also has no effect if you have added it before, or if it is this node's.
     /// @throws std::invalid_argument if `host` has another form than host:port, or cannot be looked up in this World
     bool add_peer(heartbeat_peer const& p)
     {
@@ -161,6 +168,12 @@ public:
     }
     /// How many join messages were refused because of the `peers_max` of join_options or monitor_options.
     std::uint64_t joins_refused() const { return roster_->joins_refused(); }
+    /** The present mistakes in this node's configuration, each as a line for people. None stops the node.
+     *
+     *  They are: a seed or host that does not resolve; a `node` left at 0, or missing from `peers`; an id that is listed twice, or without a
+     *  needed address; and another process with this node's id, if it has sent to this one in the last minute.
+     */
+    std::vector<std::string> problems() const { return roster_->problems(); }
 
     /// Reports this node's progress to the others, from the next heartbeat on.
     void set_progress(work_progress const& p) { sender_->set_progress(p); }
@@ -176,7 +189,7 @@ private:
     // Shared with the detector's engine, which passes it the heartbeats.
     struct work_watch {
         explicit work_watch(options_type const& o)
-            : monitor(o.work), on_work(o.on_work), heard(o.heard)
+            : monitor(o.work), on_work(o.on_work), heard(o.heard), self(o.node)
         {
         }
 
@@ -184,6 +197,8 @@ private:
         {
             if (heard)
                 heard(h, at);
+            if (auto const r = h.node == self ? roster.lock() : nullptr)
+                r->hear_own_id(h.boot);
             if (h.leaving || !peers->status(h.node))
                 return;
             auto const change = monitor.hear(h, at);
@@ -207,6 +222,8 @@ private:
         std::function<void(work_event const&)> on_work;
         std::function<void(heartbeat const&, time_point)> heard;
         detail::any_monitor const* peers = nullptr; // Of that engine.
+        node_id self;
+        std::weak_ptr<detail::roster_engine> roster;
     };
 
     template <class Source>
@@ -216,10 +233,12 @@ private:
           roster_(detail::make_roster_engine(world_with_names(source),
                                              {this->inside(), sender_->engine_, for_sender(o),
                                               own_place(o).first, o.join,
-                                              [work](node_id node) { work->forget(node); }})),
+                                              [work](node_id node) { work->forget(node); },
+                                              detail::list_mistakes(o), o.on_problem})),
           work_(work)
     {
         work_->peers = this->inside()->monitor.get();
+        work_->roster = roster_;
         for (auto const& p : o.peers)
             if (p.node != o.node)
                 add_peer(p);
@@ -235,7 +254,7 @@ private:
             throw std::invalid_argument("heartbeat_peer::host of node " + std::to_string(p.node) +
                                         " is '" + p.host + "'; " + why);
         };
-        if (!name.parse(p.host) || name.port == 0)
+        if (!name.parse(detail::bare_address(p.host)) || name.port == 0)
             refuse("host:port is allowed");
         if (p.at != asio::ip::udp::endpoint())
             refuse("with it, `at` has to be left out");

@@ -59,12 +59,14 @@ void collect_metrics(metric_set& m, basic_detector<Estimator, World> const& d,
               c.stalled, {{"name", name}});
 }
 
-/// Adds the metrics of its detector, and how many peers are idle, working, lagging or hung.
+/// Adds the metrics of its detector, the number of its problems, and how many peers are idle, working, lagging or hung.
 template <class Estimator, class World>
 void collect_metrics(metric_set& m, basic_heartbeats<Estimator, World> const& nodes,
                      std::string const& name)
 {
     m.add<basic_detector<Estimator, World>>(nodes, name);
+    m.gauge("perdure_detector_problems", "Present mistakes in this node's configuration.",
+            nodes.problems().size(), {{"name", name}});
     auto const peers = nodes.peers();
     for (auto const s :
          {work_status::idle, work_status::working, work_status::lagging, work_status::hung}) {

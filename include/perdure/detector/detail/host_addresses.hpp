@@ -13,6 +13,7 @@
 #include <perdure/world/detail/driver.hpp>
 #include <perdure/world/detail/host_port.hpp>
 
+#include <boost/asio/error.hpp>
 #include <boost/asio/ip/udp.hpp>
 
 #include <algorithm>
@@ -81,6 +82,15 @@ public:
         timer_.cancel();
     }
 
+    /// Calls `f(node, name, error)` for each name whose latest lookup has failed.
+    template <class F>
+    void for_each_failure(F f) const
+    {
+        for (auto const& [node, h] : hosts_)
+            if (h.failure)
+                f(node, h.name, h.failure);
+    }
+
 private:
     struct host {
         host_port name;
@@ -89,6 +99,7 @@ private:
         boot_id boot = 0; // the node's boot id at the last lookup
         time_point looked_up{};
         bool resolving = false;
+        error_code failure{};
     };
 
     void resolve_due()
@@ -121,7 +132,8 @@ private:
             return;
         auto& h = at->second;
         h.resolving = false;
-        if (ec || found.empty())
+        h.failure = !ec && found.empty() ? error_code(asio::error::host_not_found) : ec;
+        if (h.failure)
             return;
         std::vector<endpoint> now;
         now.reserve(found.size());

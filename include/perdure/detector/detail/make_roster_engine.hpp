@@ -23,6 +23,7 @@
 #include <stdexcept>
 #include <string>
 #include <utility>
+#include <vector>
 
 namespace perdure::detail {
 
@@ -42,7 +43,7 @@ inline asio::ip::udp::endpoint to_endpoint(node_address const& a)
     return {v6, a.port};
 }
 
-/// The driver of an address_book. A listed peer keeps its listed address, and is never forgotten.
+/// The driver of an address_book. A listed peer is never forgotten, and keeps its listed address if it has one.
 template <class World>
 class roster_state final : public roster_engine, public driver<roster_state<World>, World> {
     using endpoint = asio::ip::udp::endpoint;
@@ -57,6 +58,7 @@ public:
                 monitor_),
           announced_(parts_.listed_at),
           timer_(w),
+          report_timer_(w),
           peer_names_(std::make_shared<host_addresses>(
               w, [this](node_id node) { return boot_if_up(node); },
               [this](endpoint const& at) { list(at); },
@@ -74,9 +76,13 @@ public:
             require_option(to_node_address(announced_).is_valid(), "join_options::announce",
                            o.announce, "the address of one host, with a port above 0");
         }
+        auto const is_blank = [](std::string const& line) { return bare_address(line).empty(); };
+        bool const has_seed = !std::all_of(o.seeds.begin(), o.seeds.end(), is_blank);
         for (std::size_t i = 0; i != o.seeds.size(); ++i) {
+            if (has_seed && is_blank(o.seeds[i]))
+                continue;
             host_port name;
-            require_option(name.parse(o.seeds[i]) && name.port != 0 &&
+            require_option(name.parse(bare_address(o.seeds[i])) && name.port != 0 &&
                                name.host.find_first_of(" \t,/") == std::string::npos,
                            "an entry of join_options::seeds", '\'' + o.seeds[i] + '\'',
                            "one host:port, with a port above 0");
@@ -93,6 +99,9 @@ public:
 
     void open() override
     {
+        opened_at_ = this->world_.now();
+        if (parts_.on_problem)
+            plan_report({});
         peer_names_->open();
         is_joining_ = parts_.join.enabled || !parts_.join.seeds.empty();
         if (!is_joining_)
@@ -112,6 +121,7 @@ public:
     {
         is_joining_ = false;
         timer_.cancel();
+        report_timer_.cancel();
         peer_names_->close();
         seed_names_->close();
     }
@@ -121,10 +131,18 @@ public:
         if (!name.host.empty() && !this->world_.streams())
             throw std::invalid_argument(
                 "heartbeat_peer::host: this World has no streams, which look up names; give `at`");
-        if (listed_.contains(node) && !monitor_.status(node))
+        bool const has_address = !name.host.empty() || at != endpoint();
+        if (!has_address && node == parts_.self.node)
+            return false;
+        if ((listed_.contains(node) || expected_.contains(node)) && !monitor_.status(node))
             remove_peer(node); // The program removed it through a reference to the detector.
         if (listed_.contains(node) || !(monitor_.status(node) || watch(node)))
             return false;
+        if (!has_address) {
+            bool const is_new = expected_.insert(node).second;
+            parts_.detector->settle();
+            return is_new;
+        }
         unlearn(node);
         auto& listed = listed_[node];
         if (name.host.empty())
@@ -138,6 +156,7 @@ public:
     {
         if (auto const found = listed_.extract(node); found && found.mapped())
             unlist(*found.mapped());
+        expected_.erase(node);
         peer_names_->remove(node);
         unlearn(node);
         book_.erase(node);
@@ -153,6 +172,29 @@ public:
         return at ? std::optional(to_endpoint(*at)) : std::nullopt;
     }
     std::uint64_t joins_refused() const override { return book_.refused(); }
+
+    std::vector<std::string> problems() const override
+    {
+        auto all = parts_.mistakes;
+        seed_names_->for_each_failure([&](node_id, host_port const& name, error_code ec) {
+            all.push_back("the seed '" + to_string(name) + "' does not resolve: " + ec.message());
+        });
+        peer_names_->for_each_failure([&](node_id node, host_port const& name, error_code ec) {
+            all.push_back("the host '" + to_string(name) + "' of node " + std::to_string(node) +
+                          " does not resolve: " + ec.message());
+        });
+        if (twin_heard_at_ && this->world_.now() - *twin_heard_at_ < std::chrono::minutes(1))
+            all.push_back("another process also runs as node " + std::to_string(parts_.self.node) +
+                          "; give each its own `node`");
+        return all;
+    }
+    void hear_own_id(boot_id boot) override
+    {
+        // A node may be its own seed, so messages from before its restart can still be on their way.
+        auto const now = this->world_.now();
+        if (boot != parts_.sender->boot() && now - opened_at_ > std::chrono::seconds(1))
+            twin_heard_at_ = now;
+    }
 
 private:
     struct learned_peer {
@@ -219,6 +261,22 @@ private:
         return found && found.mapped().is_transient;
     }
 
+    // Each turn ends with at most one call of the hook, because that may close or destroy the node.
+    void plan_report(std::chrono::nanoseconds pause)
+    {
+        this->set(report_timer_, pause, [this] {
+            if (unreported_.empty()) {
+                auto const before = std::exchange(noticed_, {});
+                for (auto const& problem : problems())
+                    if (noticed_.insert(problem).second && !before.contains(problem))
+                        unreported_.insert(problem);
+            }
+            plan_report(std::chrono::seconds(unreported_.empty() ? 1 : 0));
+            if (!unreported_.empty())
+                parts_.on_problem(unreported_.extract(unreported_.begin()).value());
+        });
+    }
+
     void plan_round(std::chrono::nanoseconds pause)
     {
         this->set(timer_, pause, [this] {
@@ -229,6 +287,8 @@ private:
     }
     void receive(join_message const& m, endpoint const& source)
     {
+        if (m.sender.node == parts_.self.node)
+            hear_own_id(m.boot);
         book_.handle_message(m, to_node_address(source), this->world_.now());
         act();
     }
@@ -236,7 +296,7 @@ private:
     {
         auto const effects = book_.take_effects();
         for (auto const node : effects.forgotten)
-            if (unlearn(node))
+            if (unlearn(node) && !expected_.contains(node))
                 remove_peer(node);
         for (auto const& n : effects.learned)
             learn(n.node, to_endpoint(n.at));
@@ -249,11 +309,15 @@ private:
     any_monitor& monitor_;
     address_book book_;
     endpoint announced_;
-    alarm<World> timer_;
+    alarm<World> timer_, report_timer_;
     std::shared_ptr<host_addresses> peer_names_, seed_names_;
     std::map<node_id, std::optional<endpoint>> listed_; // without an endpoint if listed by name
+    std::set<node_id> expected_;                        // listed without an address
     std::map<node_id, learned_peer> learned_;
     std::multiset<endpoint> receivers_;
+    std::set<std::string> noticed_, unreported_; // problems
+    time_point opened_at_{};
+    std::optional<time_point> twin_heard_at_;
     bool is_joining_ = false;
 };
 

@@ -21,8 +21,22 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
+#include <vector>
 
 namespace perdure::detail {
+
+/// Removes the white space and the byte order mark that a line of a file may have around an address.
+inline std::string_view bare_address(std::string_view text)
+{
+    constexpr std::string_view byte_order_mark = "\xef\xbb\xbf", spaces = " \t\r\n";
+    if (text.starts_with(byte_order_mark))
+        text.remove_prefix(byte_order_mark.size());
+    auto const first = text.find_first_not_of(spaces);
+    if (first == text.npos)
+        return {};
+    return text.substr(first, text.find_last_not_of(spaces) - first + 1);
+}
 
 /// Nothing if the host is a name.
 inline std::optional<asio::ip::udp::endpoint> numeric_endpoint(host_port const& place)
@@ -37,7 +51,7 @@ inline std::optional<asio::ip::udp::endpoint> numeric_endpoint(host_port const& 
 /// @throws std::invalid_argument unless the text is an IP address with a port.
 inline asio::ip::udp::endpoint endpoint_option(char const* field, std::string const& text)
 {
-    if (host_port place; place.parse(text))
+    if (host_port place; place.parse(bare_address(text)))
         if (auto const at = numeric_endpoint(place))
             return *at;
     throw_bad_value(field, '\'' + text + '\'',
@@ -53,11 +67,14 @@ public:
     /// Precondition: the detector and the sender are open.
     virtual void open() = 0;
     virtual void close() = 0;
-    /// The peer is at `name`, unless its host is empty.
+    /// The peer is at `name`, unless its host is empty. Without `at` too, its address is learned.
     virtual bool add_peer(node_id, asio::ip::udp::endpoint const& at, host_port const& name) = 0;
     virtual bool remove_peer(node_id) = 0;
     virtual std::optional<asio::ip::udp::endpoint> address(node_id) const = 0;
     virtual std::uint64_t joins_refused() const = 0;
+    virtual std::vector<std::string> problems() const = 0;
+    /// A message with this node's own id has arrived.
+    virtual void hear_own_id(boot_id) = 0;
 };
 
 struct roster_parts {
@@ -68,6 +85,8 @@ struct roster_parts {
         listed_at; ///< This node's entry in the list; without one, the port is 0.
     join_options join;
     std::function<void(node_id)> on_removed;
+    std::vector<std::string> mistakes; ///< Those in the options.
+    std::function<void(std::string const&)> on_problem;
 };
 
 /// Names need a World with its streams. @throws std::invalid_argument for bad join_options.
