@@ -30,6 +30,7 @@
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/ip/tcp.hpp>
 #include <boost/asio/read_until.hpp>
+#include <boost/asio/redirect_error.hpp>
 #include <boost/asio/steady_timer.hpp>
 #include <boost/asio/strand.hpp>
 #include <boost/asio/use_awaitable.hpp>
@@ -52,6 +53,7 @@
 #include <sys/wait.h>
 #include <thread>
 #include <unistd.h>
+#include <utility>
 #include <vector>
 
 namespace asio = boost::asio;
@@ -103,29 +105,42 @@ struct server {
     std::atomic<int> clients = 0;
 
     //[ storage
-    // These three belong to the log's strand.
+    // These belong to the log's strand.
     perdure::wal log{asio::make_strand(io), {.directory = directory + "/log"}};
     perdure::checkpointer<table> checkpoints{log, directory + "/snapshots"};
     table data{};
+    bool changed = false; // since the last checkpoint
 
+    void apply(perdure::position at, std::span<std::byte const> record)
+    {
+        data.apply(at, record);
+        changed = true;
+    }
     void recover()
     {
         log.open();
-        auto const report = checkpoints.recover(data, [&](auto at, auto r) { data.apply(at, r); });
+        auto const report = checkpoints.recover(data, [&](auto at, auto r) { apply(at, r); });
         say("  node ", self, " recovered ", data.values.size(), " keys; ", report);
     }
     asio::awaitable<std::string> put(std::string key, std::string value)
     {
         auto const record = key + ' ' + value;
         auto const at = co_await log.async_append(record); // Synced appends complete in order.
-        data.apply(at, std::as_bytes(std::span(record)));
+        apply(at, std::as_bytes(std::span(record)));
         co_return data.values.at(key) == value ? "ok" : "exists";
     }
     asio::awaitable<void> save_checkpoints()
     {
-        while (true) {
-            co_await checkpoints.async_save(data, data.applied);
+        for (perdure::error_code failure;;) {
             co_await asio::steady_timer(io, 1500ms).async_wait(use_awaitable);
+            if (!std::exchange(changed, false) && !failure)
+                continue;
+            auto const before = failure;
+            auto token = asio::redirect_error(use_awaitable, failure);
+            co_await checkpoints.async_save(data, data.applied, token);
+            if (failure != before) // The log still has every write, so the server continues.
+                say("  node ", self,
+                    failure ? " cannot save: " + failure.message() : " saves again");
         }
     }
     //]
@@ -140,7 +155,8 @@ struct server {
                                .node = self,
                                .peers = {{1, address_of<udp>(base, 1)},
                                          {2, address_of<udp>(base, 2)},
-                                         {3, address_of<udp>(base, 3)}}}};
+                                         {3, address_of<udp>(base, 3)}},
+                               .on_problem = [](std::string const& text) { say("  ", text); }}};
     //[ ring
     perdure::published<node_ring> ring{node_ring({1, 2, 3})}; // It outlives its readers.
     //]
@@ -156,7 +172,7 @@ struct server {
         peers.open();
         while (true) {
             auto const event = co_await peers.async_wait_event();
-            perdure::follow_event(all_up, event.node - 1, event);
+            perdure::follow_event(all_up, event);
             perdure::follow_event(ring, event);
             if (event.evidence.before != perdure::peer_status::unknown)
                 say("  node ", self, " sees ", event);

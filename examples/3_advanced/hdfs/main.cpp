@@ -50,10 +50,15 @@ boost::asio::awaitable<void> serve(boost::asio::io_context& io, perdure::snapsho
     if (expected.balances != state.balances)
         throw std::runtime_error("the snapshot is not what was saved");
     std::cout << "loaded " << state.changes << std::endl;
+    state.change();
     for (boost::asio::steady_timer pause(io);;) {
-        state.change();
-        co_await store.async_save(state);
-        std::cout << "saved " << state.changes << std::endl;
+        try {
+            co_await store.async_save(state);
+            std::cout << "saved " << state.changes << std::endl;
+            state.change();
+        } catch (boost::system::system_error const& e) {
+            std::cerr << e.what() << '\n'; // The next turn tries again.
+        }
         pause.expires_after(std::chrono::milliseconds(200));
         co_await pause.async_wait(boost::asio::use_awaitable);
     }
