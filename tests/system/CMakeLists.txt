@@ -65,3 +65,10 @@ set_tests_properties(system/workflow_traces PROPERTIES LABELS "system;services" 
 add_test(NAME system/workflow_traces_failures
   COMMAND python3 ${PROJECT_SOURCE_DIR}/tests/workflow/traces.py $<TARGET_FILE:example_2_patterns_workflow_traces> failures)
 set_tests_properties(system/workflow_traces_failures PROPERTIES LABELS "system" TIMEOUT 200)
+
+# power_cuts/run.sh installs FUSE, and builds and runs these. They are no test of CTest, because they need root.
+find_library(PERDURE_FUSE_LIBRARY fuse3)
+if(PERDURE_FUSE_LIBRARY AND durable_sqlite IN_LIST PERDURE_OPTIONAL_PARTS AND durable_rocksdb IN_LIST PERDURE_OPTIONAL_PARTS)
+  perdure_program(power_cuts_recorder HEADER_ONLY SOURCES power_cuts/recorder.cpp PARTS bytes LINK ${PERDURE_FUSE_LIBRARY})
+  perdure_program(power_cuts_subject SOURCES power_cuts/subject.cpp PARTS replicated durable_sqlite durable_rocksdb)
+endif()
