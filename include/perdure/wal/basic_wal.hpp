@@ -258,7 +258,8 @@ public:
      *  If nobody is writing, this thread writes, for all whose records have been collected
      *  meanwhile; else it sleeps until another one has. So it costs no change of threads when it is
      *  alone, and many threads share a sync. It does not need the loop to run, unless asynchronous
-     *  appends are under way too.
+     *  appends or a truncation are under way too. After loop_thread::join it fails with
+     *  operation_aborted.
      *
      *  @par Errors         As async_append. With an error, 0 means that it was not written, and a
      *                      position that it may be.

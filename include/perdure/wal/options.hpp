@@ -101,7 +101,8 @@ struct wal_options {
     /// exist. Everything that would change it fails with errc::read_only. If its lock file can be read, nobody else may have it open.
     bool read_only = false;
     /// A full disk is a slow one: what was to be written is tried again until there is space, or the log is closed. The log's executor has to
-    /// run meanwhile. `on_event` is told when it begins to wait. Else what waits fails with errc::no_space, unless it shares a group with
+    /// run meanwhile, except for blocking calls.
+    /// `on_event` is told when it begins to wait. Else what waits fails with errc::no_space, unless it shares a group with
     /// an append to memory that has completed. A lack of file descriptors or memory counts as a full disk.
     bool waits_for_space = false;
     /// Whether synced groups bypass the system's cache (O_DIRECT), which takes less processor time. Readers of the log then

@@ -55,6 +55,8 @@ public:
      *  The handlers of pending operations are destroyed without being called, so their futures throw
      *  std::future_error (broken_promise). Such a command may have taken effect. Other threads may
      *  keep starting the operations that docs/event_loop.md lists, which end in the same way at once.
+     *  A log's blocking appends finish first, but stop waiting for disk space. Later ones fail with
+     *  operation_aborted.
      *
      *  @throws std::logic_error on the loop's own thread.
      */

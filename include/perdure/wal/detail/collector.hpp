@@ -32,6 +32,9 @@ namespace perdure::detail {
  * *baton*, takes the group, writes it, and gives the baton back: the pump on the log's executor, or
  * a thread in a blocking call, which so writes for all others (the leader; they follow).
  *
+ * While the pump waits for a file job or a timer, it *offers* the baton. A thread in a blocking call
+ * then takes it, and finishes the pump's group, because the loop may not run before that call returns.
+ *
  * The lock is held for the copy, never for input or output.
  *
  * Invariants (check_invariants):
@@ -188,6 +191,28 @@ public:
         std::lock_guard lock(mutex_);
         posted_ = false;
         return !std::exchange(held_, true);
+    }
+
+    /// Lets a thread that waits, now or later, take the pump's baton. Returns the offer's number.
+    std::uint64_t offer()
+    {
+        std::lock_guard lock(mutex_);
+        BOOST_ASSERT(held_ && !is_offered_);
+        auto* taker = next_thread();
+        if (!taker && flying_.has_threads())
+            flying_.for_each([&](log_waiter const& w) { taker = taker ? taker : w.thread; });
+        is_offered_ = taker == nullptr;
+        if (taker) {
+            taker->lead();
+            taker->wake();
+        }
+        return ++offers_;
+    }
+    /// Ends an offer. Returns false if a thread has taken it.
+    bool reclaim(std::uint64_t offer)
+    {
+        std::lock_guard lock(mutex_);
+        return offer == offers_ && std::exchange(is_offered_, false);
     }
 
     /// Gives the baton back.
@@ -524,7 +549,7 @@ private:
     duty next_duty(bool by_thread)
     {
         if (held_)
-            return duty::none;
+            return by_thread && std::exchange(is_offered_, false) ? duty::lead : duty::none;
         if (by_thread) {
             held_ = true;
             first_thread_ = nullptr;
@@ -578,6 +603,8 @@ private:
     bool is_direct_ = false; // The group will probably be written with direct I/O.
     std::uint64_t pauses_ = 0;
     std::uint64_t resumes_ = 0;
+    std::uint64_t offers_ = 0;
+    bool is_offered_ = false; // The last offer is open.
     bool held_ = false;   // Somebody has the baton.
     bool posted_ = false; // The pump was posted, and has not run yet.
 };

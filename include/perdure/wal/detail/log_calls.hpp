@@ -36,7 +36,9 @@ void wait_on_loop(Log& log, log_waiter& w, Start start)
         });
     }
     completion_batch at_once(*log.completions);
-    log.pump.act(start(std::move(w), at_once));
+    if (auto const duty = start(std::move(w), at_once); duty != log_collector::duty::none)
+        if (gate_visit const visit{log.pump_posts})
+            log.pump.act(duty);
     at_once.post();
 }
 
@@ -44,6 +46,11 @@ void wait_on_loop(Log& log, log_waiter& w, Start start)
 template <class Log, class Start>
 position wait_here(Log& log, durability how, position at, error_code& ec, Start start)
 {
+    gate_visit const visit(*log.blocking_calls);
+    if (!visit) {
+        ec = asio::error::operation_aborted;
+        return 0;
+    }
     thread_waiter self;
     completion_batch at_once(*log.completions);
     auto const duty = start(log_waiter{at, how, 0, {}, {}, &self}, at_once);
@@ -101,7 +108,11 @@ template <class World>
 void log_calls<World>::wait_durable_blocking(position at, error_code& ec) const
 {
     auto& log = log_state<World>::of(engine);
-    wait_here(log, durability::disk, at, ec, until_durable(log));
+    // Records stay durable after the loop's end.
+    if (auto const known = log.locked()->answer(at, log.collector.next()))
+        ec = *known;
+    else
+        wait_here(log, durability::disk, at, ec, until_durable(log));
 }
 
 template <class World>

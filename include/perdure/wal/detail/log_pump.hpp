@@ -9,6 +9,7 @@
 #include <perdure/wal/detail/group_job.hpp>
 #include <perdure/wal/detail/log_life.hpp>
 #include <perdure/wal/detail/log_segments.hpp>
+#include <perdure/wal/detail/offered_job.hpp>
 
 #include <chrono>
 #include <condition_variable>
@@ -73,24 +74,28 @@ public:
             act(next.duty);
     }
 
-    /// A thread that waits writes for all.
+    /// A thread that waits writes for all, or finishes the group that the loop has begun.
     void lead()
     {
-        // Threads that the last group woke are about to append again, and may share this one.
-        for (int i = 0; i != 16 && !log_.collector.others_are_in(); ++i)
-            any_world::yield_thread();
-        auto next = take_group();
+        auto fs = log_.world().blocking_files();
+        auto const begun = std::exchange(offered_, {});
+        std::optional<job> next;
+        if (!begun && !full_) {
+            // Threads that the last group woke are about to append again, and may share this one.
+            for (int i = 0; i != 16 && !log_.collector.others_are_in(); ++i)
+                any_world::yield_thread();
+            next = take_group();
+        }
         while (admit_some()) {
         }
-        for (auto fs = log_.world().blocking_files(); next;) {
-            error_code ec;
+        error_code ec;
+        if (begun) {
+            begun->run(fs, ec);
+            next = written(ec, begun->take_result());
+        }
+        while (next || (full_ && (next = wait_here()))) {
             auto r = (*next)(fs, ec);
             next = written(ec, std::move(r));
-            if (next || !full_)
-                continue;
-            if (log_.options.waits_for_space)
-                return log_.post([this] { wait_for_space(); }); // Keeps the baton.
-            next = wait_here(); // Only with that option must the loop run.
         }
         bool others = false;
         {
@@ -103,6 +108,8 @@ public:
     }
 
     void cancel() { pause_.cancel(); }
+    /// The context shuts down. A job that never ran must not keep the log's files and its lock.
+    void detach() { offered_.reset(); }
 
     // -- under the log's lock
 
@@ -225,8 +232,13 @@ private:
 
     void submit(job j)
     {
+        auto const begun = offered_ = new_shared<offered_job>(std::move(j));
         log_.world().file_job(
-            std::move(j), [this, alive = log_.shared_from_this()](error_code ec, write_result r) {
+            [begun](any_files& fs, error_code& ec) { begun->run(fs, ec); },
+            [this, alive = log_.shared_from_this(), offer = log_.collector.offer()](error_code ec) {
+                if (!log_.collector.reclaim(offer))
+                    return log_.watch.set(); // The job's timer must not keep the loop running.
+                auto r = std::exchange(offered_, {})->take_result();
                 end_job(ec, std::move(r));
             });
     }
@@ -386,7 +398,10 @@ private:
     void wait_for_space()
     {
         pause_.expires_after(pause_when_full);
-        pause_.wait([this, alive = log_.shared_from_this()](error_code) {
+        auto const offer = log_.collector.offer();
+        pause_.wait([this, alive = log_.shared_from_this(), offer](error_code) {
+            if (!log_.collector.reclaim(offer))
+                return;
             std::unique_lock lock(log_.mutex);
             auto again = try_again();
             lock.unlock();
@@ -410,6 +425,7 @@ private:
         if (!log_.core.writes())
             return std::nullopt;
         BOOST_ASSERT(full_);
+        may_wait_ = may_wait_ && !log_.blocking_calls->is_closed(); // A join waits for those calls.
         if (auto const continuation = std::exchange(postponed_, {}))
             return job{std::move(*continuation), log_.disk};
         BOOST_ASSERT(!behind_seal_ && !log_.core.is_working());
@@ -430,6 +446,7 @@ private:
     std::weak_ptr<log_listener> listener_;
     group_news news_;        // By the baton's holder.
     bool may_count_ = false; // The same; see write_result.
+    std::shared_ptr<offered_job> offered_; // The same. Null unless the group is in a file job.
 
     // Under the log's lock. Only the baton's holder changes `full_`, so it reads that without the lock.
     bool may_wait_ = true;                     // Until the log closes, or its owner is in a hurry.

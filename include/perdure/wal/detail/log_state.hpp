@@ -13,6 +13,7 @@
 #include <perdure/wal/detail/log_watch.hpp>
 #include <perdure/world/attachment.hpp>
 #include <perdure/world/concepts.hpp>
+#include <perdure/world/detail/caller_gate.hpp>
 #include <perdure/world/waiter_queue.hpp>
 
 #include <atomic>
@@ -287,6 +288,11 @@ public:
     std::shared_ptr<completion_queue> completions =
         new_shared<completion_queue>(executor_); // May outlive *this.
     log_collector collector{options.waiting_bytes_max, options.record_bytes_max, options.checksum};
+    // Other threads post to the loop, which Asio forbids during its shutdown. loop_thread::join closes
+    // the first gate while the loop still runs, because a blocking call may wait for a cut.
+    std::shared_ptr<caller_gate> const blocking_calls =
+        asio::use_service<gate_service>(asio::query(executor_, asio::execution::context)).gate;
+    caller_gate pump_posts;
 
     mutable std::mutex mutex; // Guards what follows.
     // What jobs work on. They share it until they have run: the directory is free when the last one has, whether or not
@@ -325,6 +331,8 @@ private:
     void detach() noexcept override
     {
         auto const keep = this->weak_from_this().lock();
+        pump_posts.close();
+        pump.detach();
         fifo<plain_waiter> abandoned[3]; // Destroyed without the lock.
         {
             std::lock_guard lock(mutex);

@@ -12,6 +12,7 @@
 #include <boost/asio/execution_context.hpp>
 
 #include <atomic>
+#include <chrono>
 #include <memory>
 #include <thread>
 
@@ -30,18 +31,36 @@ public:
         return false;
     }
     void leave() noexcept { --word_; }
+    bool is_closed() const noexcept { return (word_.load() & closed) != 0; }
 
-    /// Waits for the threads that have entered. They only prepare and post a call.
+    /// Waits for the threads that have entered. They post a call, or finish a blocking append.
     void close() noexcept
     {
         word_ |= closed;
         while (word_.load() != closed)
-            std::this_thread::yield();
+            std::this_thread::sleep_for(std::chrono::microseconds(100));
     }
 
 private:
     static constexpr unsigned closed = 1U << 31;
     std::atomic<unsigned> word_{0}; ///< `closed`, plus the number of threads inside.
+};
+
+/// Stays inside a gate for its lifetime. False if the gate was closed.
+class gate_visit {
+public:
+    explicit gate_visit(caller_gate& gate) noexcept : gate_(gate.enter() ? &gate : nullptr) {}
+    gate_visit(gate_visit const&) = delete;
+    gate_visit& operator=(gate_visit const&) = delete;
+    ~gate_visit()
+    {
+        if (gate_)
+            gate_->leave();
+    }
+    explicit operator bool() const noexcept { return gate_ != nullptr; }
+
+private:
+    caller_gate* gate_;
 };
 
 /// Holds the gate of a context. Objects share it, because they may outlive the context.

@@ -84,10 +84,9 @@ public:
         if (!has_ended_ && !has_calls_ && runs_here_(target_))
             return f();
         auto start = append(std::move(f));
-        if (has_ended_ || !gate_->enter())
+        gate_visit const visit(*gate_);
+        if (has_ended_ || !visit)
             return;
-        auto const leave_gate = [](caller_gate* gate) { gate->leave(); };
-        std::unique_ptr<caller_gate, decltype(leave_gate)> const entered(gate_.get(), leave_gate);
         run_on(executor_, std::move(start));
     }
 
