@@ -9,6 +9,7 @@
 #include <perdure/wal/detail/segment_frames.hpp>
 #include <perdure/wal/opening.hpp>
 #include <perdure/world/faulty_calls.hpp>
+#include <perdure/world/loop_thread.hpp>
 #include <perdure/world/system_world.hpp>
 
 #include <boost/asio/bind_executor.hpp>
@@ -16,12 +17,14 @@
 #include <boost/asio/io_context.hpp>
 
 #include <algorithm>
+#include <atomic>
 #include <cstdint>
 #include <filesystem>
 #include <fstream>
 #include <memory>
 #include <optional>
 #include <string>
+#include <sys/file.h>
 #include <sys/mman.h>
 #include <sys/wait.h>
 #include <system_error>
@@ -255,6 +258,111 @@ TEST_CASE("wal: blocking calls leave nothing behind for a loop that does not run
         log.append("record", durability::os);
     CHECK(io.poll() < 10);
 }
+
+TEST_CASE("wal: a blocking append finishes the write of a loop that has stopped", "[wal][asio]")
+{
+    using world = basic_system_world<faulty_calls>;
+    bool const is_full = GENERATE(false, true);
+    // The write is posted, then in its file job, and then done or waiting for space.
+    int const turns = GENERATE(0, 1, 2);
+    CAPTURE(is_full, turns);
+    temporary_directory const d;
+    asio::io_context io;
+    auto const faults = std::make_shared<call_faults>();
+    auto o = options_in(d / "log");
+    o.waits_for_space = true;
+    basic_wal<world> log(world(io, faulty_calls({faults})), o);
+    log.open();
+    io.run();
+    io.restart();
+    if (is_full)
+        faults->fail(system_call::pwritev, ENOSPC);
+    log.append("a", durability::memory);
+    for (int i = 0; i != turns; ++i)
+        io.run_one();
+    CHECK(log.append("b") == 2);
+    CHECK(faults->all_happened());
+
+    // The loop's late completion must not end its next write.
+    log.async_append("c", [](error_code, position) {});
+    io.restart();
+    io.run();
+    std::string all;
+    log.replay([&](position, std::span<std::byte const> r) { all += as_text(r); });
+    CHECK(all == "abc");
+}
+
+TEST_CASE("wal: blocking appends return when their loop is joined", "[wal][asio]")
+{
+    using world = basic_system_world<faulty_calls>;
+    bool const is_full = GENERATE(false, true);
+    temporary_directory const d;
+    auto o = options_in(d / "log");
+    o.waits_for_space = true;
+    std::atomic<position> acknowledged = 0;
+    {
+        loop_thread loop;
+        auto const faults = std::make_shared<call_faults>();
+        basic_wal<world> log(world(loop.get_executor(), faulty_calls({faults})), o);
+        log.open();
+        std::vector<std::thread> threads;
+        for (int i = 0; i != 4; ++i)
+            threads.emplace_back([&] {
+                for (error_code ec; !ec; acknowledged += ec ? 0 : 1) {
+                    log.async_append("other", [](error_code, position) {});
+                    log.append("blocking", durability::disk, ec);
+                }
+            });
+        while (acknowledged < 100)
+            std::this_thread::yield();
+        if (is_full)
+            faults->fail(system_call::pwritev, ENOSPC, 1, call_faults::for_ever);
+        while (!faults->all_happened())
+            std::this_thread::yield();
+        loop.join();
+        for (auto& t : threads)
+            t.join();
+        error_code ec;
+        CHECK(log.append("late", durability::disk, ec) == 0);
+        CHECK(ec == asio::error::operation_aborted);
+        log.wait_durable(100, ec);
+        CHECK(!ec);
+    }
+    asio::io_context io;
+    wal log(io, o);
+    log.open();
+    position found = 0;
+    log.replay([&](position, std::span<std::byte const> r) {
+        found += as_text(r) == "blocking" ? 1U : 0U;
+    });
+    CHECK(found == acknowledged.load());
+}
+
+#if defined(__linux__)
+TEST_CASE("wal: removing the lock file admits no second writer", "[wal][asio]")
+{
+    temporary_directory const d;
+    // Neither the program's own lock on the directory nor a store's may keep the log out.
+    posix_file<> const own({}, ::open(d.path().c_str(), O_RDONLY));
+    REQUIRE(::flock(own.native_handle(), LOCK_EX) == 0);
+    posix_files<> files;
+    error_code ec;
+    auto const of_store =
+        detail::directory_lock::take(files, d.path(), detail::directory_use::snapshots, ec);
+
+    asio::io_context io;
+    wal first(io, options_in(d.path())), second(io, options_in(d.path()));
+    first.open();
+    first.append("before");
+    REQUIRE(std::filesystem::remove(d / "wal-lock"));
+    second.open(ec);
+    REQUIRE(ec == errc::locked);
+    first.append("after");
+    first.async_close([](error_code) {});
+    io.run();
+    CHECK(second.open().recovered.last == 2);
+}
+#endif
 
 TEST_CASE("wal: a small log takes little of the disk, and opening it reads little", "[wal][asio]")
 {

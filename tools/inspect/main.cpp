@@ -800,6 +800,9 @@ private:
                             perdure::open_mode::read_write, ec);
         if (!ec)
             lock.lock(ec);
+        if (ec != perdure::errc::locked)
+            perdure::detail::directory_lock::take(fs, *at_.log, perdure::detail::directory_use::log,
+                                                  ec);
         if (ec == perdure::errc::locked)
             failed(*at_.log, ec);
         return ec != perdure::errc::locked;

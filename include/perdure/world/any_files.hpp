@@ -5,6 +5,7 @@
 #define PERDURE_WORLD_ANY_FILES_HPP
 
 #include <perdure/detail/direct_io.hpp>
+#include <perdure/detail/directory_lock.hpp>
 #include <perdure/world/files.hpp>
 
 #include <boost/system/errc.hpp>
@@ -57,6 +58,7 @@ struct files_inside {
     virtual void sync_directory(std::string const&, error_code&) = 0;
     virtual std::string absolute(std::string const&) = 0;
     virtual std::uint64_t free_space(std::string const&) = 0;
+    virtual directory_lock::held lock_directory(std::string const&, directory_use, error_code&) = 0;
 };
 
 template <world_file File>
@@ -157,6 +159,11 @@ struct files_adapter final : files_inside {
             return files.free_space(path);
         else
             return (std::numeric_limits<std::uint64_t>::max)();
+    }
+    directory_lock::held lock_directory(std::string const& path, directory_use use,
+                                        error_code& ec) override
+    {
+        return directory_lock::take(files, path, use, ec);
     }
 
     Files files;
@@ -302,6 +309,14 @@ public:
     std::uint64_t free_space(std::string const& path) { return inside_->free_space(path); }
 
 private:
+    friend struct detail::directory_lock;
+
+    detail::directory_lock::held lock_directory(std::string const& path, detail::directory_use use,
+                                                error_code& ec)
+    {
+        return inside_->lock_directory(path, use, ec);
+    }
+
     std::unique_ptr<detail::files_inside> inside_;
 };
 

@@ -5,8 +5,10 @@
 #define PERDURE_WORLD_POSIX_FILES_HPP
 
 #include <perdure/detail/direct_io.hpp>
+#include <perdure/detail/directory_lock.hpp>
 #include <perdure/world/detail/caller_directory.hpp>
 #include <perdure/world/detail/forks.hpp>
+#include <perdure/world/detail/locked_directory.hpp>
 #include <perdure/world/posix_calls.hpp>
 
 #include <algorithm>
@@ -453,6 +455,18 @@ public:
     std::uint64_t free_space(std::string const& path) { return detail::free_disk_space(path); }
 
 private:
+    friend struct detail::directory_lock;
+
+    // Other calls must see every access, and may give the path another meaning.
+    detail::directory_lock::held lock_directory(std::string const& path, detail::directory_use use,
+                                                error_code& ec)
+    {
+        if (!std::same_as<Calls, posix_calls>)
+            return nullptr;
+        detail::directory_lock::held lock(new detail::locked_directory(path, use, ec));
+        return ec ? nullptr : lock;
+    }
+
     // File systems without hard links: shared folders of virtual machines, many in user space. Between the look and the
     // rename another process could make the target; who renames so has a lock against that.
     int rename_if_free(std::string const& from, std::string const& to)

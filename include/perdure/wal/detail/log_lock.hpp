@@ -6,6 +6,7 @@
 
 #include <perdure/bytes/codec.hpp>
 #include <perdure/bytes/crc32c.hpp>
+#include <perdure/detail/directory_lock.hpp>
 #include <perdure/detail/shortage.hpp>
 #include <perdure/wal/detail/end_note.hpp>
 #include <perdure/wal/format.hpp>
@@ -45,17 +46,13 @@ public:
     /// Takes the lock, or fails with `locked`; then owner() says who has it.
     void take(Files& fs, std::string const& directory, error_code& ec)
     {
-        file_ = fs.open(path(directory), open_mode::create, ec);
-        if (!ec)
-            file_.lock(ec);
+        lock(fs, directory, open_mode::create, ec);
     }
 
     /// The same for somebody who only reads: without a lock file, or where a reader cannot lock it, nobody is kept out.
     void take_for_reading(Files& fs, std::string const& directory, error_code& ec)
     {
-        file_ = fs.open(path(directory), open_mode::read, ec);
-        if (!ec)
-            file_.lock(ec);
+        lock(fs, directory, open_mode::read, ec);
         if (ec != errc::locked && !is_shortage(ec))
             ec = {};
     }
@@ -64,9 +61,7 @@ public:
     static bool is_taken(Files& fs, std::string const& directory)
     {
         error_code ec;
-        auto other = fs.open(path(directory), open_mode::read_write, ec);
-        if (!ec)
-            other.lock(ec);
+        log_lock().lock(fs, directory, open_mode::read_write, ec);
         return ec == errc::locked;
     }
 
@@ -171,6 +166,17 @@ private:
     static constexpr std::size_t end_offset = 960;
     static constexpr std::string_view magic = "PERDLCK\n";
 
+    // Older releases and other hosts see only the file's lock.
+    void lock(Files& fs, std::string const& directory, open_mode mode, error_code& ec)
+    {
+        directory_.reset();
+        file_ = fs.open(path(directory), mode, ec);
+        if (!ec)
+            file_.lock(ec);
+        if (!ec)
+            directory_ = directory_lock::take(fs, directory, directory_use::log, ec);
+    }
+
     static std::optional<entry> decode(std::span<std::byte const, entry_bytes> bytes)
     {
         if (as_text(bytes.first(8)) != magic || load_little<std::uint32_t>(&bytes[checked_bytes]) !=
@@ -195,6 +201,7 @@ private:
             file_.sync(sync_mode::all, ec);
     }
 
+    directory_lock::held directory_;
     typename Files::file file_;
     std::size_t next_front_ = 0;
 };

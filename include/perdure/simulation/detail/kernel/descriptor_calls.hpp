@@ -198,6 +198,8 @@ inline long fcntl(process& p, int number, int what, long value)
     case F_SETLKW:
     case F_SET_RW_HINT: // It only tells a disk where to put the bytes.
         return 0;
+    case F_OFD_SETLK: // As a kernel without these locks. Logs and stores try them.
+        return -EINVAL;
     default:
         p.refuse("fcntl with command " + std::to_string(what));
     }
