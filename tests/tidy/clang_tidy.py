@@ -43,6 +43,7 @@ UNITS = [
     Unit("Windows", r".*/windows\.[ch]pp"),
     Unit("macOS", r".*/macos\.hpp", ("perdure/world/detail/posix.hpp", "sys/random.h", "support/macos.hpp")),
     Unit("renamed library", r"tests/placement/owners_fast\.cpp"),
+    Unit("FUSE", r"tests/system/power_cuts/recorder\.cpp"),  # Its macro must precede its includes.
     Unit("library", r"include/|cmake/", ("perdure/src.hpp",)),  # That header instantiates the engines.
     Unit("tests of groups", r"tests/(evidence|replicated|standby|transaction)/"),
     Unit("tests of headers and tools", r"tests/(headers|tools)/", starts_first=True),

@@ -59,6 +59,7 @@ if (( ${#cpp[@]} )); then
         need /usr/include/nlohmann/json.hpp nlohmann-json3-dev
         need x86_64-w64-mingw32-g++-posix g++-mingw-w64-x86-64-posix # Its headers serve the code for Windows.
         need_databases
+        need /usr/include/fuse3/fuse.h libfuse3-dev
         need /usr/include/dqlite.h libdqlite-dev
         need /usr/include/libmemcached/memcached.h libmemcached-dev
         compgen -G '/usr/include/catch2/catch*.hpp' >/dev/null || perdure_packages+=(catch2)

@@ -118,7 +118,10 @@ struct life {
                 continue;
             group.directory = options.directory + '/' + std::to_string(group.self);
             members.push_back(new member(executor, group));
-            members.back()->async_open(use_future).get();
+            auto const report = members.back()->async_open(use_future).get();
+            std::cout << report.log << '\n' << report << '\n';
+            // The others would repair it, and so hide the loss.
+            require(report.log.outcome != perdure::recovery_outcome::damaged, "a log is damaged");
         }
         for (auto* const m : members)
             m->async_query(&in_memory::checked, use_future).get();
