@@ -7,6 +7,7 @@ writes, and a random part of the others. The kernel mounts that. The subject mus
 The next round begins on a cut disk, so that recoveries are cut too."""
 
 import argparse
+import contextlib
 import os
 import random
 import re
@@ -38,6 +39,7 @@ class Trial:
     unsynced: str = ""
     acknowledged: int = 0  # On the image `flushed`.
     cuts: int = 0
+    unmountable: int = 0  # These do not count as cuts.
 
     def subject(self, notes: str, items: int, ending: str, is_founded: bool) -> subprocess.CompletedProcess[str]:
         absent = self.luck.randint(1, 3) if is_founded else 0  # A new group needs all its members.
@@ -57,15 +59,25 @@ class Trial:
         disks.copy("flushed", image)
         disks.write(image, survivors)
 
-    def judge(self, survivors: list[disks.Event], acknowledged: int) -> None:
-        self.cuts += 1
+    def judge(self, survivors: list[disks.Event], acknowledged: int) -> bool:
+        """False if the file system itself needs a repair, as ext4 does after a cut between the two sectors of its superblock."""
         self.rebuild("cut", survivors)
-        with disks.opened(self.system, "cut"):
+        with contextlib.ExitStack() as mounts:
+            try:
+                mounts.enter_context(disks.opened(self.system, "cut"))
+            except subprocess.CalledProcessError:
+                self.unmountable += 1
+                if self.unmountable > 3 + self.cuts // 10:
+                    raise
+                print(f"{self.system} {self.kind}: the kernel refuses the disk of one cut, which does not count")
+                return False
+            self.cuts += 1
             ran = self.subject(os.devnull, 1, "close", acknowledged >= ITEMS)
         found = re.search(r"^has (\d+)$", ran.stdout, re.M)
         if ran.returncode != 0 or not found or int(found[1]) < acknowledged:
             self.rebuild("bad", survivors)
             raise Loss(f"{acknowledged} items were acknowledged; {ran.args[1:]} has status {ran.returncode}:\n{ran.stdout.strip()}")
+        return True
 
     def one_round(self, cuts: int) -> None:
         events = self.record()
@@ -79,8 +91,7 @@ class Trial:
         for i, event in enumerate(events):
             if i in chosen:
                 survivors = disks.surviving(cached, self.luck)
-                self.judge(survivors, acknowledged)
-                if i == chosen[0]:
+                if self.judge(survivors, acknowledged) and (i == chosen[0] or not os.path.exists("next")):
                     self.rebuild("next", survivors)
                     self.acknowledged = acknowledged
             if event.kind == "W":
@@ -95,6 +106,7 @@ class Trial:
     def first_loss(self, rounds: int, cuts: int) -> str:
         """Empty if there is none."""
         disks.copy("empty", "flushed")
+        Path("next").unlink(missing_ok=True)
         self.acknowledged = 0
         try:
             for _ in range(rounds):
