@@ -1,8 +1,9 @@
 # Copyright (c) 2026 The perdure authors
 # SPDX-License-Identifier: BSL-1.0
-# Sourced by the scripts that run several checks and print a table. A check passes or fails; nothing can leave it out.
+# Sourced by the scripts that run several checks and print a table. A check passes or fails. One that the machine forbids exits with
+# status 77, and the table shows it as skipped.
 
-stages_began=$SECONDS stages_passed=0 stages_failed=0 stages_table= stages_failures=
+stages_began=$SECONDS stages_passed=0 stages_failed=0 stages_skipped=0 stages_table= stages_failures=
 
 stage_row() { printf '%-56s %-7s %4d:%02d\n' "$1" "$2" $(($3 / 60)) $(($3 % 60)); }
 
@@ -14,6 +15,9 @@ stage() {
     printf '\n######## %s: %s\n' "$name" "$*"
     if ("$@") </dev/null > >(tee "$output") 2>&1; then # A pipeline would wait for a server that the command has left running.
         ((++stages_passed))
+    elif (( $? == 77 )); then
+        result=skipped
+        ((++stages_skipped))
     else
         result=FAILED
         ((++stages_failed))
@@ -24,12 +28,13 @@ stage() {
     stages_table+=$(stage_row "$name" $result $((SECONDS - began)))$'\n'
 }
 
-# Repeats the end of each failed stage, and prints the table, with minutes and seconds. Fails unless there were stages, and all of them passed.
+# Repeats the end of each failed stage, and prints the table, with minutes and seconds. Fails unless there were stages, and none of them failed.
 finish_stages() {
     printf '%s\n%s' "$stages_failures" "$stages_table"
     stage_row total "" $((SECONDS - stages_began))
+    (( stages_skipped == 0 )) || echo "$stages_skipped skipped"
     echo "$stages_passed passed, $stages_failed failed"
-    (( stages_passed > 0 && stages_failed == 0 ))
+    (( stages_passed + stages_skipped > 0 && stages_failed == 0 ))
 }
 
 # Other people's fault trees and recorded histories may lie beside the checkout. Their tests report it if they are missing.

@@ -27,6 +27,7 @@ examples replicated | a gRPC service, whose leader is killed | examples/3_advanc
 examples | the order service's files for Kubernetes and systemd | tests/system/orders/validate.sh
 examples | copies of the order service and the gRPC service | tests/packages/starter.sh --services
 examples system | system tests that need no server | tests/run.sh --label system --without services
+system wal snapshot durable databases replicated | power cuts under real file systems | tests/system/power_cuts/run.sh
 benchmarks | benchmarks, with tiny sizes | tests/run.sh --label benchmark
 services retry | retry with Redis and PostgreSQL | tests/run.sh retry/services
 services snapshot | snapshots in an S3 server | scripts/versitygw_install.sh && tests/run.sh snapshot/services snapshot_s3
@@ -34,6 +35,7 @@ services replicated | coordination by etcd | PERDURE_THOROUGH=1 tests/run.sh rep
 services transaction | transactions with PostgreSQL | tests/run.sh transaction/postgresql transaction_postgresql
 services workflow | traces in an OpenTelemetry Collector | scripts/collector_install.sh && tests/run.sh --label services workflow_traces
 services world | metrics in Prometheus | . scripts/system.sh && . scripts/toolchains.sh && need_prometheus && tests/run.sh metrics/prometheus
+availability | fault trees and their curves, compared with SCRAM | tests/availability/scram.sh
 headers | headers: linked twice, and without compiled engines | tests/run.sh --label headers
 headers compilers | headers with the newest GCC and with libc++ | tests/headers/newest.sh
 headers compilers | all engines with the newest GCC at -O2 | CXXFLAGS='-O2 -DNDEBUG' tests/packages/consumer.sh --all

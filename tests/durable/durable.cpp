@@ -33,7 +33,13 @@ struct history {
         entries.push_back(entry);
         return entries.size();
     }
-    void serialize(auto& archive, unsigned) { archive& entries; }
+    static inline bool has_changed = false;
+    void serialize(auto& archive, unsigned)
+    {
+        archive& entries;
+        if (has_changed)
+            throw std::runtime_error("new member");
+    }
 };
 
 using store = perdure::durable<history, std::string>;
@@ -198,6 +204,14 @@ TEST_CASE(
         CHECK(f.report.loaded.position == static_cast<std::uint64_t>(last - 2500 + 1));
         CHECK(f.report.commands_replayed == 2500);
         f.check_entries(last);
+    }
+    SECTION("all are intact, but the type has changed")
+    {
+        history::has_changed = true;
+        auto const text = f.open(f.options()).what();
+        history::has_changed = false;
+        CHECK_THAT(text, Catch::Contains(".snap is intact, but this program cannot read it: new member"));
+        CHECK_THAT(text, Catch::Contains("start the program that wrote it"));
     }
     SECTION("all are bad: the log no longer reaches back, and opening says so instead of starting "
             "from nothing")

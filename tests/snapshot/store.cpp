@@ -399,6 +399,18 @@ TEST_CASE("snapshot_store: an error of the type is told in words", "[snapshot][a
     CHECK(completed == 1);
 }
 
+#if defined(__linux__)
+TEST_CASE("snapshot_store: removing the lock file admits no second writer", "[snapshot][asio]")
+{
+    temporary_directory const dir;
+    asio::io_context io;
+    snapshot_store first(io, dir.path()), second(io, dir.path());
+    REQUIRE(!save(io, first, {{"a", 1}}, 10));
+    REQUIRE(std::filesystem::remove(dir / "LOCK"));
+    CHECK(save(io, second, {{"b", 2}}, 20) == errc::locked);
+}
+#endif
+
 TEST_CASE("snapshot_store: reading needs no right to write", "[snapshot][asio]")
 {
     using world = perdure::basic_system_world<unwritable>;

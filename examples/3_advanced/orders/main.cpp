@@ -114,6 +114,7 @@ private:
             o.peers.push_back({.node = m.id, .host = m.address});
         o.progress = [this] { return perdure::progress_of(shop_); };
         o.on_work = log_event;
+        o.on_problem = log_event;
         return o;
     }
 

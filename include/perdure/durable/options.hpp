@@ -83,7 +83,7 @@ using range_source = std::function<void(
  *  able to load.
  *
  *  Those that are twice as large as any that this object has loaded, so the first one too, and each n-th. A trial takes the
- *  time of a load, off the loop, and the memory of one more state. On Linux, a trial is left out if that memory may exceed
+ *  time of a load, off the loop, and the memory of one more state. On Linux, a trial is given up if its memory comes near
  *  a limit of the process, its container or the machine: see durable_event_kind::trial_skipped.
  */
 struct trial_options {

@@ -4,6 +4,7 @@
 #ifndef PERDURE_SNAPSHOT_DIRECTORY_BACKEND_HPP
 #define PERDURE_SNAPSHOT_DIRECTORY_BACKEND_HPP
 
+#include <perdure/detail/directory_lock.hpp>
 #include <perdure/snapshot/backend.hpp>
 #include <perdure/world/detail/temporary_file.hpp>
 #include <perdure/world/files.hpp>
@@ -198,6 +199,7 @@ private:
     // Releases the lock. Objects can still be read.
     friend void unlock(directory_backend& b)
     {
+        b.directory_lock_.reset();
         b.lock_ = file();
         b.taken_ = false;
     }
@@ -234,6 +236,10 @@ private:
         file lock = locks_ ? files_.open(directory_ + "/LOCK", open_mode::create, ec) : file();
         if (!ec && locks_)
             lock.lock(ec);
+        detail::directory_lock::held directory_lock;
+        if (!ec && locks_)
+            directory_lock = detail::directory_lock::take(files_, directory_,
+                                                          detail::directory_use::snapshots, ec);
         if (ec)
             return;
         // A rename that a killed process did not sync may be visible now and gone after a power cut:
@@ -253,12 +259,14 @@ private:
             return;
         taken_ = true;
         lock_ = std::move(lock);
+        directory_lock_ = std::move(directory_lock);
         listed_without_lock_.clear();
     }
 
     Files files_;
     std::string directory_;
     file lock_;
+    detail::directory_lock::held directory_lock_;
     std::set<std::string> listed_without_lock_; // with LOCK; empty only if there was no such list
     bool locks_ = true;
     bool taken_ = false; // the directory may be changed

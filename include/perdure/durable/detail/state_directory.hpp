@@ -5,6 +5,7 @@
 #define PERDURE_DURABLE_DETAIL_STATE_DIRECTORY_HPP
 
 #include <perdure/bytes/codec.hpp>
+#include <perdure/detail/directory_lock.hpp>
 #include <perdure/durable/detail/command_alternatives.hpp>
 #include <perdure/durable/detail/epochs_file.hpp>
 #include <perdure/durable/detail/manifest.hpp>
@@ -294,7 +295,7 @@ public:
         if (!ec)
             write_small_file(files, copy().root(), "ready", {}, ec);
         if (!ec)
-            continue_switch(files, held, ec);
+            continue_switch(files, held.file, ec);
     }
 
     template <class Files>
@@ -321,7 +322,7 @@ public:
             return;
         auto held = lock(files, ec);
         if (!ec)
-            continue_switch(files, held, ec);
+            continue_switch(files, held.file, ec);
     }
 
     // -- cutting back
@@ -459,17 +460,22 @@ private:
         return !is_missing(ec) && !ec;
     }
 
-    /// The directory is locked until the file is closed.
+    /// The directory is locked until the result is destroyed.
     template <class Files>
-    typename Files::file lock(Files& files, error_code& ec) const
+    auto lock(Files& files, error_code& ec) const
     {
-        typename Files::file file;
+        struct {
+            typename Files::file file;
+            directory_lock::held directory;
+        } held;
         files.create_directories(log(), ec);
         if (!ec)
-            file = files.open(lock_path(), open_mode::create, ec);
+            held.file = files.open(lock_path(), open_mode::create, ec);
         if (!ec)
-            file.lock(ec);
-        return file;
+            held.file.lock(ec);
+        if (!ec)
+            held.directory = directory_lock::take(files, log(), directory_use::log, ec);
+        return held;
     }
 
     /// Removes the files whose names are chosen, except evidence of damage.

@@ -140,7 +140,20 @@ public:
     {
         if (ec && in != nullptr && ec.category() != perdure::category() && report_.detail.empty())
             report_.detail = parts_.options.directory + in + ": " + ec.message();
+        if (auto const* const rejected = rejected_snapshot();
+            rejected && ec == condition::corruption)
+            report_.detail =
+                rejected->detail + (report_.detail.empty() ? "" : "; ") + report_.detail;
         report_.took = world_.now() - since_;
+    }
+
+    /// The newest intact snapshot that the state's type could not read; null if there is none.
+    passed_over const* rejected_snapshot() const noexcept
+    {
+        for (auto const& snapshot : report_.snapshots.passed)
+            if (snapshot.reason == errc::cannot_decode && !snapshot.detail.empty())
+                return &snapshot;
+        return nullptr;
     }
 
     /// Calls `done(error_code)` on the loop.
@@ -266,7 +279,7 @@ private:
             report_.snapshots = std::move(found);
             // Without a good snapshot, the log may still reach back to the beginning.
             if (ec && ec != errc::no_good_snapshot && ec != errc::no_snapshot)
-                return refuse_snapshots(ec);
+                return refuse_snapshots(ec, info.detail);
             // A standby gets lost commands from its primary.
             if (image && !follows_ && info.position >= log_start && has_passed_suspect())
                 return confirm_fallback(new_shared<durable_image>(std::move(*image)), info);
@@ -296,8 +309,10 @@ private:
                              });
     }
 
-    void refuse_snapshots(error_code ec)
+    void refuse_snapshots(error_code ec, std::string const& why)
     {
+        if (!why.empty())
+            report_.detail = why;
         if (ec == errc::wrong_log) {
             report_.detail =
                 "the snapshots in " + directory().snapshots() + " belong to another log";

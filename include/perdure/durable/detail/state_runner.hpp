@@ -422,8 +422,10 @@ private:
         release([this, ec](error_code) {
             auto const& report = opening_.report();
             core_.life().not_opened();
-            openers_.complete_all(opening_error(ec, options().directory, report.log, report.detail),
-                                  report);
+            bool const is_intact = ec == errc::no_good_snapshot && opening_.rejected_snapshot();
+            openers_.complete_all(
+                opening_error(ec, options().directory, report.log, report.detail, is_intact),
+                report);
             tell_watchers();
             closers_.complete_all(errc::closed);
             tell_change(errc::closed);

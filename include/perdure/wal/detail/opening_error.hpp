@@ -46,8 +46,10 @@ inline char const* remedy_for_opening(error_code ec)
 
 /// Adds the directory, the recovery's findings and the remedy to an error of opening; see
 /// explained.
+/// @param is_intact  whether the files only need another program, whatever `ec` suggests
 inline error_code opening_error(error_code ec, std::string const& directory,
-                                recovery_report const& log, std::string const& detail = {})
+                                recovery_report const& log, std::string const& detail = {},
+                                bool is_intact = false)
 {
     if (!ec || ec == asio::error::operation_aborted)
         return ec;
@@ -59,7 +61,7 @@ inline error_code opening_error(error_code ec, std::string const& directory,
     if (log.outcome == recovery_outcome::refused)
         add(log.reason == wal_damage::none ? log.detail : to_string(log));
     add(detail);
-    if (char const* const remedy = remedy_for_opening(ec))
+    if (char const* const remedy = remedy_for_opening(is_intact ? errc::cannot_decode : ec))
         add(remedy);
     return explained(ec, std::move(text));
 }
