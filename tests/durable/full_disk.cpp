@@ -1,17 +1,21 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-// A state frees what a kill has left behind before it gives up on a small disk.
+// A state keeps its log within a small disk, and frees what a kill has left behind.
 
 #include "support/catch.hpp"
 #include "support/kill_after.hpp"
 #include <perdure/durable/durable.hpp>
 #include <perdure/simulation/cluster.hpp>
 
+#include <algorithm>
 #include <chrono>
 #include <cstddef>
+#include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 namespace {
@@ -21,7 +25,8 @@ using perdure::error_code;
 namespace simulation = perdure::simulation;
 
 struct ballast {
-    std::string weight = std::string(300'000, 'w');
+    static inline std::size_t bytes = 0;
+    std::string weight = std::string(bytes, 'w');
     int commands = 0;
     void apply(std::string const&) { ++commands; }
     void serialize(auto& archive, unsigned) { archive& weight& commands; }
@@ -40,8 +45,9 @@ struct small_server {
 
     explicit small_server(bool waits_for_space = false)
     {
+        ballast::bytes = 300'000;
         cluster.add("a", [this, waits_for_space](simulation::world const& w) {
-            perdure::durable_options o{.directory = "state"};
+            perdure::durable_options o{.directory = "state", .snapshot_every_bytes = 0};
             o.log.segment_bytes = 32'768;
             o.log.waits_for_space = waits_for_space;
             auto made = std::make_shared<state>(w, o);
@@ -94,6 +100,32 @@ struct small_server {
     std::weak_ptr<state> process;
     bool is_saved = false;
     simulation::cluster cluster{1, surroundings()};
+};
+
+struct lone_counter {
+    lone_counter(std::uint64_t capacity, perdure::durable_options options)
+        : cluster(1, {.disk = {.capacity = capacity}})
+    {
+        ballast::bytes = 0;
+        options.directory = "state";
+        cluster.add("a", [this, options](simulation::world const& w) {
+            auto made = std::make_shared<small_server::state>(w, options);
+            made->async_open([](error_code ec, perdure::durable_report const&) { REQUIRE(!ec); });
+            process = made;
+            return made;
+        });
+        cluster.run_for(1s);
+    }
+    error_code execute(std::size_t bytes)
+    {
+        std::optional<error_code> result;
+        process.lock()->async_execute(std::string(bytes, 'c'), [&](error_code ec) { result = ec; });
+        REQUIRE(cluster.run_until([&] { return result.has_value(); }, 1min));
+        return result.value();
+    }
+
+    std::weak_ptr<small_server::state> process;
+    simulation::cluster cluster;
 };
 
 } // namespace
@@ -150,4 +182,38 @@ TEST_CASE("full disk: a log that fills after such a kill gets the space of the l
         CHECK(s.process.lock()->state().commands >= 120 + 55);
     }
     CHECK(tried != 0);
+}
+
+TEST_CASE("full disk: the log's real size makes snapshots due, and sooner on a small disk",
+          "[durable][sim]")
+{
+    // The commands' own bytes reach neither interval.
+    auto const [capacity, interval] =
+        GENERATE(std::pair(100'000'000U, 60'000U), std::pair(400'000U, 64U << 20));
+    lone_counter c(capacity, {.snapshot_every_bytes = interval, .log = {.segment_bytes = 32'768}});
+    std::uint64_t most = 0;
+    for (int i = 0; i != 4'000; ++i) {
+        REQUIRE(!c.execute(0));
+        most = std::max(most, c.cluster.disk("a").taken());
+    }
+    CHECK(most <= 400'000);
+}
+
+TEST_CASE("full disk: a state frees its own log, unless it takes no snapshots", "[durable][sim]")
+{
+    bool const takes_snapshots = GENERATE(true, false);
+    // The third segment does not fit, long before any snapshot is due.
+    lone_counter c(4'000'000, {.snapshot_every_bytes = takes_snapshots ? 64U << 20 : 0});
+    for (int round = 0; round != 5; ++round) {
+        error_code ec;
+        while (!ec)
+            ec = c.execute(100'000);
+        CHECK(ec == perdure::errc::no_space);
+        c.cluster.run_for(1s); // The idle seal fits, but no command has yet.
+        auto const problems = c.process.lock()->problems();
+        REQUIRE(problems.size() == 1);
+        CHECK(problems.front().kind == perdure::problem_kind::disk_full);
+        REQUIRE(!c.execute(100'000) == takes_snapshots);
+        CHECK(c.process.lock()->problems().empty() == takes_snapshots);
+    }
 }

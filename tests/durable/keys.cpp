@@ -97,6 +97,7 @@ public:
             durable_options o{.directory = "state", .snapshot_every_bytes = 1500};
             o.sessions = sessions;
             o.slices.calls = 1;
+            o.on_health = [this](health_event const& e) { health.push_back(e); };
             o.wall_clock = [this] { return std::chrono::nanoseconds(clock).count(); };
             auto s = std::make_shared<store>(w, o);
             s->async_open([this](error_code ec, durable_report const& r) {
@@ -143,6 +144,7 @@ public:
     store* state = nullptr;
     std::optional<error_code> opened;
     durable_report report;
+    std::vector<health_event> health;
     simulation::cluster machines;
 
 private:
@@ -481,4 +483,31 @@ TEST_CASE("keys: the bytes of a record and of a snapshot", "[durable][core][form
                 read.keys().expire({.time = ~std::uint64_t(0), .kept_for = 1, .kept_max = 1});
             CHECK(read.keys().size() == 0);
         }
+}
+
+TEST_CASE("keys: a problem predicts a full table, and names settings that suit", "[durable][sim]")
+{
+    keyed k(1, {.keys_for = 100s, .keys = 100});
+    int given = 0;
+    auto const give = [&](int count, std::chrono::milliseconds pause) {
+        for (; count != 0; --count, k.clock += pause)
+            REQUIRE(!k.once(std::to_string(++given), 1, 1).ec);
+    };
+    give(49, 500ms);
+    CHECK(k.health.empty());
+    give(2, 500ms);
+    REQUIRE(k.health.size() == 1); // Nobody has asked for the list.
+    CHECK(k.health.back().problem.kind == problem_kind::keys_run_out);
+    k.snapshot();
+    k.restart();
+    CHECK(k.state->problems().at(0).remedy ==
+          "lower session_options::keys_for to 40 s, or raise session_options::keys to 250");
+
+    give(150, 1800ms); // The table stays more than half full.
+    CHECK(k.health.back().kind == health_event_kind::problem_ended);
+    CHECK(k.state->problems().empty());
+    give(20, 10ms);
+    CHECK(k.state->problems().size() == 1);
+    k.clock += 100s;
+    CHECK(k.state->problems().empty());
 }

@@ -84,8 +84,8 @@ TEST_CASE("large states: the interval grows only at its default, and while the d
     perdure::durable_options o;
     snapshot_schedule usual(o);
     CHECK(interval(usual) == 1000);
-    CHECK(interval(usual, 1500) == 64);
-    CHECK(interval(usual, 3000) == 257); // The log itself uses the room up.
+    CHECK(interval(usual, 1500) == 65);
+    CHECK(interval(usual, 3000) == 256); // The log itself uses the room up.
     usual.keep_interval();
     CHECK(interval(usual) == 64);
     o.snapshot_interval_grows = false;

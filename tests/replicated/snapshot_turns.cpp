@@ -318,3 +318,28 @@ TEST_CASE("snapshot turns: a member whose encoding hangs holds a limited backlog
         m->async_close(answered);
     run_until([&] { return answers == 3; });
 }
+
+TEST_CASE("snapshots: members with default options free disks that their own logs have filled",
+          "[replicated][sim]")
+{
+    auto const count = GENERATE(1U, 3U);
+    tally::on_save = [] {};
+    // The third segment does not fit, long before any snapshot is due.
+    simulated_group<> g(1, {.disk = {.capacity = 4'000'000}});
+    g.install(count, [](world const& w, perdure::replicated_options const& o) {
+        auto m = std::make_shared<three_members::member>(delaying_world{w}, o);
+        m->async_open([](error_code ec, auto const&) { CHECK(!ec); });
+        return m;
+    });
+    g.machines.run_for(2s);
+    for (int i = 0; i != 150; ++i) {
+        auto const m = g.process_of<three_members::member>(1);
+        CAPTURE(count, i);
+        REQUIRE(!g.error_of(m->async_execute(std::string(50'000, 'c'))));
+    }
+    g.machines.run_for(2s);
+    for (member_id id = 1; id <= count; ++id) {
+        CHECK(g.process_of<three_members::member>(id)->state().count == 150);
+        CHECK(g.process_of<three_members::member>(id)->problems().empty());
+    }
+}

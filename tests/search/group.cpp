@@ -911,6 +911,8 @@ private:
                                                            : kind::no_leader);
         take(kind::snapshot_failed); // It outlasts an earlier fault, until the next snapshot.
         take(kind::backup_failed);   // The faulty member may still hold the lock of the storage.
+        if (options_.storage.sessions.keys <= 10) // Older headers lack this enumerator.
+            std::erase_if(all, [](auto const& p) { return to_string(p.kind) == "keys_run_out"; });
         auto const is_silent = !faulty.is_open || fault_ == lasting_fault::cut_off;
         return take(kind::member_unreachable, faulty.id) == is_silent && all.empty();
     }

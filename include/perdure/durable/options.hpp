@@ -101,8 +101,8 @@ struct durable_options {
      *  At its default, it is only the shortest interval: see `snapshot_interval_grows`.
      *
      *  More bytes mean a longer replay on recovery, fewer mean more writing: each snapshot costs about the
-     *  size of the encoded state. One is also taken after an opening that found the log longer on the disk than twice
-     *  the interval and four segments, as many short lives of the process make it.
+     *  size of the encoded state. Unless it is 0, the disk makes snapshots due too: when the log has grown by more than
+     *  twice the interval and more than a segment, and sooner while free space is short or the log is full.
      *
      *  A group's member on a shared log holds these commands in memory. In every group, each command after the first 1024 counts 128 bytes more.
      */

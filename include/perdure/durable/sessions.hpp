@@ -109,6 +109,8 @@ public:
 
     /// The commands that came with an idempotency key.
     detail::remembered_keys& keys() noexcept { return keys_; }
+    /// The same, to read.
+    detail::remembered_keys const& keys() const noexcept { return keys_; }
 
     /// The clients without a session whose commands have all thrown.
     detail::refused_clients& refused() noexcept { return refused_; }

@@ -59,6 +59,7 @@ public:
         std::unique_ptr<any_command> result; ///< If a caller waits for it.
         std::size_t noted_bytes = 0;         ///< The size of its result in the notes.
         std::size_t clients = 0;
+        key_usage keys{};
         std::optional<std::uint64_t> client; ///< If sessions open late.
         bool is_refused = false;             ///< See refused_clients.
     };
@@ -287,6 +288,7 @@ private:
     void describe_sessions(decided_command const& c, outcome& out)
     {
         out.clients = sessions().size();
+        out.keys = sessions().keys().usage();
         if (auto const* const r = types_.opens_sessions_late ? decode_(c.record) : nullptr;
             r && r->from) {
             out.client = r->from->client;

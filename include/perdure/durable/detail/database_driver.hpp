@@ -7,6 +7,7 @@
 #include <perdure/detail/shared_function.hpp>
 #include <perdure/durable/detail/decided_command.hpp>
 #include <perdure/durable/detail/durable_types.hpp>
+#include <perdure/durable/detail/key_usage.hpp>
 #include <perdure/durable/detail/refused_clients.hpp>
 #include <perdure/durable/health.hpp>
 #include <perdure/durable/report.hpp>
@@ -60,6 +61,7 @@ public:
     // The facts about sessions that new records need, as of the last take_result().
     std::size_t clients = 0;
     refused_clients refused;
+    key_usage keys; ///< For the list of problems.
 
     // -- the steps of an opening, in order
 

@@ -113,6 +113,7 @@ public:
             }
         if (loaded) {
             clients = loaded->sessions.size();
+            keys = loaded->sessions.keys().usage();
             refused = loaded->sessions.refused();
         }
         auto const reached = std::make_shared<position>();
@@ -463,6 +464,7 @@ private:
         changed(at);
         noted_bytes_ += out.noted_bytes;
         clients = out.clients;
+        keys = out.keys;
         if (out.client && out.is_refused)
             refused.add(*out.client, at, parts().options.sessions.clients);
         else if (out.client)

@@ -75,6 +75,8 @@ public:
     virtual void stop_waiting_for_space() {}
     /// See log_engine::release_spare.
     virtual void release_spare() {}
+    /// See log_engine::use_last_space.
+    virtual void use_last_space() {}
     /// Whether it waits for space.
     virtual bool is_full() const { return false; }
     /// The last record that is on disk for certain. 0 if the log does not tell.
@@ -201,6 +203,7 @@ public:
     void close(done_function f) override { engine().close(std::move(f), engine().executor()); }
     void stop_waiting_for_space() override { engine().stop_waiting_for_space(); }
     void release_spare() override { engine().release_spare(); }
+    void use_last_space() override { engine().use_last_space(); }
     bool is_full() const override { return engine().is_full(); }
     position durable_position() const override { return engine().durable(); }
     std::optional<wal_event> trouble() const override { return engine().trouble(); }

@@ -5,11 +5,15 @@
 #define PERDURE_DURABLE_DETAIL_PROBLEM_LIST_HPP
 
 #include <perdure/durable/health.hpp>
+#include <perdure/durable/record.hpp>
 #include <perdure/error.hpp>
 #include <perdure/time.hpp>
 #include <perdure/wal/event.hpp>
 
+#include <algorithm>
+#include <cmath>
 #include <cstdint>
+#include <limits>
 #include <string>
 #include <utility>
 #include <vector>
@@ -69,6 +73,23 @@ inline health_problem snapshot_problem(error_code const& cause)
     return make_problem(problem_kind::snapshot_failed,
                         "has failed to take its last snapshot, so its log grows",
                         "remove the cause, and take a snapshot", cause);
+}
+
+/// @param needed  see key_usage::size_needed
+inline health_problem keys_problem(double needed, command_key const& limits)
+{
+    auto const keys = std::ceil(1.25 * needed); // Leaves room for a busier day.
+    auto const time = static_cast<std::uint64_t>(
+        (std::max)(1.0, static_cast<double>(limits.kept_for) * limits.kept_max / keys));
+    auto remedy = "lower session_options::keys_for to " +
+                  (time < 1000 ? std::to_string(time) + " ms" : std::to_string(time / 1000) + " s");
+    if (keys <= (std::numeric_limits<std::uint32_t>::max)())
+        remedy += ", or raise session_options::keys to " +
+                  std::to_string(static_cast<std::uint32_t>(keys));
+    return make_problem(problem_kind::keys_run_out,
+                        "gets idempotency keys faster than they expire, and refuses new ones at " +
+                            std::to_string(limits.kept_max),
+                        std::move(remedy));
 }
 
 /* The problems of one state. Its status, its metrics, its hook and perdure-ctl all show this list.

@@ -7,6 +7,7 @@
 #include <perdure/bytes/codec.hpp>
 #include <perdure/detail/fifo.hpp>
 #include <perdure/detail/invariant.hpp>
+#include <perdure/durable/detail/key_usage.hpp>
 #include <perdure/durable/record.hpp>
 #include <perdure/error.hpp>
 
@@ -46,7 +47,7 @@ public:
     };
 
     remembered_keys() = default;
-    remembered_keys(remembered_keys const& other) : size_(other.size_)
+    remembered_keys(remembered_keys const& other) : size_(other.size_), rate_(other.rate_)
     {
         for (auto const& b : other.blocks_)
             blocks_.push_back(b);
@@ -57,11 +58,16 @@ public:
         blocks_ = std::move(other.blocks_);
         results_.swap(other.results_);
         size_ = other.size_;
+        rate_ = other.rate_;
         room_ = other.room_;
         return *this;
     }
 
     std::size_t size() const noexcept { return size_; }
+    key_usage usage() const
+    {
+        return {size_, size_ == 0 ? 0 : blocks_.front().reader().u64(), rate_};
+    }
 
     /// Forgets the keys that have expired at the time of `now`.
     void expire(command_key const& now)
@@ -134,7 +140,7 @@ public:
         results_.emplace(added.key, added.kept);
         last.end += bytes;
         room_ -= bytes;
-        ++size_;
+        rate_.add(time, size_++);
     }
 
     template <class Archive>
@@ -181,6 +187,7 @@ public:
                 if (!in.ok() || !results_.emplace(e.key, e.kept).second)
                     throw boost::system::system_error(make_error_code(errc::malformed),
                                                       "the idempotency keys");
+                rate_.add(e.time, results_.size() - 1);
             } while (in.remaining() != 0);
         }
         size_ = results_.size();
@@ -235,6 +242,7 @@ private:
     fifo<block> blocks_;
     std::map<std::string_view, outcome> results_;
     std::size_t size_ = 0;
+    key_rate rate_;
     /// Free bytes in the last block. A copy has none, because it does not own that block.
     std::size_t room_ = 0;
 };

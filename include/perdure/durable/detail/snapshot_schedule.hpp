@@ -14,6 +14,7 @@
 #include <cmath>
 #include <cstdint>
 #include <optional>
+#include <utility>
 
 namespace perdure::detail {
 
@@ -21,15 +22,17 @@ namespace perdure::detail {
  * logged, from what was measured: how long a snapshot takes, how often the process fails, and how fast
  * the log is written and replayed.
  *
- * The bytes grow with the last snapshot while the disk has room. A failed snapshot is due again after a backoff.
+ * The bytes of commands measure the work of a replay, and their interval grows with the last snapshot. The disk has its own
+ * bound, because the log may write twenty times as much. A failed snapshot is due again after a backoff.
  */
 class snapshot_schedule {
 public:
     using seconds = std::chrono::duration<double>;
 
     explicit snapshot_schedule(durable_options const& options)
-        : every_bytes_(options.snapshot_every_bytes), guess_(options.mean_time_between_failures),
-          segment_bytes_(options.log.segment_bytes),
+        : every_bytes_((std::min)(options.snapshot_every_bytes, bytes_max)), guess_(options.mean_time_between_failures),
+          segment_bytes_((std::min)(options.log.segment_bytes, bytes_max)),
+          snapshots_to_trim_((std::max<std::uint32_t>)(options.snapshots.generations, 2)),
           grows_(options.snapshot_interval_grows && every_bytes_ == default_bytes)
     {
     }
@@ -52,19 +55,23 @@ public:
     /// Whether the caller must find the disk's free space now, for has_space(). Others may fill the disk, so it asks repeatedly.
     bool asks_for_space() noexcept
     {
-        if (interval_bytes() == every_bytes_ || counted() < next_space_check_)
+        if (every_bytes_ == 0 || log_growth() < next_space_check_)
             return false;
-        next_space_check_ = counted() + every_bytes_ / 4;
+        next_space_check_ = log_growth() + step_bytes();
         return true;
     }
-    /// A long log stays until the second snapshot from now, so both must fit, with the commands between them.
-    void has_space(std::uint64_t bytes) noexcept { is_short_of_space_ = bytes / 2 < next_bytes() + 2 * every_bytes_; }
-
-    /// `log_bytes` is what the log takes on the disk.
-    void opened(time_point now, failure_history history, bool after_failure, std::uint64_t log_bytes)
+    /// The log stays until the second snapshot from now, so both must fit. So must the segments until then, and the next one.
+    void has_space(std::uint64_t bytes) noexcept
     {
-        log_is_long_ = every_bytes_ != 0 &&
-                       log_bytes > 2 * (std::min)(interval_bytes(), std::uint64_t{1} << 62) + 4 * segment_bytes_;
+        is_short_of_space_ = bytes / 2 < next_bytes() + 2 * (std::max)(segment_bytes_, tight_bound());
+    }
+
+    /// The log has so many segments, and so many bytes in them.
+    void opened(time_point now, failure_history history, bool after_failure, std::uint64_t segments, std::uint64_t log_bytes = 0)
+    {
+        // Every life begins a segment, so many short lives make a long log of few commands.
+        written_ = (segments - (std::min)(segments, usual_segments)) * segment_bytes_;
+        bytes_at_opening_ = log_bytes;
         history_ = history;
         history_.failures += after_failure ? 1 : 0;
         opened_ = begun_ = now;
@@ -79,11 +86,28 @@ public:
     }
 
     void logged(std::uint64_t bytes) noexcept { logged_ += bytes; }
+    /// @param total  see wal_counters::bytes
+    void log_has_written(std::uint64_t total) noexcept
+    {
+        if (total != total_written_)
+            snapshots_in_a_row_ = 0;
+        written_ += total - std::exchange(total_written_, total);
+    }
     /// The log holds this many more commands in memory, until the next snapshot.
     void held(std::uint64_t count) noexcept { held_ += count; }
-    /// Whether the log takes more than its commands explain: every life begins a segment of its own, so many short
-    /// lives make a long log of few commands.
-    bool log_is_long() const noexcept { return log_is_long_; }
+
+    /// Whether the disk needs a snapshot, however few bytes the commands have. A trim frees only whole segments.
+    bool exceeds_log_bound() const noexcept
+    {
+        auto const bound = is_short_of_space_ ? tight_bound() : (std::max)(2 * interval_bytes(), segment_bytes_);
+        return every_bytes_ != 0 && log_growth() > bound;
+    }
+    /// Whether a full log should get a snapshot now. The log reaches back to the oldest one that is kept, so it may need several.
+    bool may_free_log(time_point now) const noexcept
+    {
+        return every_bytes_ != 0 && bytes_at_opening_ + total_written_ >= full_log_bytes_min &&
+               (retry_at_ ? now >= *retry_at_ : snapshots_in_a_row_ < snapshots_to_trim_);
+    }
 
     void begun(time_point now)
     {
@@ -92,8 +116,8 @@ public:
             log_rate_ = static_cast<double>(logged_) / since;
         begun_ = now;
         unsaved_ += logged_;
-        logged_ = held_ = next_space_check_ = 0;
-        log_is_long_ = is_short_of_space_ = false;
+        next_space_check_ -= (std::min)(next_space_check_, log_growth());
+        logged_ = held_ = written_ = 0;
         retry_at_.reset();
     }
 
@@ -102,6 +126,7 @@ public:
         if (saved) {
             cost_ = (std::max)(seconds(now - begun_), seconds(1e-6));
             backoff_ = backoff_min;
+            snapshots_in_a_row_ += written_ == 0 ? 1U : 0U;
         } else if (every_bytes_ != 0 || guess_.count() > 0) {
             // Commands may wait during each attempt, so attempts get at most a tenth of the time.
             retry_at_ = after(now, std::max<std::chrono::nanoseconds>(backoff_, 10 * (now - begun_)));
@@ -149,6 +174,8 @@ public:
             return true;
         if (logged_ == 0)
             return false;
+        if (exceeds_log_bound())
+            return true;
         if (guess_.count() > 0) {
             if (!cost_)
                 return logged_ >= std::uint64_t{1} << 16; // Measures the first one early.
@@ -160,28 +187,39 @@ public:
 
 private:
     static constexpr std::chrono::seconds backoff_min{5}, backoff_max{30};
+    static constexpr std::uint64_t bytes_max = std::uint64_t{1} << 60; // Sums of options cannot overflow.
+    static constexpr std::uint64_t usual_segments = 4;
+    /// A new log takes about this much, so a snapshot cannot make a shorter one fit.
+    static constexpr std::uint64_t full_log_bytes_min = 1U << 20;
 
     std::uint64_t counted() const noexcept { return memory_of_entries(held_, logged_); }
-    std::uint64_t interval_bytes() const noexcept
-    {
-        return grows_ && !is_short_of_space_ ? (std::max)(every_bytes_, last_bytes_) : every_bytes_;
-    }
+    std::uint64_t interval_bytes() const noexcept { return grows_ ? (std::max)(every_bytes_, last_bytes_) : every_bytes_; }
+
+    /// Since the last snapshot began. Some logs do not tell what they have written.
+    std::uint64_t log_growth() const noexcept { return (std::max)(written_, logged_); }
+    /// Several snapshots fit into one segment, so the segment before it is gone when the next one needs its space.
+    std::uint64_t step_bytes() const noexcept { return std::clamp<std::uint64_t>(segment_bytes_ / 8, 64U << 10, default_bytes / 8); }
+    /// The log's growth between snapshots while space is short. A small state writes no more than its log.
+    std::uint64_t tight_bound() const noexcept { return (std::max)(step_bytes(), (std::min)(last_bytes_, every_bytes_)); }
 
     std::uint64_t every_bytes_;
     seconds guess_;
     std::uint64_t segment_bytes_;
+    std::uint32_t snapshots_to_trim_;      // after these, the log needs no earlier record
+    std::uint32_t snapshots_in_a_row_ = 0; // the log has written nothing since they began
     bool grows_;
     bool is_short_of_space_ = false;
-    std::uint64_t next_space_check_ = 0; // a value of counted()
+    std::uint64_t next_space_check_ = step_bytes(); // a value of log_growth()
     std::uint64_t last_bytes_ = 0;       // the encoded size of the last snapshot
     std::uint64_t unsaved_ = 0;          // logged between that one and the last attempt
     std::chrono::seconds backoff_ = backoff_min;
     std::optional<time_point> retry_at_;
-    bool log_is_long_ = false;
     failure_history history_;
     time_point opened_{}, begun_{};
     std::uint64_t logged_ = 0; // since the last snapshot began
     std::uint64_t held_ = 0;   // the number of those commands that are in memory
+    std::uint64_t written_ = 0; // by the log in that time, with all overhead
+    std::uint64_t bytes_at_opening_ = 0, total_written_ = 0; // of the log
     double log_rate_ = 0, replay_rate_ = 0; // bytes a second
     std::optional<seconds> cost_;
 };

@@ -70,6 +70,7 @@ struct state_parts {
     {
         return database ? database->clients : state.sessions().size();
     }
+    key_usage keys() const { return database ? database->keys : state.sessions().keys().usage(); }
     /// See applied_state::awaits_session.
     bool awaits_session(client_command const& c) const
     {

@@ -366,6 +366,13 @@ private:
             all.push_back(snapshot_problem(ec));
         if (auto stall = parts_.database ? parts_.database->stall() : std::nullopt)
             all.push_back(std::move(*stall));
+        auto const keys = parts_.keys();
+        checked_keys_ = keys.size;
+        if (keys.size != 0) {
+            auto const next = parts_.stamped({}, false);
+            if (auto const needed = keys.size_needed(next); needed > 0)
+                all.push_back(keys_problem(needed, next));
+        }
         for (auto s = problem_sources_.begin(); s != problem_sources_.end();)
             s = (*s)(all) ? s + 1 : problem_sources_.erase(s);
     }
@@ -374,10 +381,16 @@ private:
     {
         return {core_.halted(), saver_.error()};
     }
+    bool have_keys_changed() const
+    {
+        auto const size = parts_.keys().size;
+        auto const step = checked_keys_ / 64;
+        return size > checked_keys_ + step || size + step < checked_keys_;
+    }
     /// A log reports no event when it has space again.
     bool is_health_outdated() const
     {
-        return checked_faults_ != own_faults() ||
+        return checked_faults_ != own_faults() || (options().on_health && have_keys_changed()) ||
                find_problem(problems_.all(), problem_kind::disk_full) != nullptr;
     }
 
@@ -407,8 +420,9 @@ private:
         for (auto const& [at, thrown] : opening_.take_thrown())
             threw(at, thrown);
         // The next opening would meet a skipped command again, and a fallback would meet the gap.
-        if (core_.may_save() && (saver_.schedule().log_is_long() || report.commands_skipped != 0 ||
-                                 !report.log.lost.empty() || saver_.keeps_copy()))
+        if (core_.may_save() &&
+            (saver_.schedule().exceeds_log_bound() || report.commands_skipped != 0 ||
+             !report.log.lost.empty() || saver_.keeps_copy()))
             saver_.take(true);
         if (core_.life().is(phase::closing))
             log()->hurry();
@@ -569,7 +583,7 @@ private:
     {
         tell({durable_event_kind::read_failed, at, ec, options().directory + "/log", {}});
     }
-    void lacks_space() override { saver_.free_leftovers(); }
+    void lacks_space() override { saver_.make_room(); }
     void not_trimmed(error_code ec) override
     {
         saver_.not_trimmed(ec);
@@ -729,7 +743,7 @@ private:
         case kind::may_save:
             if (e.moved && opening_.manifest_is_unsaved())
                 save_manifest();
-            return saver_.take_if_due(e.moved);
+            return saver_.take_if_due();
         case kind::yield:
             if (std::exchange(has_yielded_, true))
                 return;
@@ -792,6 +806,7 @@ private:
     mutable problem_list problems_;
     mutable std::vector<problem_source> problem_sources_;
     mutable std::pair<error_code, error_code> checked_faults_; ///< own_faults() at the last check.
+    mutable std::uint64_t checked_keys_ = 0;                   ///< Their number at that check.
     std::string why_stopped_;
     std::optional<health_problem> standbys_stop_;
 

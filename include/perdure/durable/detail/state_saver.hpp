@@ -72,7 +72,7 @@ public:
         note(report.loaded, parts_.state.loaded_complete(), false, {});
         schedule_.opened(world_.now(), opening.history(),
                          outcome != recovery_outcome::created && outcome != recovery_outcome::clean,
-                         report.log.segments * parts_.options.log.segment_bytes);
+                         report.log.segments, report.log.bytes);
         schedule_.replayed(opening.replayed_bytes(), opening.replay_time());
         holds_commands_ = parts_.log->holds_commands_in_memory();
         schedule_.held(holds_commands_ ? opening.replayed_count() : 0);
@@ -83,22 +83,32 @@ public:
         schedule_.held(holds_commands_ ? 1 : 0);
     }
 
-    void take_if_due(bool moved)
+    void take_if_due()
     {
+        measure_log();
         if (schedule_.asks_for_space())
             find_space();
-        if (!schedule_.due(world_.now()) && !(moved && schedule_.log_is_long()))
+        if (!schedule_.due(world_.now()))
             return;
         if (parts_.has_own_disk || parts_.database || !is_large())
             return take(true);
         awaits_turn_ = true;
     }
 
-    /// The log is full, so no snapshot becomes due. A kill may have prevented the removals after
-    /// the last one, and a save removes surplus snapshots even if it finds no space.
-    void free_leftovers()
+    /// The log is full, so no command makes a snapshot due.
+    void make_room()
     {
-        if (!core_.may_save() || std::exchange(has_freed_leftovers_, true))
+        if (!core_.may_save())
+            return;
+        measure_log();
+        if (schedule_.may_free_log(world_.now()))
+            return take(true, [this](error_code ec) {
+                if (!ec)
+                    make_room();
+            });
+        // A kill may have prevented the removals after the last snapshot. A save removes surplus
+        // snapshots even if it finds no space.
+        if (std::exchange(has_freed_leftovers_, true))
             return;
         auto const kept = parts_.snapshots->kept();
         if (kept && kept->size() > parts_.options.snapshots.generations)
@@ -242,6 +252,12 @@ private:
     {
         checkpoints_owed_ = parts_.options.snapshots.generations;
         schedule_.repeat_at(world_.now() + pause);
+    }
+
+    void measure_log()
+    {
+        if (parts_.log->reads_from_disk()) // A shared log counts the bytes of all its groups.
+            schedule_.log_has_written(parts_.log->counters().bytes);
     }
 
     void find_space()

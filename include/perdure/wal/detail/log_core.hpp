@@ -195,7 +195,8 @@ public:
             writing_.drop_front(static_cast<std::ptrdiff_t>(removable_without_seal()));
         if (!ec && !begun && may_acknowledge(r.synced)) {
             writing_.accept(r.synced);
-            shortage_ = {};
+            if (flight().records != 0 || !lacks_space_for_records_) // A seal may still fit.
+                end_shortage();
             if (r.synced)
                 sync_times_.add(now - began_);
             if (flight().continues)
@@ -216,6 +217,7 @@ public:
     /// Reports the shortage for which the group waits, or was given up.
     void gave_up(error_code const& cause)
     {
+        lacks_space_for_records_ = lacks_space_for_records_ || flight().records != 0;
         lack_space(cause, flight().wants,
                    writing_.counters().failures == 0 ? options_->directory : segment_directory());
     }
@@ -239,8 +241,11 @@ public:
     /// remaining space stays free for the snapshot that allows a trim.
     bool shrink_next(std::uint64_t salt, std::uint64_t now_ms)
     {
-        return writing_.shrink_next(salt, now_ms);
+        return (writing_.chain().size() == 1 || may_use_last_space_) &&
+               writing_.shrink_next(salt, now_ms);
     }
+    /// Lets shrink_next() succeed in any case, until the present shortage ends.
+    void use_last_space() noexcept { may_use_last_space_ = shortage_.failed(); }
 
     // -- waiting
 
@@ -487,6 +492,11 @@ private:
         shortage_ = cause;
         add_event(wal_event_kind::no_space, cause, {}, in, bytes);
     }
+    void end_shortage() noexcept
+    {
+        shortage_ = {};
+        lacks_space_for_records_ = may_use_last_space_ = false;
+    }
     void add_event(wal_event_kind kind, error_code const& cause, std::chrono::nanoseconds took = {},
                    std::string directory = {}, std::uint64_t bytes = 0)
     {
@@ -502,7 +512,9 @@ private:
     error_code cause_;
     position sealed_front_ = 1;
     std::uint64_t lacked_ = 0;
-    error_code shortage_; ///< Why the last write found no space, until one succeeds.
+    error_code shortage_; ///< Why the last write found no space, until one like it succeeds.
+    bool lacks_space_for_records_ = false;
+    bool may_use_last_space_ = false;
     bool working_ = false;
     bool stalled_ = false;
     bool is_idle_ = false; ///< timeout() has asked for the next group.

@@ -140,6 +140,11 @@ public:
             },
             [](error_code) {});
     }
+    void use_last_space() override
+    {
+        std::lock_guard lock(mutex);
+        core.use_last_space();
+    }
     void stop_waiting_for_space() override
     {
         std::lock_guard lock(mutex);

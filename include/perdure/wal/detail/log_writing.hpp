@@ -344,7 +344,7 @@ public:
     /// See log_core::shrink_next().
     bool shrink_next(std::uint64_t salt, std::uint64_t now_ms)
     {
-        if (chain_.size() != 1 || next_header_.allocated_bytes <= segment_size(*options_, 0))
+        if (next_header_.allocated_bytes <= segment_size(*options_, 0))
             return false;
         next_header_ = header_of_next(active().header.sequence, salt, now_ms, 0);
         return true;

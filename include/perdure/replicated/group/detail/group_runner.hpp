@@ -135,6 +135,8 @@ public:
     {
         exchange_->stored(core_.snapshots().saving(), whole);
         core_.on_saved(kept);
+        if (parts_.disk_is_full()) // The log must write its new beginning before it can be trimmed.
+            parts_.log->use_last_space();
         run_later();
     }
 
