@@ -228,6 +228,12 @@ TEST_CASE("join: a peer without an address is watched from the start, and never 
     f.start(f.options(3), "elsewhere");
     CHECK(f.completes(3));
     CHECK(f[1].problems().empty());
+
+    CHECK(f[1].remove_peer(3)); // It still runs, and so joins again as an ordinary peer.
+    REQUIRE(f.completes(3));
+    f.machines.crash("elsewhere");
+    f.machines.run_for(15s);
+    CHECK_FALSE(f[1].status(3).has_value());
 }
 
 TEST_CASE("heartbeats: each mistake is reported once, by name", "[detector][sim]")
@@ -275,7 +281,7 @@ TEST_CASE("heartbeats: a second process with the same id is a problem until it e
     CHECK(f[2].problems().empty());
 }
 
-TEST_CASE("heartbeats: on_problem may destroy the node", "[detector][sim]")
+TEST_CASE("heartbeats: on_problem needs an open node, and may destroy it", "[detector][sim]")
 {
     simulation::cluster machines(1);
     machines.add("1", [](simulation::world const&) {});
@@ -288,6 +294,10 @@ TEST_CASE("heartbeats: on_problem may destroy the node", "[detector][sim]")
     };
     n = std::make_unique<node>(machines.world_of("1"), o);
     CHECK(n->problems().size() == 3);
+    n->open();
+    n->close();
+    machines.run_for(3s);
+    REQUIRE(calls == 0);
     n->open();
     machines.run_for(3s);
     CHECK(calls == 2);
