@@ -601,6 +601,7 @@ TEST_CASE("incidents: months are not taken for minutes", "[availability]")
     std::string const list = "start,duration\n2026-11-10 06:00,";
     for (auto const* length : {"90m", "1H 30M", "89M 60S", "90 MIN", "30 min 1 h"})
         CHECK(november(list + length).down == 90min);
+    CHECK(november(list + "45M\n2026-11-11 06:00,1H 5M").down == 110min);
     tool::period_question named{.incidents = list + "90M"};
     tool::read_column_names("minutes=duration", named.columns);
     CHECK(judged(named).down == 90min);
@@ -621,9 +622,10 @@ TEST_CASE("incidents: an unknown status is not taken for downtime", "[availabili
         return q;
     };
     for (auto const& q : {hourly(5, {"1", "2", "0"}), hourly(5, {"true", "", "false"}),
-                          hourly(5, {"2", "9"}), hourly(60, {"1", "1", "1"}),
+                          hourly(60, {"2", "9"}), hourly(60, {"1", "1", "1"}),
                           hourly(60, {"200", "503", "200"}), hourly(60, {"pass", "fail", "pass"})})
         CHECK(mentions(refusal(q), "--only 'status=VALUE'"));
+    CHECK(judged(hourly(5, {"6", "7", "7"})).down == 15min);
     CHECK(judged(hourly(5, {"500", "503", "500"})).down == 15min);
     CHECK(judged(hourly(60, {"fail", "fail", "FAIL"})).down == 3h);
 
@@ -650,6 +652,7 @@ TEST_CASE("incidents: a bad row is skipped only if it cannot reach the period", 
              "2026-10-03 14:00,15:00,,Down,2026-10-09",
              "2026-10-03 14:00 CET,2026-10-04,,Down",
              "2026-10-31 23:00,,60,Slow",
+             "2026-08-27 14:00,,2M 3d 4h,Down",
              "2026-12-01 00:00,,a while,Down",
              "2026-12-03 14:00,,1,500",
              "2062-11-03 14:00,,5,Down",
@@ -668,6 +671,8 @@ TEST_CASE("incidents: a bad row is skipped only if it cannot reach the period", 
              "2026-10-03 14:00,2026-11-31 10:00,5,Down",
              "2026-10-03 14:00,,99,500",
              "2026-10-31 23:00,,61,Slow",
+             "2026-10-31 23:00,2026-10-31 05:00,,Down",
+             "2026-08-29 14:00,,2M 3d 4h,Down",
              "2026-10-31 23:00 PST,,5,Down",
              "2026-12-03 14:00,2026-10-03 14:00,,Down",
              "some day,2026-12-03 14:00,,Down",

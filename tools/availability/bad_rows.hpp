@@ -51,7 +51,7 @@ public:
     [[nodiscard]] std::map<std::size_t, std::string> const& skipped() const { return skipped_; }
 
 private:
-    static constexpr std::chrono::hours widest_zone{14}, day{24};
+    static constexpr std::chrono::hours widest_zone{14}, day{24}, longest_month{31 * 24};
 
     void skip_or_throw(table_row const& row, text_error const& error, time_span const& reach)
     {
@@ -88,7 +88,11 @@ private:
             if (c == columns.begin || cell.empty() || !(columns.is_used(c) || may_be_end))
                 continue;
             if (auto const said = moments_in(cell, c, *start)) {
-                reach = {std::min(reach.first, said->first), std::max(reach.second, said->second)};
+                // An end before the start may be a time after midnight, with the wrong day.
+                auto const last = said->first < start->first && c == columns.end
+                                      ? std::max(said->second, start->second + day)
+                                      : said->second;
+                reach = {std::min(reach.first, said->first), std::max(reach.second, last)};
                 has_end = has_end || is_end || columns.is_end(c);
             } else if (c == columns.end || c == columns.end_day) {
                 has_unclear_cell = true;
@@ -110,9 +114,14 @@ private:
         }
         double const unit = c == columns.duration ? columns.unit : columns.titles[c].unit;
         auto const length = try_length(cell, unit);
-        if (!length || may_have_months(cell, unit) || columns.titles[c].begins_with_days())
+        if (!length || columns.titles[c].begins_with_days())
             return {};
-        return time_span(start.first, start.second + *length);
+        auto latest = start.second + *length;
+        if (may_have_months(cell, unit)) {
+            auto const as_minutes = try_length(cell.substr(0, cell.find_first_of("mM") + 1), unit);
+            latest += as_minutes.value_or(*length) * (longest_month / std::chrono::minutes(1));
+        }
+        return time_span(start.first, latest);
     }
 
     incident_table const& table_;

@@ -30,12 +30,15 @@ struct status_tally {
 
 namespace detail {
 
-/// Whether most spans begin where another ends, and together they fill nine tenths of their time.
-/// A monitor's log looks like that, while incidents leave time for being up.
-inline bool is_continuous(std::vector<time_span> spans)
+/// Incidents leave time for being up, while a monitor's log has rows for that time too.
+enum class spacing {
+    apart,     ///< Most spans do not begin where another ends.
+    unclear,   ///< There are few spans, or long gaps.
+    continuous ///< Most spans begin where another ends, and they fill nine tenths of their time.
+};
+
+inline spacing spacing_of(std::vector<time_span> spans)
 {
-    if (spans.size() < 3)
-        return false;
     constexpr std::chrono::minutes rounding(1);
     std::ranges::sort(spans);
     std::set<time_point> ends;
@@ -48,7 +51,9 @@ inline bool is_continuous(std::vector<time_span> spans)
             gaps += from - *ends.rbegin();
         ends.insert(until);
     }
-    return 2 * successors > spans.size() && 10 * gaps < *ends.rbegin() - spans.front().first;
+    if (2 * successors > spans.size() && 10 * gaps < *ends.rbegin() - spans.front().first)
+        return spacing::continuous;
+    return 2 * successors < spans.size() ? spacing::apart : spacing::unclear;
 }
 
 /// The rows that count as downtime.
@@ -67,7 +72,8 @@ struct counted_rows {
         };
         if (selection.understands_status() || std::ranges::any_of(columns, is_chosen))
             return;
-        bool const is_log = is_continuous(spans);
+        auto const spaced = spacing_of(spans);
+        bool const is_log = spaced == spacing::continuous;
         for (auto const c : columns) {
             auto const any = [&](auto const& holds) {
                 return std::ranges::any_of(rows,
@@ -76,6 +82,9 @@ struct counted_rows {
             // After --except, the remaining values are the user's choice, unless they are opposites.
             if (selection.has_filter(row_filter::action::except, c) &&
                 !(any(is_set) && any(is_clear)))
+                continue;
+            // A tracker numbers the states of its tickets, such as 6 for resolved and 7 for closed.
+            if (spaced == spacing::apart && !any(is_clear))
                 continue;
             bool const differs = any(
                 [&](std::string_view cell) { return lower(cell) != lower(rows.front()->cell(c)); });

@@ -130,6 +130,15 @@ inline std::chrono::milliseconds rounding_of(std::string_view cell, double unit)
     return std::chrono::milliseconds(std::llround(1000 * std::max(step, 60.)));
 }
 
+/// A length such as "1H 5M" shows that the list's "45M" has minutes too.
+inline bool has_capital_minutes(incident_table const& table)
+{
+    return std::ranges::any_of(table.rows, [&](table_row const& row) {
+        auto const cell = row.cell(table.columns.duration);
+        return cell.find('M', cell.find('H')) != std::string_view::npos;
+    });
+}
+
 inline void mark_planned(incident& x)
 {
     if (!x.end) {
@@ -150,7 +159,8 @@ public:
           selection_(selection),
           order_(order),
           trusts_(trusts),
-          bad_(bad)
+          bad_(bad),
+          has_capital_minutes_(has_capital_minutes(table))
     {
     }
 
@@ -261,7 +271,7 @@ private:
                                              " is no h:mm:ss; write 1 d 2 h 30 min, or name the "
                                              "end with --columns end=TITLE");
             }
-            if (may_have_months(length, columns_.unit)) {
+            if (may_have_months(length, has_capital_minutes_ ? 60 : columns_.unit)) {
                 throw text_error(x.line,
                                  place(row, columns_.duration) + " may have months or minutes; " +
                                      (may_have_months(length, 60) ? "write it in days"
@@ -467,6 +477,7 @@ private:
     date_order order_;
     bool trusts_;
     bad_rows& bad_;
+    bool has_capital_minutes_;
     incident_list list_;
     std::vector<table_row const*> rows_; ///< of the list's incidents
     std::optional<bool> zoned_;
