@@ -346,8 +346,9 @@ private:
             abandoned[1] = trims.take_all();
             abandoned[2] = cuts.take_all();
         }
-        auto const waiters = collector.abandon();
+        // In this order, or another thread's refused append would post during the shutdown.
         auto const completing = completions->abandon();
+        auto const waiters = collector.abandon();
     }
 
     opening_steps first_steps_ = opening_steps::both;
