@@ -319,14 +319,19 @@ TEST_CASE("snapshot turns: a member whose encoding hangs holds a limited backlog
     run_until([&] { return answers == 3; });
 }
 
-TEST_CASE("snapshots: members with default options free disks that their own logs have filled",
+TEST_CASE("snapshots: members free disks that their own logs have filled",
           "[replicated][sim]")
 {
-    auto const count = GENERATE(1U, 3U);
+    auto const row = GENERATE(std::pair(1U, false), std::pair(3U, false), std::pair(1U, true));
+    auto const count = row.first;
+    bool const has_fixed_segments = row.second;
     tally::on_save = [] {};
-    // The third segment does not fit, long before any snapshot is due.
-    simulated_group<> g(1, {.disk = {.capacity = 4'000'000}});
-    g.install(count, [](world const& w, perdure::replicated_options const& o) {
+    // The third growing segment does not fit, long before any snapshot is due. Nor does a second
+    // fixed one.
+    simulated_group<> g(1, {.disk = {.capacity = has_fixed_segments ? 1'950'000U : 4'000'000U}});
+    g.install(count, [has_fixed_segments](world const& w, perdure::replicated_options o) {
+        if (has_fixed_segments)
+            o.storage.log.segment_bytes = 1U << 20;
         auto m = std::make_shared<three_members::member>(delaying_world{w}, o);
         m->async_open([](error_code ec, auto const&) { CHECK(!ec); });
         return m;
@@ -334,7 +339,7 @@ TEST_CASE("snapshots: members with default options free disks that their own log
     g.machines.run_for(2s);
     for (int i = 0; i != 150; ++i) {
         auto const m = g.process_of<three_members::member>(1);
-        CAPTURE(count, i);
+        CAPTURE(count, has_fixed_segments, i);
         REQUIRE(!g.error_of(m->async_execute(std::string(50'000, 'c'))));
     }
     g.machines.run_for(2s);

@@ -241,8 +241,10 @@ public:
     /// remaining space stays free for the snapshot that allows a trim.
     bool shrink_next(std::uint64_t salt, std::uint64_t now_ms)
     {
-        return (writing_.chain().size() == 1 || may_use_last_space_) &&
-               writing_.shrink_next(salt, now_ms);
+        if (may_use_last_space_) // A size that the user chose may never fit.
+            return writing_.shrink_next(segment_size(wal_options(), 0), salt, now_ms);
+        return writing_.chain().size() == 1 &&
+               writing_.shrink_next(segment_size(*options_, 0), salt, now_ms);
     }
     /// Lets shrink_next() succeed in any case, until the present shortage ends.
     void use_last_space() noexcept { may_use_last_space_ = shortage_.failed(); }

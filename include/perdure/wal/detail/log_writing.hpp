@@ -342,11 +342,12 @@ public:
             header_of_next(after, salt, now_ms, grows ? active().header.allocated_bytes : 0);
     }
     /// See log_core::shrink_next().
-    bool shrink_next(std::uint64_t salt, std::uint64_t now_ms)
+    bool shrink_next(std::uint64_t bytes, std::uint64_t salt, std::uint64_t now_ms)
     {
-        if (next_header_.allocated_bytes <= segment_size(*options_, 0))
+        if (next_header_.allocated_bytes <= bytes)
             return false;
         next_header_ = header_of_next(active().header.sequence, salt, now_ms, 0);
+        next_header_.allocated_bytes = bytes;
         return true;
     }
     /// The header of a segment that follows `after`, in which `used` bytes count.
