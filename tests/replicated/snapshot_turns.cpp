@@ -319,8 +319,7 @@ TEST_CASE("snapshot turns: a member whose encoding hangs holds a limited backlog
     run_until([&] { return answers == 3; });
 }
 
-TEST_CASE("snapshots: members free disks that their own logs have filled",
-          "[replicated][sim]")
+TEST_CASE("snapshots: members free disks that their own logs have filled", "[replicated][sim]")
 {
     auto const row = GENERATE(std::pair(1U, false), std::pair(3U, false), std::pair(1U, true));
     auto const count = row.first;
