@@ -853,3 +853,102 @@ TEST_CASE("backup: a new key brings a new copy of a database, and failures slow 
     CHECK_FALSE(copy.status().cause);
     CHECK(names(s.stored, ".snap").size() == 2);
 }
+
+TEST_CASE("backup: only the same directory takes its lock back, even after an outage", "[standby][sim]")
+{
+    stepped s;
+    s.takes_over = false;
+    REQUIRE_FALSE(s.open());
+    REQUIRE_FALSE(s.back_up_to_bucket());
+    s.work(1);
+    s.bucket->fail_count = 1'000'000;
+    s.bucket->fail_at = 1; // The lock stays, as after a crash.
+    s.close();
+    s.bucket->fail_at = 0;
+    s.copy_directory("state", "clone");
+    REQUIRE_FALSE(s.open("clone"));
+    CHECK(s.back_up_to_bucket() == errc::locked);
+    CHECK(s.problems() == "backup_failed");
+
+    REQUIRE_FALSE(s.open());
+    s.bucket->fail_at = 1;
+    CHECK(s.back_up_to_bucket() == boost::system::errc::timed_out);
+    s.work(2);
+    CHECK(s.problems() == "backup_failed");
+    s.bucket->fail_at = 0;
+    CHECK_FALSE(s.reach());
+    CHECK(s.problems().empty());
+    CHECK(s.from_bucket() == 3);
+
+    // The clone is behind now, so even take_over does not give it the lock.
+    s.takes_over = true;
+    stepped::state_type clone(s.world(), {.directory = "clone"});
+    REQUIRE_FALSE(s.wait([&](auto done) { clone.async_open(done); }));
+    basic_backup<simulation::world> drill(s.world(), clone, s.in_bucket());
+    CHECK(s.wait([&](auto done) { drill.async_open(done); }) == errc::wrong_log);
+    s.work(1);
+    CHECK_FALSE(s.reach());
+}
+
+TEST_CASE("backup: an opening recovers from a fault at any call", "[standby][sim]")
+{
+    bool const after_effect = GENERATE(false, true);
+    for (std::uint64_t call = 1; call != 16; ++call) {
+        CAPTURE(after_effect, call);
+        stepped s;
+        s.takes_over = false;
+        *s.bucket = {.fail_at = call, .fail_count = 3, .after_effect = after_effect};
+        REQUIRE_FALSE(s.open());
+        s.execute(1, 1);
+        s.back_up_to_bucket();
+        CHECK_FALSE(s.reach());
+        s.bucket->fail_at = 0;
+        CHECK(s.from_bucket() == 1);
+    }
+}
+
+TEST_CASE("backup: the destructor sends no request, and the storage opens at once", "[standby][sim]")
+{
+    stepped s;
+    s.takes_over = false;
+    REQUIRE_FALSE(s.open());
+    REQUIRE_FALSE(s.back_up_to_bucket());
+    s.work(1);
+    auto const calls = s.bucket->calls;
+    s.copy.reset();
+    CHECK(s.bucket->calls == calls);
+    s.run_for(GENERATE(0, 1) * 1s);
+    error_code ec;
+    s.in_bucket().open(ec);
+    CHECK_FALSE(ec);
+}
+
+TEST_CASE("backup: a restore can let its directory continue the backup", "[standby][sim]")
+{
+    stepped old, next;
+    next.bucket = old.bucket;
+    next.takes_over = false;
+    REQUIRE_FALSE(old.open());
+    REQUIRE_FALSE(old.back_up_to_bucket());
+    old.work(3);
+    auto backend = old.in_bucket();
+    error_code ec;
+    for (auto const* const name : {"state", "twin"})
+        restore_backup(backend, name, {.last = 1, .continues_backup = true}, 7, ec,
+                       simulation::disk_files(next.disk()));
+    for (position const last : {2U, 3U}) {
+        REQUIRE_FALSE(next.open());
+        next.execute(1, 2);
+        REQUIRE_FALSE(next.back_up_to_bucket());
+        CHECK(next.from_bucket() == last);
+        CHECK(next.report.history == 2);
+    }
+    old.execute(1, 1);
+    CHECK(old.reach() == errc::locked);
+    REQUIRE_FALSE(next.open("twin"));
+    CHECK(next.back_up_to_bucket() == errc::wrong_log);
+    for (std::string const text : {"x\n", "-3\n", "3 4\n", "4294967296\n"}) {
+        next.disk().put("twin/backup-history", text);
+        CHECK(next.back_up_to_bucket() == errc::malformed);
+    }
+}

@@ -297,7 +297,7 @@ public:
     error_code back_up_to_bucket() { return back_up_to(in_bucket()); }
     object_backend<test::local_client> in_bucket() const
     {
-        return {test::local_client(bucket), {.take_over = true}};
+        return {test::local_client(bucket), {.take_over = takes_over}};
     }
     /// The last position of a restore from `bucket`, or 0.
     position from_bucket(restore_point const& point = {})
@@ -330,6 +330,7 @@ public:
             work(1);
         }
     }
+    std::string problems() const { return kinds_of(state->problems()); }
     error_code opened()
     {
         auto const ec = wait([&](auto done) { copy->async_open(done); });
@@ -381,6 +382,7 @@ private:
 
 public:
     std::uint64_t clock_ms = 1'000'000; ///< The wall clock at the start.
+    bool takes_over = true;
     durable_options options;
     backup_options how{.every = 10ms, .unix_time_ms = [this] { return now_ms(); }};
     std::shared_ptr<test::object_store> bucket = std::make_shared<test::object_store>();

@@ -213,6 +213,14 @@ private:
     std::array<std::weak_ptr<process>, 5> now_{};
 };
 
+inline std::string kinds_of(std::vector<health_problem> const& problems)
+{
+    std::string kinds;
+    for (auto const& p : problems)
+        kinds += (kinds.empty() ? "" : " ") + std::string(to_string(p.kind));
+    return kinds;
+}
+
 } // namespace standby_machines
 
 #endif

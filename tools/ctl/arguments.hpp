@@ -47,6 +47,7 @@ Operates a running group over its members' port. Their program must set replicat
     --history N                   takes this history, not the newest
     --type NAME                   refuses the backup of another type of state
     --log-keys ID=FILE,...        the keys of an encrypted continuous backup, the newest first
+    --continue-backup             lets the restored state take the continuous backup over; not for a drill or verify
   verify BACKUP                   restores into TMPDIR until it has read all records, and keeps nothing; options as for restore
   times BACKUP                    the histories, positions and times that can be restored; takes --log-keys
 
@@ -89,6 +90,7 @@ struct arguments {
     std::string group, certificate, key, authorities;
     std::chrono::seconds timeout{};
     bool json = false, watch = false, wait = false, observer = false, voter = false;
+    bool continues_backup = false;
 
     bool reads_backup() const
     {
@@ -111,7 +113,7 @@ inline constexpr command_form commands[] = {
     {"hand-over", "[ID]", 0, 1, " --json "},
     {"snapshot", "[ID]", 0, 1, " --json "},
     {"backup", "OUT", 1, 1, " --json "},
-    {"restore", "BACKUP DIRECTORY", 2, 2, " --json "},
+    {"restore", "BACKUP DIRECTORY", 2, 2, " --json --continue-backup "},
     {"verify", "BACKUP", 1, 1, " --json "},
     {"times", "BACKUP", 1, 1, " --json "},
 };
@@ -215,6 +217,7 @@ inline void parse_command(sorted_words const& given, arguments& a)
     a.wait = given.has("--wait");
     a.observer = given.has("--observer");
     a.voter = given.has("--voter");
+    a.continues_backup = given.has("--continue-backup");
     require(!a.observer || !a.voter, "give either --observer or --voter");
     require(a.command != "member update" || count == 2 || a.observer || a.voter,
             "member update needs an ADDRESS, --observer or --voter");

@@ -234,6 +234,7 @@ perdure::restore_point point_of(arguments const& a)
     to.last = a.position.value_or(to.last);
     to.must_reach_last = a.position.has_value();
     to.history = a.history;
+    to.continues_backup = a.continues_backup;
     to.type = a.type;
     to.packing.encryption = inspect::read_log_keys(a.log_keys, require);
     return to;

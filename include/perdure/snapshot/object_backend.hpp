@@ -173,12 +173,8 @@ public:
     Client& client() { return storage_->client(); }
 
 private:
-    // For backups, which store and remove many small objects.
-    friend void batch_changes(object_backend& b) { b.storage_->batches = true; }
-    friend void remove_together(object_backend& b, std::span<std::string const> names, error_code& ec)
-    {
-        b.storage_->remove(names, ec);
-    }
+    // For backups, which store and remove many small objects, and look after their lock.
+    friend storage& storage_of(object_backend& b) { return *b.storage_; }
     // Lets objects be read without open(), which might take the storage from its owner.
     friend std::vector<stored_object> list_unlocked(object_backend& b, error_code& ec)
     {

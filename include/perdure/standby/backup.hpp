@@ -45,7 +45,8 @@ namespace perdure {
  *                      of the state.
  *
  *  Destroying it ends the backup, and the next one resumes from there. State, object and loop may
- *  be destroyed in any order.
+ *  be destroyed in any order. An object_backend releases its lock on another thread, so its client
+ *  may live until the loop runs out of work or is destroyed. Other back ends are destroyed at once.
  */
 template <class World>
 class basic_backup {
@@ -113,13 +114,18 @@ public:
     /** Reads the storage's contents, and resumes the backup from there. Call it once, when the
      *  state is open.
      *
+     *  After a crash, the same directory on the same host takes its lock back. Only wrong_log,
+     *  locked and closed are final, and they leave the storage unlocked. After other errors the
+     *  backup keeps trying until you destroy it, and the log keeps its records. Meanwhile the state
+     *  lists the error as a problem.
+     *
      *  @par Completion signature        void(error_code)
      *  @par Errors                      wrong_log: the storage has the backup of another directory
      *                                   (even the one that this was restored from), or records that
      *                                   this one has lost or replaced, or a newer history; see
      *                                   backup_options::history. closed: the state is not
-     *                                   open. The storage's errors; if it is locked, give its back
-     *                                   end `take_over`. A failed opening unlocks the storage.
+     *                                   open. locked: another writer has the storage; see `take_over`.
+     *                                   The storage's errors.
      *  @par Per-operation cancellation  terminal, partial, total: the wait ends.
      */
     template <asio::completion_token_for<void(error_code)> Token = asio::deferred_t>

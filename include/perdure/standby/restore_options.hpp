@@ -32,6 +32,9 @@ struct restore_point {
     /// Fails with errc::no_snapshot if the backup ends before `last`. Otherwise, or together with
     /// `unix_ms`, `last` is only an upper limit.
     bool must_reach_last = false;
+    /// Lets the restored state continue this backup, as the next history. Its backup then takes the
+    /// storage over, and stops any state that still writes there. Leave it off for a drill.
+    bool continues_backup = false;
 };
 
 /// The result of restore_backup().

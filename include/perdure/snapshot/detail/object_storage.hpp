@@ -4,6 +4,7 @@
 #ifndef PERDURE_SNAPSHOT_DETAIL_OBJECT_STORAGE_HPP
 #define PERDURE_SNAPSHOT_DETAIL_OBJECT_STORAGE_HPP
 
+#include <perdure/snapshot/detail/leaving_owners.hpp>
 #include <perdure/snapshot/object_catalogue.hpp>
 #include <perdure/snapshot/object_client.hpp>
 #include <perdure/world/detail/system.hpp>
@@ -11,6 +12,7 @@
 #include <boost/system/errc.hpp>
 
 #include <algorithm>
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <future>
@@ -29,7 +31,8 @@ struct object_backend_options {
     std::size_t part_bytes = 4u << 20;
     /** Takes the storage from an owner that may still be alive; that one's next commit is refused.
      *
-     *  Nothing else frees it when its owner crashed: there are no clocks to trust.
+     *  Nothing else frees it when its owner crashed: there are no clocks to trust. Only the backup
+     *  of a durable state takes its own lock back without this option.
      */
     bool take_over = false;
     /// Only reads, even if the storage has an owner that may be alive. Changes fail with
@@ -67,6 +70,7 @@ public:
                 "object_backend_options.part_bytes is 0; a part holds at least a byte");
         options.part_bytes = (std::max)(options.part_bytes, pieces::bytes_min);
     }
+    ~object_storage() { leaving_owners::of_process().remove(owner_id_); }
 
     // One call may run beside the caller; every other one waits for it.
     Client& client()
@@ -93,6 +97,17 @@ public:
     bool batches = false;
     std::uint64_t reserved_id = 0;        // Pending, and given to no upload yet. 0: none.
     std::vector<std::uint64_t> uploading; // The ids of the uploads that may still commit.
+    std::uint64_t dead_owner = 0;         // An opening may replace this one.
+
+    // The owner's number in every attempt to open.
+    std::uint64_t own_id(error_code& ec)
+    {
+        for (std::uint64_t id = 0; !ec && owner_id_ == 0; owner_id_ = id)
+            draw(id, ec);
+        return owner_id_;
+    }
+    // Announces that another thread will close it. That thread may be in a call now.
+    void leave() { leaving_owners::of_process().add(owner_id_); }
 
     std::string catalogue_key() const { return options.prefix + "catalogue"; }
     std::string part_key(std::uint64_t id, std::uint64_t n) const
@@ -170,7 +185,8 @@ public:
             }
             if (catalogue == next)
                 return; // It was stored.
-            if (catalogue.owner != owner && catalogue.owner != before) {
+            bool const was_released = before != owner && catalogue.owner == 0;
+            if (catalogue.owner != owner && catalogue.owner != before && !was_released) {
                 owner = 0;
                 ec = errc::locked;
                 return;
@@ -262,13 +278,12 @@ public:
         if (options.read_only)
             return read(ec);
         std::uint32_t distance = 0;
-        int failed = detail::fill_random(&distance, sizeof distance);
-        while (failed == 0 && owner_id_ == 0)
-            failed = detail::fill_random(&owner_id_, sizeof owner_id_);
-        if (failed != 0) {
-            ec = error_code(failed, boost::system::system_category());
+        draw(distance, ec);
+        auto replaceable = leaving_owners::of_process().all();
+        // An earlier attempt of this object may have taken it, and lost the answer.
+        replaceable.insert(replaceable.end(), {std::uint64_t{0}, dead_owner, own_id(ec)});
+        if (ec)
             return;
-        }
         read(ec);
         // Some stores report a missing object as "permission denied" to clients that may not list
         // objects.
@@ -281,8 +296,7 @@ public:
             if (ec || !put.stored || put.tag.empty())
                 read(ec);
         }
-        // An earlier attempt of this object may have taken it, and lost the answer.
-        if (!ec && catalogue.owner != 0 && catalogue.owner != owner_id_ && !options.take_over)
+        if (!ec && std::ranges::count(replaceable, catalogue.owner) == 0 && !options.take_over)
             ec = errc::locked;
         if (ec)
             return;
@@ -326,6 +340,13 @@ public:
     }
 
 private:
+    template <class Number>
+    static void draw(Number& n, error_code& ec)
+    {
+        if (int const failed = detail::fill_random(&n, sizeof n); failed != 0)
+            ec = error_code(failed, boost::system::system_category());
+    }
+
     // Stops at the first failure, because the whole store may be away. That upload is tried last then.
     void remove_leftovers(error_code& ec)
     {
@@ -387,7 +408,7 @@ private:
     }
 
     Client client_;
-    std::uint64_t owner_id_ = 0;   // The owner's number in every attempt to open.
+    std::atomic<std::uint64_t> owner_id_{0};
     bool outcome_unknown_ = false; // The stored catalogue may differ from the last one read.
     std::vector<object_catalogue::upload> leftovers_; // Pending, and their parts must go.
     std::vector<std::uint64_t> removed_;              // Pending ids whose parts are gone.

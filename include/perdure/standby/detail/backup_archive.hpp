@@ -11,6 +11,7 @@
 #include <perdure/standby/detail/backup_contents.hpp>
 #include <perdure/standby/detail/backup_core.hpp>
 #include <perdure/standby/detail/backup_manifest.hpp>
+#include <perdure/standby/detail/backup_notes.hpp>
 #include <perdure/standby/detail/backup_owner.hpp>
 #include <perdure/standby/detail/backup_reading.hpp>
 #include <perdure/standby/detail/backup_storage.hpp>
@@ -43,7 +44,8 @@ namespace perdure::detail {
  * Invariants:
  *   1. the storage has a manifest before the records and snapshots that it describes;
  *   2. a snapshot is sent only after all records whose effects it may hold;
- *   3. no fault of a snapshot, a merge or a removal stops the records.
+ *   3. no fault of a snapshot, a merge or a removal stops the records;
+ *   4. a state that is refused takes no lock, if the storage can be read without it.
  */
 class backup_archive {
 public:
@@ -54,6 +56,8 @@ public:
         bool encrypts = false;
         bool is_member = false;   ///< Its manifest has the group's id in place of the log's.
         bool is_database = false; ///< It makes copies only on request.
+        bool is_read_only = false; ///< Another process may write in its directory.
+        std::string host{};
     };
 
     /// The state at the beginning of a job.
@@ -67,7 +71,7 @@ public:
         std::optional<std::uint32_t> key{}; ///< For new snapshots.
     };
 
-    backup_archive(std::unique_ptr<backup_storage> storage, source from, backup_options const& o)
+    backup_archive(std::shared_ptr<backup_storage> storage, source from, backup_options const& o)
         : storage_(std::move(storage)),
           source_(std::move(from)),
           part_bytes_(o.part_bytes),
@@ -77,7 +81,7 @@ public:
     {
     }
 
-    /** Locks and reads the storage, and changes nothing.
+    /** Reads the storage, and changes nothing.
      *
      *  @param next  the log's next position
      *  @par Errors  wrong_log: the storage has another directory's backup, or another history.
@@ -85,15 +89,11 @@ public:
     backup_end inspect(any_files& files, moment const& now, position next, error_code& ec)
     {
         auto const& state = *now.state;
-        if (storage_->lists_unlocked()) { // A stranger must not take the lock from the owner.
-            if (auto const listed = storage_->list(ec); !ec)
-                find_history(files, listed, state, ec);
-            if (ec == boost::system::errc::permission_denied) // So may a new prefix answer.
-                ec = {};
-        }
-        auto objects = ec ? object_list() : storage_->open(ec);
+        granted_ = notes(files).granted_history(ec);
+        history_ = (std::max)(history_, granted_);
         if (!ec)
-            objects = find_history(files, objects, state, ec);
+            list(ec);
+        auto const objects = ec ? object_list() : find_history(files, listed_, state, ec);
         if (!ec)
             stored_ = backup_reading::sound_manifest(*storage_, objects, ec);
         if (!ec)
@@ -120,8 +120,12 @@ public:
     }
 
     /// Ends an opening that has passed all checks.
-    void claim(any_files& files, moment const& now, error_code& ec)
+    /// @returns false if the storage has changed before it was locked. A new archive must inspect it.
+    bool claim(any_files& files, moment const& now, error_code& ec)
     {
+        if (!storage_->is_open() && (lock(files, ec) != listed_ || ec))
+            return false;
+        listed_ = {};
         owner_.claim(files, source_.directory, *storage_, now.random | 1, ec);
         manifest_.owner = owner_.name();
         manifest_.encrypted = source_.encrypts;
@@ -136,9 +140,10 @@ public:
             contents_.add_older_history(history, objects, m.value_or(backup_manifest()).snapshots);
         }
         storage_->select(history_);
+        return true;
     }
 
-    /// Unlocks the storage.
+    /// Lets go of the storage and of the state's files.
     void release()
     {
         upload_.reset();
@@ -151,6 +156,7 @@ public:
     {
         backup_round::result r;
         salt_ = now.random;
+        note_holder(files);
         watch_clock(now);
         describe(files, *now.state, round.last, ec);
         if (!ec)
@@ -214,18 +220,57 @@ private:
 
     // -- opening
 
+    backup_notes notes(any_files& files) const { return {files, source_.directory.root()}; }
+
+    void list(error_code& ec)
+    {
+        bool const is_unlocked = storage_->lists_unlocked() && !storage_->is_open();
+        listed_ = is_unlocked ? storage_->list(ec) : storage_->open(ec);
+        if (is_unlocked && ec == boost::system::errc::permission_denied)
+            ec = {}; // So may a new prefix answer.
+        if (!ec)
+            holders_ = storage_->holders(ec);
+    }
+
+    /// Takes the lock, even from this directory's crashed process, or from a history that a restore
+    /// has ended.
+    object_list lock(any_files& files, error_code& ec)
+    {
+        if (holders_.present != 0 && !source_.is_read_only &&
+            (newest_ < granted_ || notes(files).has_holder(holders_.present, source_.host, ec)))
+            storage_->may_replace(holders_.present);
+        note_holder(files);
+        return ec ? object_list() : storage_->open(ec);
+    }
+
+    /// A full disk must not stop the backup, so each round repeats a failed attempt. Members need
+    /// no notes, because they must take the lock from each other anyway.
+    void note_holder(any_files& files)
+    {
+        if (is_noted_ || holders_.own == 0 || source_.is_member || source_.is_read_only)
+            return;
+        error_code ec;
+        notes(files).add_holder(holders_, source_.host, ec);
+        is_noted_ = !ec;
+    }
+
     /// Checks that this state may write its history, and returns that history's objects.
     object_list find_history(any_files& files, object_list const& listed, manifest const& state,
                              error_code& ec)
     {
         older_ = backup_names::by_history(listed);
-        auto const newest = older_.empty() ? history_ : older_.rbegin()->first;
-        if (newest > history_)
-            ec = explained(errc::wrong_log, "the storage has history " + std::to_string(newest) +
-                                                ", but backup_options::history is " +
-                                                std::to_string(history_));
-        else if (newest < history_)
-            check_ancestor(newest, state, ec);
+        newest_ = older_.empty() ? history_ : older_.rbegin()->first;
+        // Only the first member of a restored group has the number.
+        if (source_.is_member && newest_ > history_ &&
+            std::ranges::count(older_.at(newest_), backup_names::group_owner(state.log),
+                               &stored_object::name) != 0)
+            history_ = newest_;
+        if (newest_ > history_)
+            ec = explained(errc::wrong_log, "the storage has history " + std::to_string(newest_) +
+                                                ", but this state writes history " +
+                                                std::to_string(history_) + "; see backup_options::history");
+        else if (newest_ < history_)
+            check_ancestor(newest_, state, ec);
         storage_->select(history_);
         auto objects = std::move(older_[history_]);
         older_.erase(history_);
@@ -577,12 +622,17 @@ private:
 
     static constexpr int attempts_max = 3;
 
-    std::unique_ptr<backup_storage> storage_;
+    std::shared_ptr<backup_storage> storage_;
     source source_;
     std::size_t part_bytes_;
     std::chrono::seconds keep_for_;
     std::uint64_t keep_bytes_;
     std::uint32_t history_;
+    std::uint32_t newest_ = 0;  ///< The storage's history at the opening.
+    std::uint32_t granted_ = 0; ///< See backup_notes::granted_history.
+    lock_holders holders_;
+    bool is_noted_ = false; ///< The directory has the own holder.
+    object_list listed_; ///< During the opening.
     std::map<std::uint32_t, object_list> older_; ///< Other histories, during the opening.
     backup_owner owner_;
     backup_contents contents_;

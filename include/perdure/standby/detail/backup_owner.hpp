@@ -42,8 +42,8 @@ public:
             ec = {};
         if (!ec && !find(objects))
             ec = explained(errc::wrong_log,
-                           "the storage has the backup of another directory; to continue there "
-                           "with a restored or promoted state, raise backup_options::history");
+                           "the storage has the backup of another directory; to continue there, "
+"restore with --continue-backup, or raise backup_options::history");
     }
     /// The same for a group.
     backup_owner(wal_format::log_id const& group, std::vector<stored_object> const& objects,
@@ -52,8 +52,8 @@ public:
     {
         if (!find(objects) || backup_names::is_unfinished(objects))
             ec = explained(errc::wrong_log,
-                           "the storage has the backup of another group; to continue there with a "
-                           "restored group, raise backup_options::history");
+                           "the storage has the backup of another group; to continue there, "
+"restore with --continue-backup, or raise backup_options::history");
     }
 
     /// Valid after claim().

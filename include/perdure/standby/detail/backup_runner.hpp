@@ -18,6 +18,7 @@
 #include <perdure/standby/detail/commit_times.hpp>
 #include <perdure/standby/detail/disk_feed.hpp>
 #include <perdure/standby/detail/watch_backup.hpp>
+#include <perdure/world/detail/attached.hpp>
 #include <perdure/world/detail/explained.hpp>
 #include <perdure/world/detail/runner.hpp>
 
@@ -37,7 +38,8 @@
 namespace perdure::detail {
 
 /* Runs a backup: a backup_core and a backup_archive for each term, which is a time in which this
- * process leads and has the storage's lock. A durable state has one term, and its backup ends with it.
+ * process leads and has the storage's lock. After a fault, a new term begins. Only a durable state
+ * gives up, if another writer or another history has its storage.
  *
  * A former leader may take the lock before it notices that it was replaced. That does no harm,
  * because it too sends only committed entries, and the leader then begins a new term.
@@ -49,12 +51,14 @@ class backup_runner final : public backup_engine, public runner<backup_runner<Wo
     using phase = life_cycle::phase;
 
 public:
-    backup_runner(World world, std::shared_ptr<state_engine> const& state, storage_factory connect,
-                  backup_options options, bool is_group)
+    /// A durable state has one `storage`, and a member calls `connect` for each term.
+    backup_runner(World world, std::shared_ptr<state_engine> const& state,
+                  std::shared_ptr<backup_storage> storage, storage_factory connect, backup_options options)
         : base(std::move(world)),
           apart_(world_.apart()),
           state_(state->host() ? state->host() : state),
-          disk_(is_group ? nullptr : std::make_unique<disk_feed<World>>(*state_)),
+          disk_(connect ? nullptr : std::make_unique<disk_feed<World>>(*state_)),
+          storage_(std::move(storage)),
           connect_(std::move(connect)),
           options_(std::move(options))
     {
@@ -90,6 +94,7 @@ public:
             ec = life_.begin_opening();
         if (ec)
             return who->complete_all(ec);
+        loop_.emplace(executor_, true);
         times_.begin(committed(), world_.now(), options_.unix_time_ms());
         undated_since_ = world_.now();
         state_->after_batches([weak = this->weak_from_this()] {
@@ -120,11 +125,16 @@ public:
     void abandon() override
     {
         life_.closed();
+        is_abandoned_ = true;
+        if (storage_ && loop_ && loop_->get() && storage_->leave())
+            release(std::move(storage_));
         term_ = nullptr;
+        storage_ = nullptr;
         finish(asio::error::operation_aborted);
     }
 
     bool has_ended() const noexcept { return life_.is(phase::closed); }
+    bool is_abandoned() const noexcept { return is_abandoned_; }
 
     bool step()
     {
@@ -148,7 +158,7 @@ public:
         if (!unknown_since_ && !(term_ && term_->core.knows_storage()))
             unknown_since_ = now;
         if (auto const refusal = log()->refusal()) {
-            if (term_)
+            if (term_ || disk_)
                 term_failed(refusal);
             answer_all(earlier_.cause = refusal);
         } else if (!term_ && now >= retry_at_) {
@@ -179,6 +189,14 @@ private:
     std::chrono::nanoseconds pause() const
     {
         return (std::min<std::chrono::nanoseconds>)(options_.every, std::chrono::seconds(1));
+    }
+
+    /// Empty if the World has no names.
+    std::string host() const
+    {
+        auto const name = world_.process_name();
+        auto const on = name.find(" on ");
+        return on == name.npos ? name : name.substr(on + 4);
     }
 
     // -- positions and times
@@ -261,9 +279,11 @@ private:
         auto const& keys = o.log.packing.encryption;
         backup_archive::source const from{state_directory(o.directory), keys,
                                           o.encrypts_copies && keys, !disk_,
-                                          state_->types().database != nullptr};
+                                          state_->types().database != nullptr, o.log.read_only, host()};
         try {
-            term_->archive = std::make_shared<backup_archive>(connect_(), from, options_);
+            if (!storage_)
+                storage_ = connect_();
+            term_->archive = std::make_shared<backup_archive>(storage_, from, options_);
         } catch (...) {
             return term_failed(code_of(std::current_exception(), errc::unavailable));
         }
@@ -322,10 +342,12 @@ private:
     void claim()
     {
         job([](backup_archive& a, any_files& files, auto const& now,
-               error_code& ec) { a.claim(files, now, ec); },
-            [this](error_code ec) {
+               error_code& ec) { return a.claim(files, now, ec); },
+            [this](error_code ec, bool is_claimed) {
                 if (ec)
                     return term_failed(ec);
+                if (!is_claimed)
+                    return begin_term();
                 term_->core.on_claimed();
                 if (!reaching_.empty())
                     term_->core.want(reaching_.rbegin()->first);
@@ -334,10 +356,11 @@ private:
             });
     }
 
-    void opened()
+    /// @param fault  of the first attempt. The backup runs all the same
+    void opened(error_code const& fault = {})
     {
         life_.opened();
-        std::exchange(opening_, nullptr)->complete_all({});
+        std::exchange(opening_, nullptr)->complete_all(fault);
     }
 
     /// Returns whether the read has ended.
@@ -428,10 +451,12 @@ private:
 
     void term_failed(error_code const& why)
     {
-        if (disk_)
-            fail(why);
-        else
-            end_term(why);
+        if (disk_ && (why == errc::locked || why == errc::wrong_log || why == errc::closed ||
+                      disk_->refusal()))
+            return fail(why);
+        end_term(why);
+        if (opening_)
+            opened(why);
     }
 
     void end_term(error_code const& why)
@@ -442,22 +467,30 @@ private:
         earlier_ = disk_ ? s : backup_status{.bytes = s.bytes, .shortened = s.shortened};
         earlier_.cause = why;
         earlier_.failures = s.failures + (why ? 1 : 0);
-        if (!term_)
-            return;
-        // Releasing the lock blocks. A failed opening completes afterwards.
+        if (term_)
+            retry_at_ = after(world_.now(), pause());
+        // A durable state's next term needs the same back end.
+        auto storage = disk_ && !life_.failure() ? nullptr : std::exchange(storage_, nullptr);
+        if (term_ || storage)
+            release(std::move(storage));
+        term_ = nullptr;
+    }
+
+    /// Releasing the lock blocks. A refused opening completes afterwards.
+    void release(std::shared_ptr<backup_storage> storage)
+    {
         apart_.file_job(
-            [a = term_->archive](any_files&, error_code&) {
+            [a = term_ ? term_->archive : nullptr, storage = std::move(storage)](any_files&, error_code&) mutable {
                 if (a)
                     a->release();
+                storage = nullptr;
             },
-            [weak = this->weak_from_this(), why](error_code) {
+            [weak = this->weak_from_this(), why = life_.failure()](error_code) {
                 if (auto const self = weak.lock(); self && self->opening_) {
                     self->life_.not_opened();
                     self->finish(why);
                 }
             });
-        term_ = nullptr;
-        retry_at_ = after(world_.now(), pause());
     }
 
     void fail(error_code const& why)
@@ -491,9 +524,12 @@ private:
     World apart_;
     std::shared_ptr<state_engine> state_;
     std::unique_ptr<disk_feed<World>> disk_; ///< Null for a group.
+    std::shared_ptr<backup_storage> storage_;
     storage_factory connect_;
     backup_options options_;
     life_cycle life_;
+    bool is_abandoned_ = false;
+    std::optional<attached<bool>> loop_; ///< Shows whether the loop still exists.
     commit_times times_;
     std::shared_ptr<term> term_; ///< Null between two terms.
     backup_status earlier_;      ///< The sums of earlier terms, and why the last one ended.
@@ -512,9 +548,7 @@ std::shared_ptr<backup_engine>
 make_backup_engine(World const& world, std::shared_ptr<state_engine> const& state,
                    std::unique_ptr<backup_storage>& storage, backup_options& options)
 {
-    auto const only = std::make_shared<std::unique_ptr<backup_storage>>(std::move(storage));
-    return std::make_shared<backup_runner<World>>(
-        world, state, [only] { return std::move(*only); }, checked(std::move(options)), false);
+    return std::make_shared<backup_runner<World>>(world, state, std::move(storage), nullptr, checked(std::move(options)));
 }
 
 template <class World>
@@ -522,8 +556,8 @@ std::shared_ptr<backup_engine> make_backup_engine(World const& world,
                                                   std::shared_ptr<state_engine> const& state,
                                                   storage_factory& connect, backup_options& options)
 {
-    return std::make_shared<backup_runner<World>>(world, state, std::move(connect),
-                                                  checked(std::move(options)), true);
+    return std::make_shared<backup_runner<World>>(world, state, nullptr, std::move(connect),
+                                                  checked(std::move(options)));
 }
 
 } // namespace perdure::detail

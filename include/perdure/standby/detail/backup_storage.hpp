@@ -35,6 +35,12 @@ struct backup_object {
     shared_function<std::size_t(std::uint64_t, std::span<std::byte>, error_code&)> read_at;
 };
 
+/// The numbers in a lock that outlasts a crash. Both are 0 for other locks.
+struct lock_holders {
+    std::uint64_t present = 0; ///< As of the last list. 0: the lock is free.
+    std::uint64_t own = 0;     ///< The holder after open().
+};
+
 /// Any snapshot_backend. A file and one other object may be sent concurrently. All functions block.
 class backup_storage {
 public:
@@ -50,6 +56,17 @@ public:
     virtual std::vector<stored_object> list(error_code&) = 0;
     /// Returns how many of the first ones are gone.
     virtual std::size_t remove(std::span<std::string const> names, error_code&) = 0;
+
+    // -- the lock
+
+    /// Whether open() has taken it.
+    virtual bool is_open() const = 0;
+    virtual lock_holders holders(error_code&) = 0;
+    /// Lets open() take it from this holder.
+    virtual void may_replace(std::uint64_t holder) = 0;
+    /// Returns true if the destructor needs the network, and other back ends of this process can
+    /// open the storage before it has run. This one does not block, and any thread may call it.
+    virtual bool leave() = 0;
 
     // -- with the names in one history
 
@@ -103,16 +120,18 @@ template <class Backend>
 class backup_storage_of final : public backup_storage {
     using backend_type = std::remove_reference_t<Backend>;
     static constexpr bool is_own = is_own_backend<backend_type>;
-    static constexpr bool batches = is_own && requires(backend_type& b) { batch_changes(b); };
+    static constexpr bool has_catalogue = is_own && requires(backend_type& b) { storage_of(b); };
 
 public:
     explicit backup_storage_of(Backend b) : backend_(std::forward<Backend>(b)) {}
 
     std::vector<stored_object> open(error_code& ec) override
     {
-        if constexpr (batches)
-            batch_changes(backend_);
+        if constexpr (has_catalogue)
+            storage_of(backend_).batches = true;
+        file_.reset();
         backend_.open(ec);
+        is_open_ = !ec;
         return ec ? std::vector<stored_object>() : backend_.list(ec);
     }
     bool lists_unlocked() const override { return is_own; }
@@ -125,8 +144,8 @@ public:
     }
     std::size_t remove(std::span<std::string const> names, error_code& ec) override
     {
-        if constexpr (batches) {
-            remove_together(backend_, names, ec);
+        if constexpr (has_catalogue) {
+            storage_of(backend_).remove(names, ec);
             return ec ? 0 : names.size();
         } else {
             std::size_t gone = 0;
@@ -135,6 +154,25 @@ public:
                     break;
             return gone;
         }
+    }
+    bool is_open() const override { return is_open_; }
+    lock_holders holders([[maybe_unused]] error_code& ec) override
+    {
+        if constexpr (has_catalogue)
+            return {storage_of(backend_).catalogue.owner, storage_of(backend_).own_id(ec)};
+        else
+            return {};
+    }
+    void may_replace([[maybe_unused]] std::uint64_t holder) override
+    {
+        if constexpr (has_catalogue)
+            storage_of(backend_).dead_owner = holder;
+    }
+    bool leave() override
+    {
+        if constexpr (has_catalogue)
+            storage_of(backend_).leave();
+        return has_catalogue;
     }
     backup_object find(std::string const& name, error_code& ec) override
     {
@@ -177,6 +215,7 @@ public:
 private:
     Backend backend_;
     std::optional<typename backend_type::upload> file_;
+    bool is_open_ = false;
 };
 
 } // namespace perdure::detail

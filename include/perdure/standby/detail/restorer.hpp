@@ -12,6 +12,7 @@
 #include <perdure/standby/detail/backup_draft.hpp>
 #include <perdure/standby/detail/backup_manifest.hpp>
 #include <perdure/standby/detail/backup_names.hpp>
+#include <perdure/standby/detail/backup_notes.hpp>
 #include <perdure/standby/detail/backup_part.hpp>
 #include <perdure/standby/detail/backup_reading.hpp>
 #include <perdure/standby/detail/backup_storage.hpp>
@@ -93,6 +94,8 @@ public:
             done_.snapshots.push_back(at);
         if (!ec && manifest_)
             write_identity(salt, ec);
+        if (!ec && to_.continues_backup)
+            backup_notes::grant_history(files_, draft_.root(), histories.rbegin()->first + 1, ec);
         return std::move(done_);
     }
 

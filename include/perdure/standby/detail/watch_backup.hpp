@@ -14,6 +14,17 @@
 
 namespace perdure::detail {
 
+inline char const* backup_remedy(error_code const& cause)
+{
+    if (cause == errc::wrong_log)
+        return "its storage holds another history, so check the prefix; raise "
+               "backup_options::history only to take over, because that stops the backup "
+               "of any state that still writes there";
+    if (cause == errc::locked)
+        return "another writer has its storage; if that one is gone, restart with take_over";
+    return "check the backup's storage";
+}
+
 /// Makes a backup's faults a problem of its state. @param every  see backup_options
 template <class Runner>
 void watch_backup(state_engine& state, std::weak_ptr<Runner> const& weak,
@@ -21,7 +32,7 @@ void watch_backup(state_engine& state, std::weak_ptr<Runner> const& weak,
 {
     state.add_problem_source([weak, every](std::vector<health_problem>& out) {
         auto const backup = weak.lock();
-        if (!backup || backup->has_ended())
+        if (!backup || backup->is_abandoned())
             return false;
         auto const s = backup->status();
         // A storage that hangs reports no error.
@@ -29,11 +40,7 @@ void watch_backup(state_engine& state, std::weak_ptr<Runner> const& weak,
             out.push_back(make_problem(
                 problem_kind::backup_failed,
                 s.cause ? "has a backup that fails" : "has a backup that lags far behind",
-                s.cause == errc::wrong_log
-                    ? "its storage holds another history, so check the prefix; raise "
-                      "backup_options::history only to take over, because that stops the backup "
-                      "of any state that still writes there"
-                    : "check the backup's storage",
+backup_remedy(s.cause),
                 s.cause));
         return true;
     });
