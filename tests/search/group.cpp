@@ -911,8 +911,10 @@ private:
                                                            : kind::no_leader);
         take(kind::snapshot_failed); // It outlasts an earlier fault, until the next snapshot.
         take(kind::backup_failed);   // The faulty member may still hold the lock of the storage.
-        if (options_.storage.sessions.keys <= 10) // Older headers lack this enumerator.
+        if (options_.storage.sessions.keys <= 10)
             std::erase_if(all, [](auto const& p) { return to_string(p.kind) == "keys_run_out"; });
+        // By name, because released versions lack this kind.
+        std::erase_if(all, [](auto const& p) { return to_string(p.kind) == "backup_shortened"; });
         auto const is_silent = !faulty.is_open || fault_ == lasting_fault::cut_off;
         return take(kind::member_unreachable, faulty.id) == is_silent && all.empty();
     }

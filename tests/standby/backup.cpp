@@ -496,6 +496,7 @@ TEST_CASE("backup: snapshots, restarts and outages do not shorten the history", 
         s.run_for(1s);
         auto const status = s.copy->status();
         CHECK((status.shortened != 0) == is_tight);
+        CHECK(s.problems() == (is_tight ? "backup_shortened" : ""));
         CHECK(status.last == s.state->applied());
         CHECK(s.from_bucket({.last = status.first}) == status.first);
         CHECK(s.from_bucket({.unix_ms = status.first_unix_ms}) == status.first);

@@ -460,3 +460,25 @@ TEST_CASE("history: a standby that stops for good ends async_reach, and lists th
     CHECK(problems[0].kind == problem_kind::stopped);
     CHECK(problems[0].cause == errc::wrong_log);
 }
+
+TEST_CASE("history: both sides list the problems of a pair", "[standby][sim]")
+{
+    two_copies m;
+    int events = 0;
+    m.storage.on_health = [&events](health_event const&) { ++events; };
+    m.restart(0);
+    m.restart(1);
+    auto const later = [&](int changes) {
+        events = 0;
+        m.cluster.run_for(30s);
+        CHECK(events >= changes); // Before anybody asks for the list.
+        return kinds_of(m.at(0)->state()->problems()) + '/' + kinds_of(m.at(1)->state()->problems());
+    };
+    CHECK(later(0) == "/");
+    m.cluster.isolate("b");
+    CHECK(later(2) == "standby_away/primary_away");
+    m.cluster.heal();
+    CHECK(later(2) == "/");
+    m.at(1)->copy->async_promote([](error_code ec, primary_epoch) { CHECK(!ec); });
+    CHECK(later(1) == "primary_replaced/");
+}

@@ -152,8 +152,10 @@ private:
                 (p.kind == no_progress && r.status.self != group_.self) ||
                 (p.kind == member_unreachable && (other == nullptr || !other->reachable)) ||
                 (p.kind == member_differs && r.status.self == group_.self);
+            // The group and its backup still work, so scripts that wait for health must continue.
+            bool const is_note = p.kind == backup_shortened;
             if (!is_shown)
-                problems_.push_back(member_name(r.status.self) + ' ' +
+                (is_note ? notes_ : problems_).push_back(member_name(r.status.self) + ' ' +
                                     perdure::detail::problem_line(p));
         }
     }

@@ -8,7 +8,7 @@ groups:
       - alert: NoBackup
         expr: perdure_group_has_leader{job="orders"} unless perdure_backup_position
         for: 15m
-      # Covers every kind, such as keys_run_out. The problem's text and remedy name the next step.
+      # Covers every kind, such as keys_run_out, standby_away and backup_shortened. The problem's text and remedy name the next step.
       - alert: Problem
         expr: perdure_problems > 0
         for: 5m

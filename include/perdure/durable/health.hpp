@@ -36,6 +36,14 @@ enum class problem_kind : std::uint8_t {
     /// A database has worked on one batch, query or sync for ten times wal_options::stall_after.
     database_stalled,
     keys_run_out, ///< The table of idempotency keys is full, or will fill at the present rate.
+    /// A backup has dropped history for lack of space, and has less than backup_options::keep_for.
+    backup_shortened,
+    /// A primary lacks the standbys that it waits for, so no command completes.
+    standby_away,
+    /// A primary has heard of a newer epoch, or has lost its lease.
+    primary_replaced,
+    /// A standby does not follow a primary now, so its copy grows old.
+    primary_away,
 };
 
 /// The enumerator's name, which is also its label in metrics. Empty for any other value.
@@ -72,6 +80,14 @@ constexpr std::string_view to_string(problem_kind k) noexcept
         return "database_stalled";
     case problem_kind::keys_run_out:
         return "keys_run_out";
+    case problem_kind::backup_shortened:
+        return "backup_shortened";
+    case problem_kind::standby_away:
+        return "standby_away";
+    case problem_kind::primary_replaced:
+        return "primary_replaced";
+    case problem_kind::primary_away:
+        return "primary_away";
     }
     return {};
 }

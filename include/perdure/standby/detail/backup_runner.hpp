@@ -135,6 +135,13 @@ public:
 
     bool has_ended() const noexcept { return life_.is(phase::closed); }
     bool is_abandoned() const noexcept { return is_abandoned_; }
+    bool is_shortened(backup_status const& s) const
+    {
+        if (s.shortened == 0 || s.last == 0)
+            return false;
+        auto const now = (std::max)(options_.unix_time_ms(), s.first_unix_ms);
+        return std::cmp_less((now - s.first_unix_ms) / 1000, options_.keep_for.count());
+    }
 
     bool step()
     {

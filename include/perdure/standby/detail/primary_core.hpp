@@ -127,14 +127,10 @@ public:
         if (!has_lease)
             return errc::lease_expired;
         auto const limit = settings_.refuse_after;
-        if (limit.count() == 0 || settings_.wait_for == standbys::none || now - opened_at_ < limit)
-            return {};
-        std::size_t present = 0;
-        for (auto const& [id, at] : followed_at_)
-            present += now - at < limit;
-        auto const needed = settings_.wait_for == standbys::one ? 1 : settings_.members.size();
-        return present >= needed ? error_code() : error_code(errc::standby_away);
+        return limit.count() != 0 && lacks_standbys(now, limit) ? errc::standby_away : error_code();
     }
+    /// Whether commands must wait for a standby that is away.
+    bool is_waiting(time_point now) const { return is_open() && lacks_standbys(now, away_after()); }
 
     /// A record is on its way to the own disk.
     void on_proposed(std::span<std::byte const> record)
@@ -319,6 +315,17 @@ private:
     };
 
     std::chrono::nanoseconds away_after() const { return 10 * settings_.beat; }
+
+    /// Whether too few standbys have followed within this time.
+    bool lacks_standbys(time_point now, std::chrono::nanoseconds limit) const
+    {
+        if (settings_.wait_for == standbys::none || now - opened_at_ < limit)
+            return false;
+        std::size_t present = 0;
+        for (auto const& [id, at] : followed_at_)
+            present += now - at < limit;
+        return present < (settings_.wait_for == standbys::one ? 1 : settings_.members.size());
+    }
 
     standby* find(standby_session_id of)
     {

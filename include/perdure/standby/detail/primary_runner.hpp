@@ -10,6 +10,7 @@
 #include <perdure/detail/new_shared.hpp>
 #include <perdure/durable/detail/disk_log.hpp>
 #include <perdure/durable/detail/manifest.hpp>
+#include <perdure/durable/detail/problem_list.hpp>
 #include <perdure/replicated/link/detail/certificate_watch.hpp>
 #include <perdure/replicated/link/peer_link.hpp>
 #include <perdure/standby/detail/guards.hpp>
@@ -191,9 +192,7 @@ private:
         state_->add_problem_source(
             [weak = this->weak_from_this()](std::vector<health_problem>& out) {
                 auto const self = weak.lock();
-                if (self && self->link_)
-                    self->certificates_.report(out);
-                return self && self->link_;
+                return self && self->report(out);
             });
 
         primary_core::log_facts facts{
@@ -246,13 +245,37 @@ private:
         link_.reset();
     }
 
+    // -- health
+
+    /// Returns false once the primary is closed.
+    bool report(std::vector<health_problem>& out) const
+    {
+        if (core_.life().is(life_cycle::phase::closed))
+            return false;
+        if (link_)
+            certificates_.report(out);
+        if (auto const ec = core_.life().failure(); ec == errc::deposed)
+            out.push_back(make_problem(problem_kind::primary_replaced, "is no longer the primary",
+                                       "start it as a standby of the new one", ec));
+        else if (is_waiting_)
+            out.push_back(make_problem(problem_kind::standby_away,
+                                       "waits for a standby, so no command completes",
+                                       "bring the standby back, or lower wait_for"));
+        return true;
+    }
+
     // -- effects
 
     bool step()
     {
         if (core_.life().is(life_cycle::phase::opening))
             return false;
-        auto& todo = core_.step(world_.now(), has_lease());
+        auto const now = world_.now();
+        auto& todo = core_.step(now, has_lease());
+        bool const was_waiting = std::exchange(is_waiting_, core_.is_waiting(now));
+        if (state_ && !core_.life().is(life_cycle::phase::closed) &&
+            (was_waiting != is_waiting_ || !core_.is_open()))
+            state_->check_health();
         for (auto const& c : todo.commits)
             this->call_last([this, c] { log_->settle(c.ec, c.first, c.count); });
         if (!core_.is_open()) {
@@ -390,6 +413,7 @@ private:
     primary_options options_;
     primary_core core_;
     opening opening_;
+    bool is_waiting_ = false; ///< For a standby, as of the last step.
     bool noted_tombstones_ = false;  ///< As the manifest has it.
     disk_log<World>* log_ = nullptr; ///< Null unless this object is its copier.
     std::optional<basic_peer_link<World>> link_;

@@ -152,6 +152,11 @@ public:
     bool is_promoted() const noexcept { return role_ == role::primary; }
     /// Whether it was opened, and has not begun to close.
     bool is_active() const noexcept { return !life_.is(phase::initial) && !stopped_by_; }
+    /// Whether it should follow a primary, and does not.
+    bool lacks_primary(time_point now) const
+    {
+        return life_.is(phase::open) && role_ == role::standby && !follower_.is_following(now);
+    }
     /// The error for callers that still wait when it closes.
     error_code const& stopped_by() const noexcept { return stopped_by_; }
     /// Whether the state is open, and has applied the primary's record at this position.

@@ -319,9 +319,13 @@ public:
     /// Without `caught_up` and `last`.
     standby_report const& report() const noexcept { return report_; }
 
+    bool is_following(time_point now) const
+    {
+        return streams() && session_.silence(now) < settings_.silence_max;
+    }
     standby_status status(time_point now) const
     {
-        return {.following = streams() && session_.silence(now) < settings_.silence_max,
+        return {.following = is_following(now),
                 .epoch = epochs_.newest(),
                 .last = last(),
                 .last_epoch = epochs_.of(last()),

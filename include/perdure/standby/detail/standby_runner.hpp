@@ -193,6 +193,8 @@ private:
             *certificates_ = {};
         else if (certificates_->update(options_.network, options_.storage, at))
             state_->check_health();
+        if (bool const lacks = core_.lacks_primary(at); std::exchange(*lacks_primary_, lacks) != lacks)
+            state_->check_health();
         report_stop();
         complete_reached();
         tell_watchers();
@@ -276,8 +278,11 @@ private:
         auto const old =
             std::exchange(state_, make_durable_engine(world_, storage, types_, nullptr));
         state_->follow(true);
-        state_->add_problem_source([watch = certificates_](std::vector<health_problem>& out) {
+        state_->add_problem_source([watch = certificates_, lacks_primary = lacks_primary_](std::vector<health_problem>& out) {
             watch->report(out);
+            if (*lacks_primary)
+                out.push_back(make_problem(problem_kind::primary_away, "does not follow a primary",
+                                           "check the primary and the network, or promote a standby"));
             return true;
         });
         is_state_used_ = false;
@@ -643,6 +648,7 @@ private:
     std::optional<basic_peer_link<World>> link_;
     /// Each copy reports its problems. It is cleared when the link ends.
     std::shared_ptr<certificate_watch> certificates_ = std::make_shared<certificate_watch>();
+    std::shared_ptr<bool> lacks_primary_ = std::make_shared<bool>(false);
 
     waiting<standby_report> opening_;
     waiting<primary_epoch> promoting_;

@@ -42,6 +42,10 @@ void watch_backup(state_engine& state, std::weak_ptr<Runner> const& weak,
                 s.cause ? "has a backup that fails" : "has a backup that lags far behind",
 backup_remedy(s.cause),
                 s.cause));
+        if (backup->is_shortened(s))
+            out.push_back(make_problem(problem_kind::backup_shortened,
+                                       "has a backup that has dropped history before its time",
+                                       "raise backup_options::keep_bytes, add space, or lower keep_for"));
         return true;
     });
 }
