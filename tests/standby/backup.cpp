@@ -522,6 +522,8 @@ TEST_CASE("backup: only a higher history takes a storage over", "[standby][sim]"
     stepped old, next;
     next.bucket = old.bucket;
     next.how.keep_for = 5s;
+    old.bucket->quotes_tags = GENERATE(false, true);
+    old.bucket->ignores_conditions = GENERATE(false, true);
     REQUIRE_FALSE(old.open());
     REQUIRE_FALSE(old.back_up_to_bucket());
     old.execute(5, 1);
@@ -538,6 +540,7 @@ TEST_CASE("backup: only a higher history takes a storage over", "[standby][sim]"
     CHECK(next.back_up_to_bucket() == errc::wrong_log);
     old.work(1);
     CHECK_FALSE(old.reach());
+    CHECK(old.problems() == (old.bucket->ignores_conditions ? "backup_unfenced" : ""));
 
     REQUIRE_FALSE(next.open());
     REQUIRE_FALSE(next.back_up_to_bucket());
@@ -952,4 +955,22 @@ TEST_CASE("backup: a restore can let its directory continue the backup", "[stand
         next.disk().put("twin/backup-history", text);
         CHECK(next.back_up_to_bucket() == errc::malformed);
     }
+}
+
+TEST_CASE("backup: the catalogue stays level while deletions are refused", "[standby][sim]")
+{
+    stepped s;
+    s.how.every = 1s;
+    REQUIRE_FALSE(s.open());
+    REQUIRE_FALSE(s.back_up_to_bucket());
+    s.bucket->refuses_removals = true;
+    s.work(450);
+    error_code ec;
+    auto const catalogue = decode_object_catalogue(s.bucket->objects.at("catalogue").bytes, ec);
+    CHECK(catalogue.entries.size() < 100);
+    CHECK(catalogue.pending.size() < 300);
+    s.bucket->refuses_removals = false;
+    s.work(80);
+    auto backend = s.in_bucket();
+    CHECK(s.bucket->objects.size() == list_unlocked(backend, ec).size() + 1);
 }

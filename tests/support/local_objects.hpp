@@ -36,6 +36,8 @@ struct object_store {
     bool refuses_removals = false;
     std::function<void(std::string const& key)> before_read{}; // Of a range.
     std::vector<std::string> removed{};                        // The key of each removal.
+    bool ignores_conditions = false;
+    bool quotes_tags = false; // As Ceph: only in its answers.
 
     // A client repeats a request that gets no answer, and the first one may still arrive.
     void repeat_removals()
@@ -58,7 +60,7 @@ public:
                 ec = make_error_code(boost::system::errc::no_such_file_or_directory);
                 return;
             }
-            tag = std::to_string(at->second.version);
+            tag = tag_of(at->second.version);
             bytes = at->second.bytes;
         });
         return ec ? std::vector<std::byte>() : bytes;
@@ -80,7 +82,7 @@ public:
     {
         put_outcome result;
         run(ec, [&] {
-            if (!store_->objects.contains(key))
+            if (store_->ignores_conditions || !store_->objects.contains(key))
                 result = put(key, bytes);
         });
         return ec ? put_outcome() : result;
@@ -91,7 +93,8 @@ public:
         put_outcome result;
         run(ec, [&] {
             auto const at = store_->objects.find(key);
-            if (at != store_->objects.end() && std::to_string(at->second.version) == tag)
+            if (store_->ignores_conditions ||
+                (at != store_->objects.end() && std::to_string(at->second.version) == tag))
                 result = put(key, bytes);
         });
         return ec ? put_outcome() : result;
@@ -105,10 +108,15 @@ public:
     }
 
 private:
+    std::string tag_of(std::uint64_t version) const
+    {
+        std::string const quote = store_->quotes_tags ? "\"" : "";
+        return quote + std::to_string(version) + quote;
+    }
     put_outcome put(std::string const& key, std::span<std::byte const> bytes)
     {
         store_->objects[key] = {{bytes.begin(), bytes.end()}, ++store_->version};
-        return {true, std::to_string(store_->version)};
+        return {true, tag_of(store_->version)};
     }
     template <class Call>
     void run(error_code& ec, Call call)

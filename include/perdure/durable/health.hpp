@@ -44,6 +44,8 @@ enum class problem_kind : std::uint8_t {
     primary_replaced,
     /// A standby does not follow a primary now, so its copy grows old.
     primary_away,
+    /// A backup's object store ignores conditional writes, so a replaced writer may erase history.
+    backup_unfenced,
 };
 
 /// The enumerator's name, which is also its label in metrics. Empty for any other value.
@@ -88,6 +90,8 @@ constexpr std::string_view to_string(problem_kind k) noexcept
         return "primary_replaced";
     case problem_kind::primary_away:
         return "primary_away";
+    case problem_kind::backup_unfenced:
+        return "backup_unfenced";
     }
     return {};
 }

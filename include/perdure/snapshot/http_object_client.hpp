@@ -274,7 +274,7 @@ protected:
             bool const again = !unready.empty() || lost ||
                                (!ec && protocol_.is_try_again(asked.method, result.message, status));
             if (!ec)
-                ec = detail::error_of_status(status);
+                ec = detail::error_of_answer(status, result.message);
             auto const pause =
                 kept && lost && !silent ? clock::duration::zero() : pause_after(result.message, attempt);
             if (!again || attempt == attempts_max || pause >= patience_.end - clock::now()) {

@@ -8,13 +8,16 @@
 // Qt's macros are hidden until the end of this file.
 
 #include <perdure/error.hpp>
+#include <perdure/world/detail/explained.hpp>
 #include <perdure/world/detail/http_connection.hpp>
 
 #include <boost/beast/http/status.hpp>
 #include <boost/config.hpp>
 
 #include <algorithm>
+#include <atomic>
 #include <string>
+#include <string_view>
 
 // Maps HTTP status codes to errors.
 
@@ -80,6 +83,28 @@ inline std::string text_of(http_answer const& answer)
     std::replace_if(
         text.begin(), text.end(), [](char c) { return c >= 0 && c < ' '; }, ' ');
     return text;
+}
+
+// The error for `status`, with the server's own status, and with S3's code and message.
+inline error_code error_of_answer(unsigned status, http_answer const& answer)
+{
+    std::string_view const body = body_of(answer);
+    auto const element = [body](std::string_view tag) {
+        auto const at = body.find(tag);
+        auto const rest = at == body.npos ? std::string_view() : body.substr(at + tag.size(), 200);
+        std::string text(rest.substr(0, rest.find('<')));
+        std::replace_if(text.begin(), text.end(), [](unsigned char c) { return c < ' '; }, ' ');
+        return text.empty() ? text : ", " + text;
+    };
+    auto const brief = "the server answered " + std::to_string(answer.result_int()) + element("<Code>");
+    // Messages may name keys or times, and explained() has room for only so many texts.
+    static std::atomic<std::size_t> seen[128];
+    auto const whole = brief + element("<Message>");
+    auto const hash = std::hash<std::string>()(whole) | 1;
+    for (auto& slot : seen)
+        if (std::size_t held = 0; slot.compare_exchange_strong(held, hash) || held == hash)
+            return explained(error_of_status(status), whole);
+    return explained(error_of_status(status), brief);
 }
 
 } // namespace perdure::detail

@@ -7,6 +7,7 @@
 #include <perdure/snapshot/detail/leaving_owners.hpp>
 #include <perdure/snapshot/object_catalogue.hpp>
 #include <perdure/snapshot/object_client.hpp>
+#include <perdure/world/detail/explained.hpp>
 #include <perdure/world/detail/system.hpp>
 
 #include <boost/system/errc.hpp>
@@ -98,6 +99,7 @@ public:
     std::uint64_t reserved_id = 0;        // Pending, and given to no upload yet. 0: none.
     std::vector<std::uint64_t> uploading; // The ids of the uploads that may still commit.
     std::uint64_t dead_owner = 0;         // An opening may replace this one.
+    bool ignores_conditions = false;      // The opening has found this out about the store.
 
     // The owner's number in every attempt to open.
     std::uint64_t own_id(error_code& ec)
@@ -148,12 +150,23 @@ public:
         }
     }
 
+    // Ceph returns tags in quotes, but matches them only without.
+    put_outcome replace(std::string const& key, std::string if_tag,
+                        std::span<std::byte const> bytes, error_code& ec)
+    {
+        if (wants_bare_tags_)
+            std::erase(if_tag, '"');
+        return client().put_if(key, if_tag, bytes, ec);
+    }
+
     // Changes the catalogue. If the response is lost, checks whether the change was made.
     template <class Change>
     void update(Change change, error_code& ec)
     {
         error_code failed;
         for (int attempt = 0; attempt != 5; ++attempt) {
+            if (check_owner(ec); ec)
+                return;
             if (owner == 0) { // Another owner has taken over.
                 ec = errc::locked;
                 return;
@@ -170,7 +183,8 @@ public:
             ++next.revision;
             auto const bytes = encode_object_catalogue(next);
             outcome_unknown_ = true;
-            auto const put = client().put_if(catalogue_key(), tag, bytes, ec);
+            auto const used = tag;
+            auto const put = replace(catalogue_key(), used, bytes, ec);
             if (!ec && put.stored) {
                 catalogue = std::move(next);
                 tag = put.tag;
@@ -185,6 +199,8 @@ public:
             }
             if (catalogue == next)
                 return; // It was stored.
+            if (before != owner && !failed && tag == used) // The store refuses its own tag.
+                wants_bare_tags_ = !wants_bare_tags_;
             bool const was_released = before != owner && catalogue.owner == 0;
             if (catalogue.owner != owner && catalogue.owner != before && !was_released) {
                 owner = 0;
@@ -196,6 +212,9 @@ public:
         ec = failed        ? failed
              : tag.empty() ? make_error_code(boost::system::errc::not_supported)
                            : make_error_code(boost::system::errc::resource_unavailable_try_again);
+        if (!failed)
+            ec = explained(ec, tag.empty() ? "the object store returns no ETag"
+                                           : "the object store refuses the catalogue's ETag in If-Match");
     }
 
     // Reads the catalogue again after a change with an unknown outcome.
@@ -266,6 +285,10 @@ public:
                 leftovers_.push_back(u);
         if (!leftovers_.empty())
             remove_leftovers(ec);
+        if (ec)
+            unlist_leftovers();
+        else if (!unlisted_.empty())
+            remove_unlisted(ec);
     }
 
     /// Takes ownership of the catalogue, and deletes the parts of uncommitted uploads and removed
@@ -304,9 +327,12 @@ public:
         reserved_id = 0;
         abandoned_.clear();
         uploading.clear(); // They are pending, so their parts go.
+        checks_owner_ = false;
+        std::string stale_tag;
         update(
             [&](object_catalogue& c, error_code&) {
                 leftovers_ = c.pending;
+                stale_tag = tag;
                 // The catalogue may be new or an old copy, so its next ids may have been used. A
                 // random distance avoids their parts, and removals that are still on their way.
                 c.next_id += distance;
@@ -316,6 +342,7 @@ public:
             owner = 0;
             return;
         }
+        test_conditions(stale_tag);
         error_code later; // The next removal repeats and reports it.
         remove_leftovers(later);
     }
@@ -347,6 +374,26 @@ private:
             ec = error_code(failed, boost::system::system_category());
     }
 
+    // Sends two writes that the store must refuse. They repeat the catalogue, so they change nothing.
+    void test_conditions(std::string const& stale_tag)
+    {
+        auto const bytes = encode_object_catalogue(catalogue);
+        error_code ec;
+        ignores_conditions = replace(catalogue_key(), stale_tag, bytes, ec).stored ||
+                             (!ec && client().put_new(catalogue_key(), bytes, ec).stored);
+        checks_owner_ = ignores_conditions || ec;
+    }
+
+    // Stands in for conditions that were not proved. Another owner may still come before the write.
+    void check_owner(error_code& ec)
+    {
+        ec = {};
+        if (checks_owner_ && owner != 0)
+            read_own(ec);
+        if (ec == boost::system::errc::resource_unavailable_try_again) // An older one of this owner.
+            ec = {};
+    }
+
     // Stops at the first failure, because the whole store may be away. That upload is tried last then.
     void remove_leftovers(error_code& ec)
     {
@@ -364,6 +411,24 @@ private:
         error_code ignored; // The next change forgets them too.
         if (!batches)
             update([](object_catalogue&, error_code&) {}, ignored);
+    }
+
+    // Each change sends the whole catalogue, so it must not grow while the store refuses deletions.
+    void unlist_leftovers()
+    {
+        constexpr std::size_t listed_max = 256, unlisted_max = std::size_t{1} << 20;
+        for (; batches && leftovers_.size() > listed_max; leftovers_.pop_back()) {
+            removed_.push_back(leftovers_.back().id);
+            if (unlisted_.size() != unlisted_max)
+                unlisted_.push_back(leftovers_.back());
+        }
+    }
+    // Only some, because new objects wait meanwhile.
+    void remove_unlisted(error_code& ec)
+    {
+        for (; !unlisted_.empty() && leftovers_.size() < 64; unlisted_.pop_back())
+            leftovers_.push_back(unlisted_.back());
+        remove_leftovers(ec);
     }
 
     // Of an uncommitted upload. The first missing part counts, because it may have pieces.
@@ -397,21 +462,23 @@ private:
     // Returns whether the lock is released. The conditional write fails after a takeover.
     bool release(error_code& ec)
     {
-        ec = {};
-        if (owner == 0)
-            return true;
+        check_owner(ec);
+        if (ec || owner == 0)
+            return owner == 0;
         auto free = catalogue;
         forget_removed(free);
         free.owner = 0;
         ++free.revision;
-        return client().put_if(catalogue_key(), tag, encode_object_catalogue(free), ec).stored;
+        return replace(catalogue_key(), tag, encode_object_catalogue(free), ec).stored;
     }
 
     Client client_;
     std::atomic<std::uint64_t> owner_id_{0};
+    bool wants_bare_tags_ = false, checks_owner_ = false;
     bool outcome_unknown_ = false; // The stored catalogue may differ from the last one read.
     std::vector<object_catalogue::upload> leftovers_; // Pending, and their parts must go.
-    std::vector<std::uint64_t> removed_;              // Pending ids whose parts are gone.
+    std::vector<object_catalogue::upload> unlisted_;  // The same, but no longer in the catalogue.
+    std::vector<std::uint64_t> removed_;              // Ids that leave pending with the next change.
     std::vector<std::uint64_t> abandoned_;            // Pending ids of failed uploads.
     std::future<void> background_;
 };

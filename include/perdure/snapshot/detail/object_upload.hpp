@@ -182,7 +182,7 @@ private:
     {
         std::string tag;
         storage_->client().get(key, tag, ec);
-        if (!ec && !storage_->client().put_if(key, tag, buffer_, ec).stored && !ec)
+        if (!ec && !storage_->replace(key, tag, buffer_, ec).stored && !ec)
             ec = key_is_taken();
     }
 

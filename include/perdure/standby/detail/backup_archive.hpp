@@ -187,6 +187,7 @@ public:
         r.lacks_snapshot = !ec && (r.restorable.last < last || wants_copy(now, last)) && !upload_ &&
                            now.snapshot.id == judged_;
         r.distrusts = std::exchange(distrusts_, false);
+        r.is_unfenced = storage_->is_unfenced();
         r.bytes = bytes_;
         r.shortened = contents_.shortened();
         return r;

@@ -135,6 +135,7 @@ public:
 
     bool has_ended() const noexcept { return life_.is(phase::closed); }
     bool is_abandoned() const noexcept { return is_abandoned_; }
+    bool is_unfenced() const noexcept { return term_ && term_->is_unfenced; }
     bool is_shortened(backup_status const& s) const
     {
         if (s.shortened == 0 || s.last == 0)
@@ -182,7 +183,7 @@ private:
         std::shared_ptr<backup_archive> archive; ///< Only jobs use it.
         std::shared_ptr<manifest const> state;   ///< A copy for jobs, which run on another thread.
         std::shared_ptr<committed_reader> reader;
-        bool wants_read = false, lacks_snapshot = false;
+        bool wants_read = false, lacks_snapshot = false, is_unfenced = false;
     };
 
     /// Null before the state has opened, and once it has stopped.
@@ -412,6 +413,7 @@ private:
                     return term_failed(errc::locked);
                 auto& core = term_->core;
                 core.on_round(ec, r);
+                term_->is_unfenced = r.is_unfenced;
                 unknown_since_.reset();
                 bool const has_newer = offered != state_->newest_snapshot().id;
                 term_->lacks_snapshot = r.lacks_snapshot && !has_newer;

@@ -61,6 +61,8 @@ public:
 
     /// Whether open() has taken it.
     virtual bool is_open() const = 0;
+    /// Whether open() has found that the storage would not stop a replaced writer.
+    virtual bool is_unfenced() = 0;
     virtual lock_holders holders(error_code&) = 0;
     /// Lets open() take it from this holder.
     virtual void may_replace(std::uint64_t holder) = 0;
@@ -146,7 +148,11 @@ public:
     {
         if constexpr (has_catalogue) {
             storage_of(backend_).remove(names, ec);
-            return ec ? 0 : names.size();
+            // The storage repeats failed deletions at its next removal, so one name stays for that.
+            std::size_t gone = ec ? 0 : names.size();
+            while (gone + 1 < names.size() && !storage_of(backend_).catalogue.find(names[gone]))
+                ++gone;
+            return gone;
         } else {
             std::size_t gone = 0;
             for (; gone != names.size(); ++gone)
@@ -156,6 +162,13 @@ public:
         }
     }
     bool is_open() const override { return is_open_; }
+    bool is_unfenced() override
+    {
+        if constexpr (has_catalogue)
+            return storage_of(backend_).ignores_conditions;
+        else
+            return false;
+    }
     lock_holders holders([[maybe_unused]] error_code& ec) override
     {
         if constexpr (has_catalogue)

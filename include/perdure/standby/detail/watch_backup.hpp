@@ -46,6 +46,10 @@ backup_remedy(s.cause),
             out.push_back(make_problem(problem_kind::backup_shortened,
                                        "has a backup that has dropped history before its time",
                                        "raise backup_options::keep_bytes, add space, or lower keep_for"));
+        if (backup->is_unfenced())
+            out.push_back(make_problem(problem_kind::backup_unfenced,
+                                       "has a backup in a store that ignores If-Match or If-None-Match",
+                                       "use another store, or stop each writer before the next one starts"));
         return true;
     });
 }
