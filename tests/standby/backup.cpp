@@ -858,7 +858,8 @@ TEST_CASE("backup: a new key brings a new copy of a database, and failures slow 
     CHECK(names(s.stored, ".snap").size() == 2);
 }
 
-TEST_CASE("backup: only the same directory takes its lock back, even after an outage", "[standby][sim]")
+TEST_CASE("backup: only the same directory takes its lock back, even after an outage",
+          "[standby][sim]")
 {
     stepped s;
     s.takes_over = false;
@@ -911,7 +912,8 @@ TEST_CASE("backup: an opening recovers from a fault at any call", "[standby][sim
     }
 }
 
-TEST_CASE("backup: the destructor sends no request, and the storage opens at once", "[standby][sim]")
+TEST_CASE("backup: the destructor sends no request, and the storage opens at once",
+          "[standby][sim]")
 {
     stepped s;
     s.takes_over = false;
@@ -973,4 +975,58 @@ TEST_CASE("backup: the catalogue stays level while deletions are refused", "[sta
     s.work(80);
     auto backend = s.in_bucket();
     CHECK(s.bucket->objects.size() == list_unlocked(backend, ec).size() + 1);
+}
+
+TEST_CASE("backup: a quiet state sends snapshots by time, and an idle one none", "[standby][sim]")
+{
+    stepped s;
+    s.how.every = 1s;
+    s.how.keep_for = 2min;
+    REQUIRE_FALSE(s.open());
+    REQUIRE_FALSE(s.back_up());
+    for (int i = 0; i != 20; ++i) {
+        s.work(1);
+        s.run_for(20s);
+        CHECK(s.now_ms() - s.copy->status().first_unix_ms < 200'000);
+    }
+    s.run_for(2min);
+    auto const files = s.disk().paths();
+    s.run_for(3min);
+    CHECK(s.disk().paths() == files);
+    CHECK(restore(s.stored).values.size() == 20);
+}
+
+TEST_CASE("backup: cheap snapshots stay for every three hours, and go before history", "[standby]")
+{
+    constexpr std::uint64_t hour = 3'600'000;
+    bool const is_cheap = GENERATE(false, true);
+    detail::backup_contents c;
+    for (position at = 1; at <= 72; ++at) {
+        c.part_stored({at, at}, 1000);
+        c.snapshot_stored(
+            {std::to_string(at), is_cheap ? 100U : 10'000U, at + 1, at + 1, at * hour});
+        c.space_snapshots(72h);
+    }
+    CHECK(c.snapshots().size() == (is_cheap ? 26U : 5U));
+    c.limit(72'000);
+    CHECK(c.snapshots().size() == 5);
+    CHECK(c.shortened() == 0);
+    CHECK(c.ranges().at(0).first == 1);
+}
+
+TEST_CASE("backup: each history expires by its own end, but not by a clock's jump",
+          "[standby][sim]")
+{
+    stepped s;
+    s.how.every = 1s;
+    s.how.keep_for = 25s;
+    REQUIRE_FALSE(s.open());
+    for (s.how.history = 1; s.how.history != 7; ++s.how.history) {
+        s.copy.reset();
+        s.clock_ms += s.how.history == 6 ? 1'000'000U : 0U;
+        REQUIRE_FALSE(s.back_up_to_bucket());
+        s.work(10);
+    }
+    CHECK(s.from_bucket({.history = 3}) == 0);
+    CHECK(s.from_bucket({.history = 4}) != 0);
 }

@@ -35,12 +35,13 @@ struct backup_options {
                                               std::chrono::system_clock::now().time_since_epoch())
                                               .count());
     };
-    /// The retention time: every moment of this time can be restored. With 0, the backup keeps two
-    /// snapshots and the records after the older one.
+    /// The retention time: every moment of this time can be restored. A state that has changed
+    /// takes a snapshot once the stored one is half as old, and at least a minute. With 0, the backup
+    /// asks for none, and keeps two snapshots and the records after the older one.
     std::chrono::seconds keep_for = std::chrono::hours(72);
     /** The most bytes in the storage, beside five snapshots. At this limit, or if the storage is full,
-     *  the oldest history is dropped before its time, and backup_status::shortened counts that. The
-     *  newest snapshot and the records after it always stay.
+     *  further snapshots are dropped, and then the oldest history, which backup_status::shortened
+     *  counts. The newest snapshot and the records after it always stay.
      */
     std::uint64_t keep_bytes = std::uint64_t{16} << 30;
     /** The number of the history (timeline) that this backup writes, from 1.

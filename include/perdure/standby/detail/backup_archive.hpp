@@ -54,8 +54,8 @@ public:
         state_directory directory{""};
         std::shared_ptr<log_encryption const> keys{}; ///< The log's keys. Null if it has none.
         bool encrypts = false;
-        bool is_member = false;   ///< Its manifest has the group's id in place of the log's.
-        bool is_database = false; ///< It makes copies only on request.
+        bool is_member = false;    ///< Its manifest has the group's id in place of the log's.
+        bool is_database = false;  ///< It makes copies only on request.
         bool is_read_only = false; ///< Another process may write in its directory.
         std::string host{};
     };
@@ -69,6 +69,7 @@ public:
         std::uint64_t random = 0;
         time_point steady{};                ///< The same instant as `unix_ms`.
         std::optional<std::uint32_t> key{}; ///< For new snapshots.
+        position committed = 0;             ///< The last record that a new snapshot would have.
     };
 
     backup_archive(std::shared_ptr<backup_storage> storage, source from, backup_options const& o)
@@ -114,7 +115,7 @@ public:
             return {};
         }
         auto end = read_end(state.log, ours == 0 || ours != theirs, ec);
-        seen_at_ = now.steady;
+        opened_at_ = seen_at_ = now.steady;
         seen_ms_ = time_of_end(end, now.unix_ms);
         return end;
     }
@@ -129,17 +130,9 @@ public:
         owner_.claim(files, source_.directory, *storage_, now.random | 1, ec);
         manifest_.owner = owner_.name();
         manifest_.encrypted = source_.encrypts;
-        if (!older_.empty() && manifest_.began_ms == 0)
-            manifest_.began_ms = now.unix_ms;
-        for (auto& [history, objects] : std::exchange(older_, {})) {
-            if (history == 1)
-                fence_released_writers(objects, ec);
-            storage_->select(history);
-            error_code unread; // Then that history can only go as a whole.
-            auto const m = backup_reading::sound_manifest(*storage_, objects, unread);
-            contents_.add_older_history(history, objects, m.value_or(backup_manifest()).snapshots);
-        }
-        storage_->select(history_);
+        if (older_.contains(1))
+            fence_released_writers(older_.at(1), ec);
+        adopt_older_histories(now.unix_ms);
         return true;
     }
 
@@ -184,8 +177,10 @@ public:
                 r.trouble = fault;
         PERDURE_COSTLY_ASSERT(contents_.check_invariants() == 0);
         r.restorable = restorable();
-        r.lacks_snapshot = !ec && (r.restorable.last < last || wants_copy(now, last)) && !upload_ &&
-                           now.snapshot.id == judged_;
+        r.lacks_snapshot =
+            !ec &&
+            (r.restorable.last < last || wants_copy(now, last) || is_snapshot_due(now, last)) &&
+            !upload_ && now.snapshot.id == judged_;
         r.distrusts = std::exchange(distrusts_, false);
         r.is_unfenced = storage_->is_unfenced();
         r.bytes = bytes_;
@@ -269,7 +264,8 @@ private:
         if (newest_ > history_)
             ec = explained(errc::wrong_log, "the storage has history " + std::to_string(newest_) +
                                                 ", but this state writes history " +
-                                                std::to_string(history_) + "; see backup_options::history");
+                                                std::to_string(history_) +
+                                                "; see backup_options::history");
         else if (newest_ < history_)
             check_ancestor(newest_, state, ec);
         storage_->select(history_);
@@ -290,6 +286,38 @@ private:
                                     : m->state.log != state.log))
             ec = explained(errc::wrong_log, "a new history must continue the state that the "
                                             "storage has; give another state its own prefix");
+    }
+
+    /// Each of them ends where the next one begins.
+    void adopt_older_histories(std::uint64_t now_ms)
+    {
+        std::vector<backup_manifest> all;
+        for (auto const& [history, objects] : older_) {
+            storage_->select(history);
+            error_code unread; // Then that history can only go as a whole.
+            all.push_back(backup_reading::sound_manifest(*storage_, objects, unread)
+                              .value_or(backup_manifest()));
+        }
+        if (!all.empty() && manifest_.began_ms == 0) {
+            manifest_.began_ms = now_ms;
+            // Older histories age by this clock from now on, so it must know their pauses.
+            std::vector<std::string> redundant;
+            auto const parts = backup_format::parts_in(older_.rbegin()->second, redundant);
+            manifest_.clock = all.back().clock;
+            manifest_.clock.observe(parts.empty()
+                                        ? all.back().began_ms
+                                        : backup_reading::first_time(*storage_, *parts.rbegin()),
+                                    now_ms);
+        }
+        all.push_back(manifest_);
+        auto own = all.begin();
+        for (auto const& [history, objects] : std::exchange(older_, {})) {
+            auto const next =
+                std::find_if(own + 1, all.end() - 1, [](auto const& m) { return m.began_ms != 0; });
+            contents_.add_older_history(history, objects, own->snapshots, next->began_ms);
+            ++own;
+        }
+        storage_->select(history_);
     }
 
     /// They know nothing of histories, but refuse a storage whose owner has another name.
@@ -484,7 +512,7 @@ private:
     bool retire(std::uint64_t now_ms, bool lacks_space)
     {
         auto& removals = contents_.removals();
-        contents_.expire(now_ms, keep_for_, manifest_.began_ms);
+        contents_.expire(now_ms, keep_for_);
         contents_.limit(keep_bytes_);
         // The objects that were given up may free enough.
         if (lacks_space && removals.empty())
@@ -562,6 +590,21 @@ private:
                contents_.bytes_from(newest.at) >= (std::min)(s.size, keep_bytes_ / 4);
     }
 
+    /// A quiet state takes no snapshots by itself, so it would need its oldest objects for ever.
+    bool is_snapshot_due(moment const& now, position last) const
+    {
+        // A snapshot at the start would make one that the program asks for fail as overloaded.
+        constexpr std::chrono::seconds start(10), period_min(60);
+        if (keep_for_.count() == 0 || source_.is_read_only || now.steady - opened_at_ < start)
+            return false;
+        auto const& all = contents_.snapshots();
+        auto const since = all.empty() ? contents_.first_record_ms() : all.back().unix_ms;
+        return (std::min)(last, now.committed) >= (all.empty() ? 1 : all.back().at) &&
+               now.unix_ms >= since &&
+               std::cmp_greater_equal((now.unix_ms - since) / 1000,
+                                      (std::max)(keep_for_ / 2, period_min).count());
+    }
+
     /// Without new copies of a database, no record could expire, and restores would take ever longer.
     bool wants_copy(moment const& now, position last) const
     {
@@ -598,6 +641,7 @@ private:
             refuse(ec);
             upload_.reset();
         } else if (upload_->is_done()) {
+            contents_.space_snapshots(keep_for_);
             upload_.reset();
         }
         return true;
@@ -632,12 +676,13 @@ private:
     std::uint32_t newest_ = 0;  ///< The storage's history at the opening.
     std::uint32_t granted_ = 0; ///< See backup_notes::granted_history.
     lock_holders holders_;
-    bool is_noted_ = false; ///< The directory has the own holder.
-    object_list listed_; ///< During the opening.
+    bool is_noted_ = false;                      ///< The directory has the own holder.
+    object_list listed_;                         ///< During the opening.
     std::map<std::uint32_t, object_list> older_; ///< Other histories, during the opening.
     backup_owner owner_;
     backup_contents contents_;
     std::uint64_t salt_ = 0, bytes_ = 0;
+    time_point opened_at_{};
     time_point seen_at_{};      ///< Of the last job.
     std::uint64_t seen_ms_ = 0; ///< Its wall clock. At first, that of the storage's end.
 

@@ -41,7 +41,8 @@ namespace perdure::detail {
 class backup_contents {
 public:
     using parts_type = std::map<position, backup_format::log_part>;
-    static constexpr std::size_t snapshots_max = 5;
+    /// So many snapshots stay whatever they cost, and do not count for the limit.
+    static constexpr std::size_t free_snapshots = 5;
 
     struct snapshot {
         std::string name{};
@@ -78,8 +79,9 @@ public:
 
     /// Call it for each older history, the oldest first.
     /// @param positions  of its snapshots. It is given up in steps, each of which ends at one
+    /// @param ended_ms   when the next history took its place
     void add_older_history(std::uint32_t history, std::vector<stored_object> const& objects,
-                           std::map<std::string, position> const& positions)
+                           std::map<std::string, position> const& positions, std::uint64_t ended_ms)
     {
         constexpr auto end = ~position{0};
         std::map<position, older_history> steps{{end, {}}};
@@ -98,6 +100,7 @@ public:
                 auto& step = steps.upper_bound((std::min)(at, end - 1))->second;
                 step.names.push_back(backup_names::in_history(history, o.name));
                 step.bytes += records ? o.size : 0;
+                step.ended_ms = ended_ms;
             }
         for (auto& [at, step] : steps)
             if (!step.names.empty())
@@ -109,6 +112,7 @@ public:
     std::map<std::string, std::uint64_t> const& packs() const noexcept { return packs_; }
     backup_removals& removals() noexcept { return removals_; }
     std::uint64_t shortened() const noexcept { return shortened_; }
+    std::uint64_t first_record_ms() const noexcept { return first_record_ms_; }
 
     /// Whether the storage has a snapshot of this name, or an object that must not be used.
     bool is_taken(std::string const& name) const
@@ -183,17 +187,31 @@ public:
     // -- retention
 
     /// Gives up what no moment of the last `keep_for` needs. Two snapshots stay, in case of damage.
-    /// @param began_ms  when the older histories ended
-    void expire(std::uint64_t now_ms, std::chrono::seconds keep_for, std::uint64_t began_ms)
+    void expire(std::uint64_t now_ms, std::chrono::seconds keep_for)
     {
         auto const is_old = [&](std::uint64_t ms) {
             return ms <= now_ms && std::cmp_greater_equal((now_ms - ms) / 1000, keep_for.count());
         };
-        while (is_old(began_ms) && give_up_older_history()) {
+        while (!older_.empty() && is_old(older_.front().ended_ms) && give_up_older_history()) {
         }
         for (auto s = next_beginning(); s + 1 < snapshots_.size() && is_old(snapshots_[s].unix_ms);
              s = next_beginning())
             begin_with(s);
+    }
+
+    /// Keeps a snapshot for each 24th of `keep_for`, if it costs under a tenth of the records since
+    /// the last one. History then expires in small steps, and a restore reads few records.
+    void space_snapshots(std::chrono::seconds keep_for)
+    {
+        auto const earns_place = [&](std::size_t i) {
+            auto const &before = snapshots_[i - 1], &s = snapshots_[i];
+            return s.unix_ms >= before.unix_ms &&
+                   std::cmp_greater_equal((s.unix_ms - before.unix_ms) / 1000,
+                                          keep_for.count() / 24) &&
+                   10 * own_bytes(i) < bytes_from(before.at) - bytes_from(s.at);
+        };
+        while (give_up_spare_snapshot(earns_place)) {
+        }
     }
 
     /// Shortens the history until it fits: see backup_options::keep_bytes.
@@ -203,9 +221,12 @@ public:
         }
     }
 
-    /// Gives up the oldest history before its time. False if only the newest state is left.
+    /// Gives up a spare snapshot, or else the oldest history before its time. False if only the
+    /// newest state is left.
     bool shorten()
     {
+        if (give_up_spare_snapshot([](std::size_t) { return false; }))
+            return true;
         if (!give_up_older_history()) {
             auto const s = next_beginning();
             if (s == snapshots_.size())
@@ -318,8 +339,6 @@ public:
         snapshot_found(std::move(s));
         for (auto const& name : std::exchange(unusable_, {}))
             give_up(name);
-        while (snapshots_.size() > snapshots_max && thin_out()) {
-        }
     }
 
     void part_read(position first, error_code const& ec)
@@ -387,6 +406,7 @@ private:
     struct older_history {
         std::vector<std::string> names; ///< As in the storage, in the order of their removal.
         std::uint64_t bytes = 0;        ///< Of its records.
+        std::uint64_t ended_ms = 0;
     };
 
     /// A directory may hold other files too.
@@ -447,14 +467,17 @@ private:
 
     /// Gives up a snapshot that the one before it and the records replace. It takes the one whose
     /// neighbours are closest, so that the others spread over the history. The newest two stay.
-    bool thin_out()
+    template <class Stays>
+    bool give_up_spare_snapshot(Stays const& stays)
     {
+        if (snapshots_.size() <= free_snapshots)
+            return false;
         std::size_t best = 0;
         auto least = ~position{0};
         for (std::size_t i = 1; i + 2 < snapshots_.size(); ++i) {
             auto const& before = snapshots_[i - 1];
             auto const distance = snapshots_[i + 1].at - before.at;
-            if (distance < least && !before.unread &&
+            if (distance < least && !before.unread && !stays(i) &&
                 reach(before.at) + 1 >= (std::max)(before.complete, snapshots_[i].at)) {
                 best = i;
                 least = distance;
@@ -465,17 +488,22 @@ private:
         return best != 0;
     }
 
-    /// Each gap in the records needs its own snapshot, so there may be more than snapshots_max.
+    /// The size of a snapshot, with the packs that the next one does not share.
+    std::uint64_t own_bytes(std::size_t i) const
+    {
+        auto bytes = snapshots_[i].size;
+        for (auto const& pack : snapshots_[i].packs)
+            bytes += snapshots_[i + 1].packs.contains(pack) ? 0 : packs_.at(pack);
+        return bytes;
+    }
+
     std::uint64_t counted_bytes() const
     {
         auto bytes = bytes_from(1);
         for (auto const& older : older_)
             bytes += older.bytes;
-        for (std::size_t i = 0; i + snapshots_max < snapshots_.size(); ++i) {
-            bytes += snapshots_[i].size;
-            for (auto const& pack : snapshots_[i].packs)
-                bytes += snapshots_[i + 1].packs.contains(pack) ? 0 : packs_.at(pack);
-        }
+        for (std::size_t i = 0; i + free_snapshots < snapshots_.size(); ++i)
+            bytes += own_bytes(i);
         return bytes;
     }
 

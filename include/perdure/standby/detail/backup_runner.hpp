@@ -53,7 +53,8 @@ class backup_runner final : public backup_engine, public runner<backup_runner<Wo
 public:
     /// A durable state has one `storage`, and a member calls `connect` for each term.
     backup_runner(World world, std::shared_ptr<state_engine> const& state,
-                  std::shared_ptr<backup_storage> storage, storage_factory connect, backup_options options)
+                  std::shared_ptr<backup_storage> storage, storage_factory connect,
+                  backup_options options)
         : base(std::move(world)),
           apart_(world_.apart()),
           state_(state->host() ? state->host() : state),
@@ -257,7 +258,8 @@ private:
                 options_.unix_time_ms(),
                 world_.entropy(),
                 world_.now(),
-                o.encrypts && o.keys ? std::optional(o.keys->key_id()) : std::nullopt};
+                o.encrypts && o.keys ? std::optional(o.keys->key_id()) : std::nullopt,
+                committed()};
     }
 
     // -- a term
@@ -285,9 +287,13 @@ private:
         term_ = std::make_shared<term>(options_);
         auto const& o = state_->options();
         auto const& keys = o.log.packing.encryption;
-        backup_archive::source const from{state_directory(o.directory), keys,
-                                          o.encrypts_copies && keys, !disk_,
-                                          state_->types().database != nullptr, o.log.read_only, host()};
+        backup_archive::source const from{state_directory(o.directory),
+                                          keys,
+                                          o.encrypts_copies && keys,
+                                          !disk_,
+                                          state_->types().database != nullptr,
+                                          o.log.read_only,
+                                          host()};
         try {
             if (!storage_)
                 storage_ = connect_();
@@ -489,7 +495,8 @@ private:
     void release(std::shared_ptr<backup_storage> storage)
     {
         apart_.file_job(
-            [a = term_ ? term_->archive : nullptr, storage = std::move(storage)](any_files&, error_code&) mutable {
+            [a = term_ ? term_->archive : nullptr,
+             storage = std::move(storage)](any_files&, error_code&) mutable {
                 if (a)
                     a->release();
                 storage = nullptr;
@@ -557,7 +564,8 @@ std::shared_ptr<backup_engine>
 make_backup_engine(World const& world, std::shared_ptr<state_engine> const& state,
                    std::unique_ptr<backup_storage>& storage, backup_options& options)
 {
-    return std::make_shared<backup_runner<World>>(world, state, std::move(storage), nullptr, checked(std::move(options)));
+    return std::make_shared<backup_runner<World>>(world, state, std::move(storage), nullptr,
+                                                  checked(std::move(options)));
 }
 
 template <class World>

@@ -306,21 +306,25 @@ private:
         return false;
     }
 
-    /// Bisects a long history, and forgets most of the parts after the wanted time.
+    /// Bisects a long history, and forgets the parts after the wanted time. Some stay, in case a
+    /// clock went back.
     void drop_late_parts()
     {
-        for (std::size_t early = 0; parts_.size() - early > 128;) {
-            auto const middle = (early + parts_.size()) / 2;
-            auto const part = std::next(parts_.begin(), static_cast<std::ptrdiff_t>(middle));
+        constexpr std::ptrdiff_t long_history = 128, spared = 16;
+        auto late = std::ssize(parts_);
+        if (late <= long_history)
+            return;
+        for (std::ptrdiff_t early = 0; late - early > 1;) {
+            auto const middle = (early + late) / 2;
+            auto const part = std::next(parts_.begin(), middle);
             error_code ec;
             load(*part, ec);
             if (ec)
-                return;
-            if (part_.first_ms > to_.unix_ms && part->first > dated_)
-                parts_.erase(std::next(part), parts_.end());
-            else
-                early = middle;
+                break;
+            (part_.first_ms > to_.unix_ms && part->first > dated_ ? late : early) = middle;
         }
+        if (late + spared < std::ssize(parts_))
+            parts_.erase(std::next(parts_.begin(), late + spared), parts_.end());
     }
 
     /// Only the next record proves that a state still held at the wanted time, unless the backup ends there.
