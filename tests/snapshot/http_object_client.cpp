@@ -259,6 +259,16 @@ TEST_CASE("HTTP object client: what servers say is understood", "[snapshot][asio
     }
 }
 
+TEST_CASE("HTTP object client: an error has the server's words", "[snapshot][asio][threads]")
+{
+    test::scripted_http_server server(
+        {answer("403 Forbidden", {}, "<Error><Code>QuotaExceeded</Code><Message>too\nmuch")});
+    error_code ec;
+    http_object_client(options_for(server)).remove("k", ec);
+    CHECK(ec == boost::system::errc::permission_denied);
+    CHECK(contains(ec.what(), "403, QuotaExceeded, too much"));
+}
+
 TEST_CASE("HTTP object client: a connection is kept while it can be trusted",
           "[snapshot][asio][threads]")
 {

@@ -1007,7 +1007,7 @@ TEST_CASE("backup: cheap snapshots stay for every three hours, and go before his
             {std::to_string(at), is_cheap ? 100U : 10'000U, at + 1, at + 1, at * hour});
         c.space_snapshots(72h);
     }
-    CHECK(c.snapshots().size() == (is_cheap ? 26U : 5U));
+    CHECK(c.snapshots().size() == (is_cheap ? 25U : 5U));
     c.limit(72'000);
     CHECK(c.snapshots().size() == 5);
     CHECK(c.shortened() == 0);

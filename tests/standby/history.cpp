@@ -472,7 +472,8 @@ TEST_CASE("history: both sides list the problems of a pair", "[standby][sim]")
         events = 0;
         m.cluster.run_for(30s);
         CHECK(events >= changes); // Before anybody asks for the list.
-        return kinds_of(m.at(0)->state()->problems()) + '/' + kinds_of(m.at(1)->state()->problems());
+        return kinds_of(m.at(0)->state()->problems()) + '/' +
+               kinds_of(m.at(1)->state()->problems());
     };
     CHECK(later(0) == "/");
     m.cluster.isolate("b");
@@ -480,5 +481,8 @@ TEST_CASE("history: both sides list the problems of a pair", "[standby][sim]")
     m.cluster.heal();
     CHECK(later(2) == "/");
     m.at(1)->copy->async_promote([](error_code ec, primary_epoch) { CHECK(!ec); });
-    CHECK(later(1) == "primary_replaced/");
+    CHECK(later(1) == "standby_away/");
+    m.cluster.kill("b");
+    m.cluster.restart("b"); // Its hello has the new epoch.
+    CHECK(later(1).starts_with("primary_replaced/"));
 }

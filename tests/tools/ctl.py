@@ -319,11 +319,14 @@ def recover(group):
     resume(group, f"{options} continuous", least, revision)
     note_identity()
 
+    def follow_leaders() -> None:
+        for leader in (1, 2):
+            eventually(f"{at} hand-over {leader}", 0)
+            seen = max(numbers("counts-*"))
+            until(lambda seen=seen: max(numbers("safe"), default=0) > seen)
+
     print("The continuous backup follows the leader.")
-    for leader in (1, 2):
-        eventually(f"{at} hand-over {leader}", 0)
-        seen = max(numbers("counts-*"))
-        until(lambda seen=seen: max(numbers("safe"), default=0) > seen)
+    follow_leaders()
     pathlib.Path("key").write_text("ab" + "00" * 31 + "\n")
     expect("verify continuous --log-keys 7=key", 0, "is sound")
     expect("times continuous", 0, "history 1: positions")
@@ -345,8 +348,10 @@ def recover(group):
     expect("restore continuous data-1", 1, "--log-keys")
     expect("restore continuous data-1 --log-keys 7=key --time 2001-01-01T00:00:00Z", 1, "no state as of that time")
     assert not pathlib.Path("data-1").exists()
-    expect("restore continuous data-1 --log-keys 7=key", 0, "sent at")
-    resume(group, options, max(numbers("safe")), revision)
+    expect("restore continuous data-1 --log-keys 7=key --continue-backup", 0, "sent at")
+    resume(group, f"{options} continuous", max(numbers("safe")), revision)
+    follow_leaders()
+    expect("times continuous", 0, "history 2: positions")
     note_identity()
     assert len(identities) == 3
     for member in list(group.running):

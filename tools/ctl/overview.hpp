@@ -155,8 +155,8 @@ private:
             // The group and its backup still work, so scripts that wait for health must continue.
             bool const is_note = p.kind == backup_shortened || p.kind == backup_unfenced;
             if (!is_shown)
-                (is_note ? notes_ : problems_).push_back(member_name(r.status.self) + ' ' +
-                                    perdure::detail::problem_line(p));
+                (is_note ? notes_ : problems_)
+                    .push_back(member_name(r.status.self) + ' ' + perdure::detail::problem_line(p));
         }
     }
     /// Adds the faults that only the probe has found.

@@ -253,7 +253,7 @@ public:
                                 (seen ? "another one has its key" : detail::text_of(there)));
                 return {};
             }
-            ec = unread ? unread : detail::error_of_status(status == 200 ? 500 : status);
+            ec = unread ? unread : detail::error_of_answer(status == 200 ? 500 : status, answer);
             if (!confirmed)
                 tell(asked, detail::text_of(answer));
             if (status != 200 || attempt == 3)

@@ -7,6 +7,8 @@
 #include <perdure/detail/hide_qt_macros.hpp>
 // Qt's macros are hidden until the end of this file.
 
+#include <perdure/bytes/codec.hpp>
+#include <perdure/bytes/crc32c.hpp>
 #include <perdure/error.hpp>
 #include <perdure/world/detail/explained.hpp>
 #include <perdure/world/detail/http_connection.hpp>
@@ -16,6 +18,7 @@
 
 #include <algorithm>
 #include <atomic>
+#include <cstdint>
 #include <string>
 #include <string_view>
 
@@ -93,16 +96,18 @@ inline error_code error_of_answer(unsigned status, http_answer const& answer)
         auto const at = body.find(tag);
         auto const rest = at == body.npos ? std::string_view() : body.substr(at + tag.size(), 200);
         std::string text(rest.substr(0, rest.find('<')));
-        std::replace_if(text.begin(), text.end(), [](unsigned char c) { return c < ' '; }, ' ');
+        std::replace_if(
+            text.begin(), text.end(), [](unsigned char c) { return c < ' '; }, ' ');
         return text.empty() ? text : ", " + text;
     };
-    auto const brief = "the server answered " + std::to_string(answer.result_int()) + element("<Code>");
+    auto const brief =
+        "the server answered " + std::to_string(answer.result_int()) + element("<Code>");
     // Messages may name keys or times, and explained() has room for only so many texts.
-    static std::atomic<std::size_t> seen[128];
+    static std::atomic<std::uint32_t> seen[128];
     auto const whole = brief + element("<Message>");
-    auto const hash = std::hash<std::string>()(whole) | 1;
+    auto const hash = crc32c(as_bytes(whole)) | 1U;
     for (auto& slot : seen)
-        if (std::size_t held = 0; slot.compare_exchange_strong(held, hash) || held == hash)
+        if (std::uint32_t held = 0; slot.compare_exchange_strong(held, hash) || held == hash)
             return explained(error_of_status(status), whole);
     return explained(error_of_status(status), brief);
 }

@@ -198,7 +198,7 @@ public:
                 return;
             }
             if (catalogue == next)
-                return; // It was stored.
+                return;                                    // It was stored.
             if (before != owner && !failed && tag == used) // The store refuses its own tag.
                 wants_bare_tags_ = !wants_bare_tags_;
             bool const was_released = before != owner && catalogue.owner == 0;
@@ -213,8 +213,9 @@ public:
              : tag.empty() ? make_error_code(boost::system::errc::not_supported)
                            : make_error_code(boost::system::errc::resource_unavailable_try_again);
         if (!failed)
-            ec = explained(ec, tag.empty() ? "the object store returns no ETag"
-                                           : "the object store refuses the catalogue's ETag in If-Match");
+            ec = explained(ec, tag.empty()
+                                   ? "the object store returns no ETag"
+                                   : "the object store refuses the catalogue's ETag in If-Match");
     }
 
     // Reads the catalogue again after a change with an unknown outcome.
@@ -390,7 +391,8 @@ private:
         ec = {};
         if (checks_owner_ && owner != 0)
             read_own(ec);
-        if (ec == boost::system::errc::resource_unavailable_try_again) // An older one of this owner.
+        if (ec ==
+            boost::system::errc::resource_unavailable_try_again) // An older one of this owner.
             ec = {};
     }
 
@@ -478,8 +480,8 @@ private:
     bool outcome_unknown_ = false; // The stored catalogue may differ from the last one read.
     std::vector<object_catalogue::upload> leftovers_; // Pending, and their parts must go.
     std::vector<object_catalogue::upload> unlisted_;  // The same, but no longer in the catalogue.
-    std::vector<std::uint64_t> removed_;              // Ids that leave pending with the next change.
-    std::vector<std::uint64_t> abandoned_;            // Pending ids of failed uploads.
+    std::vector<std::uint64_t> removed_;   // Ids that leave pending with the next change.
+    std::vector<std::uint64_t> abandoned_; // Pending ids of failed uploads.
     std::future<void> background_;
 };
 

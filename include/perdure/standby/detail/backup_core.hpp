@@ -79,7 +79,7 @@ struct backup_round {
         restorable_range restorable{}; ///< It ends with the state that a restore gives now.
         bool lacks_snapshot = false; ///< Only a new snapshot lets a restore reach the last record.
         bool distrusts = false;      ///< The next snapshot must share no chunks.
-        bool is_unfenced = false; ///< See backup_storage.
+        bool is_unfenced = false;    ///< See backup_storage.
         std::uint64_t bytes = 0, shortened = 0;
         error_code trouble{}; ///< A fault that has not stopped the records.
     };

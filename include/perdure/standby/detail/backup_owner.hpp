@@ -43,7 +43,7 @@ public:
         if (!ec && !find(objects))
             ec = explained(errc::wrong_log,
                            "the storage has the backup of another directory; to continue there, "
-"restore with --continue-backup, or raise backup_options::history");
+                           "restore with --continue-backup, or raise backup_options::history");
     }
     /// The same for a group.
     backup_owner(wal_format::log_id const& group, std::vector<stored_object> const& objects,
@@ -53,7 +53,7 @@ public:
         if (!find(objects) || backup_names::is_unfinished(objects))
             ec = explained(errc::wrong_log,
                            "the storage has the backup of another group; to continue there, "
-"restore with --continue-backup, or raise backup_options::history");
+                           "restore with --continue-backup, or raise backup_options::history");
     }
 
     /// Valid after claim().

@@ -258,9 +258,9 @@ private:
             out.push_back(make_problem(problem_kind::primary_replaced, "is no longer the primary",
                                        "start it as a standby of the new one", ec));
         else if (is_waiting_)
-            out.push_back(make_problem(problem_kind::standby_away,
-                                       "waits for a standby, so no command completes",
-                                       "bring the standby back, or lower wait_for"));
+            out.push_back(make_problem(
+                problem_kind::standby_away, "waits for a standby, so no command completes",
+                "bring the standby back; lower wait_for only if no standby was promoted"));
         return true;
     }
 
@@ -413,7 +413,7 @@ private:
     primary_options options_;
     primary_core core_;
     opening opening_;
-    bool is_waiting_ = false; ///< For a standby, as of the last step.
+    bool is_waiting_ = false;        ///< For a standby, as of the last step.
     bool noted_tombstones_ = false;  ///< As the manifest has it.
     disk_log<World>* log_ = nullptr; ///< Null unless this object is its copier.
     std::optional<basic_peer_link<World>> link_;

@@ -193,7 +193,8 @@ private:
             *certificates_ = {};
         else if (certificates_->update(options_.network, options_.storage, at))
             state_->check_health();
-        if (bool const lacks = core_.lacks_primary(at); std::exchange(*lacks_primary_, lacks) != lacks)
+        if (bool const lacks = core_.lacks_primary(at);
+            std::exchange(*lacks_primary_, lacks) != lacks)
             state_->check_health();
         report_stop();
         complete_reached();
@@ -278,11 +279,13 @@ private:
         auto const old =
             std::exchange(state_, make_durable_engine(world_, storage, types_, nullptr));
         state_->follow(true);
-        state_->add_problem_source([watch = certificates_, lacks_primary = lacks_primary_](std::vector<health_problem>& out) {
+        state_->add_problem_source([watch = certificates_, lacks_primary = lacks_primary_](
+                                       std::vector<health_problem>& out) {
             watch->report(out);
             if (*lacks_primary)
-                out.push_back(make_problem(problem_kind::primary_away, "does not follow a primary",
-                                           "check the primary and the network, or promote a standby"));
+                out.push_back(
+                    make_problem(problem_kind::primary_away, "does not follow a primary",
+                                 "check the primary and the network, or promote a standby"));
             return true;
         });
         is_state_used_ = false;

@@ -37,19 +37,20 @@ void watch_backup(state_engine& state, std::weak_ptr<Runner> const& weak,
         auto const s = backup->status();
         // A storage that hangs reports no error.
         if (s.cause || (s.age > std::chrono::minutes(1) && s.age > 10 * every))
-            out.push_back(make_problem(
-                problem_kind::backup_failed,
-                s.cause ? "has a backup that fails" : "has a backup that lags far behind",
-backup_remedy(s.cause),
-                s.cause));
+            out.push_back(make_problem(problem_kind::backup_failed,
+                                       s.cause ? "has a backup that fails"
+                                               : "has a backup that lags far behind",
+                                       backup_remedy(s.cause), s.cause));
         if (backup->is_shortened(s))
-            out.push_back(make_problem(problem_kind::backup_shortened,
-                                       "has a backup that has dropped history before its time",
-                                       "raise backup_options::keep_bytes, add space, or lower keep_for"));
+            out.push_back(
+                make_problem(problem_kind::backup_shortened,
+                             "has a backup that has dropped history before its time",
+                             "raise backup_options::keep_bytes, add space, or lower keep_for"));
         if (backup->is_unfenced())
-            out.push_back(make_problem(problem_kind::backup_unfenced,
-                                       "has a backup in a store that ignores If-Match or If-None-Match",
-                                       "use another store, or stop each writer before the next one starts"));
+            out.push_back(
+                make_problem(problem_kind::backup_unfenced,
+                             "has a backup in a store that ignores If-Match or If-None-Match",
+                             "use another store, or stop each writer before the next one starts"));
         return true;
     });
 }
