@@ -16,6 +16,7 @@
 #include <perdure/standby/detail/backup_manifest.hpp>
 #include <perdure/standby/detail/commit_times.hpp>
 
+#include <boost/asio/executor_work_guard.hpp>
 #include <boost/asio/io_context.hpp>
 
 #include <algorithm>
@@ -874,6 +875,13 @@ TEST_CASE("backup: only the same directory takes its lock back, even after an ou
     REQUIRE_FALSE(s.open("clone"));
     CHECK(s.back_up_to_bucket() == errc::locked);
     CHECK(s.problems() == "backup_failed");
+    s.copy.reset();
+    CHECK(s.problems().empty());
+    s.bucket->fail_at = 1;
+    CHECK(s.back_up_to_bucket() == boost::system::errc::timed_out);
+    s.bucket->fail_at = 0;
+    CHECK(s.reach() == errc::locked);
+    CHECK(s.state->problems().at(0).cause == errc::locked);
 
     REQUIRE_FALSE(s.open());
     s.bucket->fail_at = 1;
@@ -895,6 +903,39 @@ TEST_CASE("backup: only the same directory takes its lock back, even after an ou
     CHECK_FALSE(s.reach());
 }
 
+TEST_CASE("backup: a failed opening lets the loop end, and is repeated while it runs",
+          "[standby][asio][threads]")
+{
+    temporary_directory const place;
+    auto const bucket = std::make_shared<test::object_store>();
+    *bucket = {.fail_at = 1, .fail_count = 1'000'000};
+    boost::asio::io_context io;
+    durable<journal, std::uint64_t> state(io, {.directory = place / "state"});
+    backup copy(io, state, object_backend(test::local_client(bucket)), {.every = 50ms});
+    error_code result;
+    auto const note = [&result](error_code ec, auto const&...) { result = ec; };
+    auto const run = [&] {
+        io.run_for(1min);
+        REQUIRE(io.stopped());
+        io.restart();
+        return std::exchange(result, {});
+    };
+    state.async_open(note);
+    REQUIRE_FALSE(run());
+    copy.async_open(note);
+    CHECK(run() == boost::system::errc::timed_out);
+    state.async_execute(std::uint64_t{1}, note);
+    CHECK_FALSE(run());
+    copy.async_reach(1, note);
+    CHECK(run() == boost::system::errc::timed_out);
+
+    bucket->fail_at = 0;
+    auto const work = boost::asio::make_work_guard(io);
+    for (int i = 0; i != 6000 && copy.status().last == 0; ++i)
+        io.run_for(10ms);
+    CHECK(copy.status().last == 1);
+}
+
 TEST_CASE("backup: an opening recovers from a fault at any call", "[standby][sim]")
 {
     bool const after_effect = GENERATE(false, true);
@@ -906,13 +947,14 @@ TEST_CASE("backup: an opening recovers from a fault at any call", "[standby][sim
         REQUIRE_FALSE(s.open());
         s.execute(1, 1);
         s.back_up_to_bucket();
+        s.run_for(1s);
         CHECK_FALSE(s.reach());
         s.bucket->fail_at = 0;
         CHECK(s.from_bucket() == 1);
     }
 }
 
-TEST_CASE("backup: the destructor sends no request, and the storage opens at once",
+TEST_CASE("backup: only a self-contained client outlives it, and the storage opens at once",
           "[standby][sim]")
 {
     stepped s;
@@ -921,8 +963,9 @@ TEST_CASE("backup: the destructor sends no request, and the storage opens at onc
     REQUIRE_FALSE(s.back_up_to_bucket());
     s.work(1);
     auto const calls = s.bucket->calls;
+    s.bucket->is_self_contained = GENERATE(true, false);
     s.copy.reset();
-    CHECK(s.bucket->calls == calls);
+    CHECK((s.bucket->calls == calls) == s.bucket->is_self_contained);
     s.run_for(GENERATE(0, 1) * 1s);
     error_code ec;
     s.in_bucket().open(ec);

@@ -16,6 +16,7 @@
 #include <memory>
 #include <span>
 #include <string>
+#include <type_traits>
 #include <utility>
 #include <vector>
 
@@ -37,7 +38,8 @@ struct object_store {
     std::function<void(std::string const& key)> before_read{}; // Of a range.
     std::vector<std::string> removed{};                        // The key of each removal.
     bool ignores_conditions = false;
-    bool quotes_tags = false; // As Ceph: only in its answers.
+    bool quotes_tags = false;      // As Ceph: only in its answers.
+    bool is_self_contained = true; // Its clients may outlive their backup.
 
     // A client repeats a request that gets no answer, and the first one may still arrive.
     void repeat_removals()
@@ -108,6 +110,10 @@ public:
     }
 
 private:
+    friend bool is_self_contained(local_client const& c, std::type_identity<local_client>)
+    {
+        return c.store_->is_self_contained;
+    }
     std::string tag_of(std::uint64_t version) const
     {
         std::string const quote = store_->quotes_tags ? "\"" : "";

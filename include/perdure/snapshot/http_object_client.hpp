@@ -24,6 +24,7 @@
 #include <stdexcept>
 #include <string>
 #include <string_view>
+#include <type_traits>
 #include <utility>
 #include <vector>
 
@@ -303,6 +304,13 @@ protected:
     }
 
 private:
+    // See object_storage::leave().
+    friend bool is_self_contained(basic_http_object_client const& c,
+                                  std::type_identity<basic_http_object_client>)
+    {
+        return std::is_same_v<Protocol, detail::plain_http> && !c.options_.on_failure;
+    }
+
     static constexpr int attempts_max = 5;
     static constexpr std::chrono::seconds idle_max{10};
 

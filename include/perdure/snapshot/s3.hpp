@@ -32,6 +32,7 @@
 #include <stdexcept>
 #include <string>
 #include <string_view>
+#include <type_traits>
 #include <utility>
 #include <vector>
 
@@ -147,7 +148,10 @@ public:
     /// Connects when it is first used.
     /// @throws std::invalid_argument naming the option with which no request can be made; boost::system::system_error if
     ///         `authorities` cannot be read.
-    explicit s3_client(s3_options const& o) : s3_client(o, protocol_of(o)) {}
+    explicit s3_client(s3_options const& o) : s3_client(o, protocol_of(o))
+    {
+        calls_program_ = o.keys || o.on_failure;
+    }
 
     /// Begins an object of several pieces.
     pieces begin_pieces(std::string const& key, error_code& ec)
@@ -285,6 +289,13 @@ public:
     }
 
 private:
+    // See object_storage::leave().
+    friend bool is_self_contained(s3_client const& c, std::type_identity<s3_client>)
+    {
+        return !c.calls_program_;
+    }
+    bool calls_program_ = false;
+
     static constexpr std::string_view mark_header = "x-amz-meta-perdure";
 
     s3_client(s3_options const& o, detail::s3_protocol const& protocol)

@@ -45,8 +45,9 @@ namespace perdure {
  *                      of the state.
  *
  *  Destroying it ends the backup, and the next one resumes from there. State, object and loop may
- *  be destroyed in any order. An object_backend releases its lock on another thread, so its client
- *  may live until the loop runs out of work or is destroyed. Other back ends are destroyed at once.
+ *  be destroyed in any order. With an s3_client or http_object_client, another thread releases the
+ *  lock. If that would run your code (`keys`, `on_failure`, your own client), the destructor of an
+ *  idle backup does it, and waits for the storage.
  */
 template <class World>
 class basic_backup {
@@ -117,7 +118,7 @@ public:
      *  After a crash, the same directory on the same host takes its lock back. Only wrong_log,
      *  locked and closed are final, and they leave the storage unlocked. After other errors the
      *  backup keeps trying until you destroy it, and the log keeps its records. Meanwhile the state
-     *  lists the error as a problem.
+     *  lists the error as a problem, and the loop may run out of work between two attempts.
      *
      *  @par Completion signature        void(error_code)
      *  @par Errors                      wrong_log: the storage has the backup of another directory
@@ -141,6 +142,7 @@ public:
      *
      *  @par Completion signature        void(error_code)
      *  @par Errors                      closed. locked: another writer has taken the storage over.
+     *                                   After a failed async_open(): the next attempt's error.
      *  @par Per-operation cancellation  terminal, partial, total: the wait ends.
      */
     template <asio::completion_token_for<void(error_code)> Token = asio::deferred_t>

@@ -98,7 +98,8 @@ inline health_problem keys_problem(double needed, command_key const& limits)
  *
  * Invariants:
  * 1. No two problems have the same kind and member.
- * 2. A problem keeps its first cause and its time until it ends.
+ * 2. A problem keeps its first cause and its time until it ends. Only a backup's problem takes a
+ *    later cause, if that needs another remedy.
  */
 class problem_list {
 public:
@@ -117,7 +118,8 @@ public:
             if (find_problem(all(), p.kind, p.member))
                 continue;
             auto const* const known = find_problem(before.problems, p.kind, p.member);
-            if (known && known->cause)
+            if (known && known->cause &&
+                (p.kind != problem_kind::backup_failed || !p.cause || p.remedy == known->remedy))
                 p = *known;
             if (known)
                 p.lasted = known->lasted + passed;

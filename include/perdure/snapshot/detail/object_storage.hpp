@@ -20,6 +20,7 @@
 #include <span>
 #include <stdexcept>
 #include <string>
+#include <type_traits>
 #include <utility>
 #include <vector>
 
@@ -109,7 +110,19 @@ public:
         return owner_id_;
     }
     // Announces that another thread will close it. That thread may be in a call now.
-    void leave() { leaving_owners::of_process().add(owner_id_); }
+    // Returns false if the client may use the program's objects, which could be gone by then.
+    // The second argument of is_self_contained() excludes derived clients.
+    bool leave()
+    {
+        bool may_leave = false;
+        if constexpr (requires(Client const& c) {
+                          is_self_contained(c, std::type_identity<Client>());
+                      })
+            may_leave = is_self_contained(client_, std::type_identity<Client>());
+        if (may_leave)
+            leaving_owners::of_process().add(owner_id_);
+        return may_leave;
+    }
 
     std::string catalogue_key() const { return options.prefix + "catalogue"; }
     std::string part_key(std::uint64_t id, std::uint64_t n) const

@@ -17,6 +17,7 @@
 #include <perdure/standby/detail/backup_engine.hpp>
 #include <perdure/standby/detail/commit_times.hpp>
 #include <perdure/standby/detail/disk_feed.hpp>
+#include <perdure/standby/detail/idle_call.hpp>
 #include <perdure/standby/detail/watch_backup.hpp>
 #include <perdure/world/detail/attached.hpp>
 #include <perdure/world/detail/explained.hpp>
@@ -33,6 +34,7 @@
 #include <optional>
 #include <span>
 #include <string>
+#include <system_error>
 #include <utility>
 
 namespace perdure::detail {
@@ -173,7 +175,10 @@ public:
         } else if (!term_ && now >= retry_at_) {
             begin_term();
         }
-        return term_ && step_term(now);
+        bool const wants_step = term_ && step_term(now);
+        if (disk_ && !term_ && !life_.failure() && reaching_.empty())
+            pause_without_work();
+        return wants_step;
     }
 
 private:
@@ -198,6 +203,22 @@ private:
     std::chrono::nanoseconds pause() const
     {
         return (std::min<std::chrono::nanoseconds>)(options_.every, std::chrono::seconds(1));
+    }
+
+    /// Replaces the alarm, so that a program can still end after its backup has failed to open.
+    void pause_without_work()
+    {
+        if (!world_.lets_threads_wait())
+            return;
+        try {
+            next_attempt_.emplace(executor_, executor_, pause(), [weak = this->weak_from_this()] {
+                if (auto const self = weak.lock())
+                    self->run();
+            });
+        } catch (std::system_error const&) {
+            return; // The alarm stays.
+        }
+        this->cancel_alarm();
     }
 
     /// Empty if the World has no names.
@@ -472,6 +493,8 @@ private:
         end_term(why);
         if (opening_)
             opened(why);
+        if (disk_) // The storage may never open.
+            answer_all(why);
     }
 
     void end_term(error_code const& why)
@@ -523,6 +546,7 @@ private:
     void finish(error_code const& why)
     {
         this->cancel_alarm();
+        next_attempt_.reset();
         connect_ = nullptr;
         if (disk_)
             disk_->release();
@@ -546,6 +570,7 @@ private:
     life_cycle life_;
     bool is_abandoned_ = false;
     std::optional<attached<bool>> loop_; ///< Shows whether the loop still exists.
+    std::optional<attached<idle_call>> next_attempt_;
     commit_times times_;
     std::shared_ptr<term> term_; ///< Null between two terms.
     backup_status earlier_;      ///< The sums of earlier terms, and why the last one ended.

@@ -66,7 +66,7 @@ public:
     virtual lock_holders holders(error_code&) = 0;
     /// Lets open() take it from this holder.
     virtual void may_replace(std::uint64_t holder) = 0;
-    /// Returns true if the destructor needs the network, and other back ends of this process can
+    /// Returns true if the destructor may run later, and other back ends of this process can
     /// open the storage before it has run. This one does not block, and any thread may call it.
     virtual bool leave() = 0;
 
@@ -184,8 +184,9 @@ public:
     bool leave() override
     {
         if constexpr (has_catalogue)
-            storage_of(backend_).leave();
-        return has_catalogue;
+            return storage_of(backend_).leave();
+        else
+            return false;
     }
     backup_object find(std::string const& name, error_code& ec) override
     {
