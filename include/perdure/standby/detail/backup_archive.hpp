@@ -250,16 +250,26 @@ private:
         is_noted_ = !ec;
     }
 
+    /// The oldest history whose owner is this group, or 0.
+    std::uint32_t first_history_of(wal_format::log_id const& group) const
+    {
+        auto const owner = backup_names::group_owner(group);
+        for (auto const& [history, objects] : older_)
+            for (auto const& o : objects)
+                if (o.name.starts_with(owner))
+                    return history;
+        return 0;
+    }
+
     /// Checks that this state may write its history, and returns that history's objects.
     object_list find_history(any_files& files, object_list const& listed, manifest const& state,
                              error_code& ec)
     {
         older_ = backup_names::by_history(listed);
         newest_ = older_.empty() ? history_ : older_.rbegin()->first;
-        // Only the first member of a restored group has the number.
-        if (source_.is_member && newest_ > history_ &&
-            std::ranges::count(older_.at(newest_), backup_names::group_owner(state.log),
-                               &stored_object::name) != 0)
+        // Only the first member of a restored group has the number. A group that also owns an
+        // older history may have been replaced by a copy of itself.
+        if (source_.is_member && newest_ > history_ && first_history_of(state.log) == newest_)
             history_ = newest_;
         if (newest_ > history_)
             ec = explained(errc::wrong_log, "the storage has history " + std::to_string(newest_) +
