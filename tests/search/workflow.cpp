@@ -17,6 +17,7 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
+#include <memory>
 #include <string>
 #include <utility>
 #include <vector>
@@ -37,6 +38,7 @@ public:
         draw(r, cluster_, deployed_.options);
         out_.results_kept = deployed_.options.results_kept;
         out_.ids_kept = deployed_.options.ids_kept;
+        out_.running_max = deployed_.options.running_max;
         began_in_format_1_ = deployed_.options.format == 1;
         out_.may_have_format_1.fill(began_in_format_1_);
         out_.has_fast_disk = !r.drew("slow_disk") && !r.drew("fill_disk") &&
@@ -293,7 +295,7 @@ private:
         if (began_in_format_1_ && run_.drew("format_2", 6))
             cluster_.work("format_2", 2,
                           [this](random_stream& random) { deploy_format_2(random); });
-        if (run_.drew("deploy_mistake"))
+        if (run_.drew("deploy_mistake", 2))
             cluster_.work("deploy_mistake", 2,
                           [this](random_stream& random) { deploy_mistake(random); });
     }
@@ -308,12 +310,59 @@ private:
                                 [&s] { s.host().restart(); });
     }
 
-    /// Deploys a program that differs before a step which the journal has, and later goes back.
+    static bool is_open_wait(request const& r)
+    {
+        auto const& j = *r.of;
+        return (r.how->what == verb::sleep || r.how->what == verb::signal) && !r.outcome &&
+               !j.saw_cancellation && !j.is_reborn && !j.may_have_format_1;
+    }
+
+    /// The waits that this server has on disk. The manual says that it writes them after 0.1 s, so
+    /// a later write that is acknowledged proves it.
+    std::vector<request const*> recorded_waits(server& s, std::size_t set)
+    {
+        std::vector<request const*> waits;
+        for (auto const& status : s.list(set))
+            for (auto const& r : out_.requests)
+                if (r.of->set == set && r.of->id == status.id && status.parked.empty() &&
+                    is_open_wait(r))
+                    waits.push_back(&r);
+        if (waits.empty() || out_.may_cut_off)
+            return {};
+        auto const life = out_.life;
+        for (int batch = 0; batch != 2; ++batch) { // Notes may wait for an earlier batch.
+            cluster_.simulator().run_for(100ms);
+            auto const is_written = std::make_shared<bool>();
+            s.serve(set, [&s, is_written](flows& f) {
+                f.async_cancel("nobody",
+                               s.handler<bool>("cancel nobody", [is_written](error_code ec, bool) {
+                                   *is_written = !ec;
+                               }));
+            });
+            if (!cluster_.wait([&] { return *is_written; }, 1s) || life != out_.life ||
+                s.list(set).empty())
+                return {};
+        }
+        std::erase_if(waits, [](auto const* r) { return !is_open_wait(*r); });
+        return waits;
+    }
+
+    /// Deploys a program that differs before a step or a wait which the journal has, and later
+    /// goes back.
     void deploy_mistake(random_stream& random)
     {
-        if (std::exchange(deployed_.has_changed_program, true))
+        if (deployed_.has_changed_program)
             return;
+        std::vector<request const*> waits;
+        auto const set = random.below(2) % deployed_.sets;
+        for (auto& s : servers_)
+            if (waits.empty())
+                waits = recorded_waits(s, set);
 
+        deployed_.has_changed_program = true;
+        for (auto& j : out_.jobs)
+            if (j.change)
+                j.change->round = -1; // The last mistake is corrected.
         for (auto const& r : out_.requests)
             if (r.outcome && r.how->what <= verb::task && r.round == r.of->round &&
                 !r.of->is_over && r.place < r.of->program.instructions.size()) {
@@ -327,6 +376,11 @@ private:
                 r.of->change = {what, r.round, is_typed ? r.place : random.below(r.place + 1)};
                 note("  ", r.of->id, ": mistake ", what, " at place ", r.of->change->place);
             }
+        for (auto const* const r : waits) {
+            r->of->change = {static_cast<program_change::kind>(random.below(4)), r->round,
+                             r->place};
+            note("  ", r->of->id, ": mistake ", r->of->change->what, " before its wait");
+        }
         for (auto const& s : servers_)
             s.host().restart();
         cluster_.mend_later(random, 20s, "the right program is back", [this] {

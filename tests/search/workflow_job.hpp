@@ -36,7 +36,7 @@ struct signal {
     std::optional<long> heard_in_round{};
 };
 
-/// The mistake of a new program, at a place that the journal has passed.
+/// The mistake of a new program, at a place that the journal has passed, or where it waits.
 struct program_change {
     enum kind { throws, returns, begins_again, asks_for_another_step, expects_another_type };
     kind what = throws;

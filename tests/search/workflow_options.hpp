@@ -18,6 +18,7 @@ namespace search {
 inline void draw(run const& r, cluster& c, perdure::workflow_options& o)
 {
     // Not drawn: directory, on_event, because the service sets them.
+    // Not drawn: record_waits, because the promise for wrong programs needs it.
     constexpr auto most = std::numeric_limits<std::uint64_t>::max();
     r.draw("results_kept", o.results_kept, {1, 1, 10}, 5);
     r.draw("results_kept.huge", o.results_kept, {most, most - 4090}, 0.1);
@@ -25,6 +26,7 @@ inline void draw(run const& r, cluster& c, perdure::workflow_options& o)
     r.draw("check_replay", o.check_replay, {true});
     if (r.has("format_1"))
         o.format = 1;
+    r.draw("running_max", o.running_max, {1, 3}, 2);
     r.draw("unique_keys", o.unique_keys, {true});
     r.draw("stop_timeout", o.stop_timeout, {5s, 10s}, 3); // Longer than any drawn attempt.
     o.wall_clock = [&c] { return c.unix_time(); };

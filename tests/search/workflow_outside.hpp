@@ -46,6 +46,7 @@ public:
     bool refuses_concurrent_keys = false;
     bool is_group = false;
     bool has_fast_disk = false;
+    std::size_t running_max = 0;
     bool gives_tasks_up = true; ///< The pool does, after it has lost a few of their workers.
     std::uint64_t life = 1;     ///< Grows whenever a server destroys its workflows.
     /// For each set of workflows, until a call has shown that its journals have format 2.
@@ -92,7 +93,8 @@ public:
             r.reached = next_moment();
             r.due.reset();
             // Less than the 0.1 s for which a suspected workflow runs alone.
-            if (is_new && j.woken == now() && has_fast_disk && !is_group && !may_cut_off)
+            if (is_new && j.woken == now() && has_fast_disk && !is_group && !may_cut_off &&
+                requests.size() <= running_max)
                 r.due = now() + 90ms;
         }
         return known->second;
@@ -200,6 +202,8 @@ public:
         require(!how.once || r.begun == 1, how.what == verb::task ? "a once-task" : "a once-step",
                 " begins twice; ", name_of(r));
         if (how.what == verb::step) {
+            require(!is_calm() || steps_running(r.of->set) < running_max,
+                    "more than running_max steps run; ", name_of(r));
             require(r.begun != 1 || now() <= r.due.value_or(now()),
                     "a step begins late, although its workflow has only waited; ", name_of(r));
             require(has_moved || r.begun <= static_cast<int>(how.attempts),
@@ -395,6 +399,16 @@ private:
     {
         auto const& all = j.program.instructions;
         return !all.empty() && all.back().what == verb::failure ? drawn_failure : "";
+    }
+
+    /// The attempts of one set that run in servers.
+    std::size_t steps_running(std::size_t set) const
+    {
+        std::size_t count = 0;
+        for (auto const& r : requests)
+            if (r.how->what == verb::step && r.of->set == set)
+                count += static_cast<std::size_t>(r.running);
+        return count;
     }
 
     bool is_calm() const { return !may_cut_off && !has_died && !has_moved; }

@@ -1,4 +1,4 @@
-foreach(test workflow scenarios attempts own_state golden undos events money interruptions backlog)
+foreach(test workflow scenarios attempts own_state golden undos events money interruptions backlog operations)
   perdure_test(${test}.cpp PARTS workflow simulation LABELS sim)
 endforeach()
 perdure_test(upgrade.cpp PARTS workflow simulation LABELS sim large)

@@ -30,6 +30,7 @@
 #include <iostream>
 #include <map>
 #include <memory>
+#include <set>
 #include <span>
 #include <sstream>
 #include <stdexcept>
@@ -71,7 +72,7 @@ public:
             std::string const& bank_address)
         : io_(io),
           shop_(io, group),
-          flows_(shop_, "orders", {.on_event = log_failure}),
+          flows_(shop_, "orders", {.on_event = log_failure, .running_max = 1000}),
           locks_(shop_, "locks"),
           backup_(make_backup(io, shop_)),
           bank_{bank_address, {io, bank_options()}},
@@ -121,7 +122,7 @@ private:
     asio::awaitable<response> answer(request r)
     {
         auto const parts = r.path.size();
-        r.path.resize(3);
+        r.path.resize(4);
         auto const& name = r.path[1];
         response result; // A variable, because GCC 12 mishandles co_await inside braces.
         // A longer path names something else: /orders/a/b is not the order a.
@@ -168,6 +169,15 @@ private:
         } else if (is("DELETE", "orders", 1)) {
             bool const lives = co_await flows_.async_signal(name, "cancel", std::string());
             result.status = lives ? 202 : 404;
+        } else if (r.path[2] == "cancel" && is("POST", "workflows", 2)) {
+            bool const found = co_await flows_.async_cancel(name);
+            result.status = found ? 202 : 404;
+        } else if (r.path[2] == "give-up" && is("POST", "workflows", 3)) {
+            bool const found = co_await flows_.async_give_up(name, r.path[3]);
+            result.status = found ? 200 : 404;
+        } else if (r.path[2] == "terminate" && is("POST", "workflows", 2)) {
+            bool const found = co_await flows_.async_terminate(name, "by an operator");
+            result.status = found ? 200 : 404;
         } else if (r.path[0] == "members" && has_tls_) { // HTTP must not bypass the certificates.
             result = {403, "use perdure-ctl with an operator's certificate"};
         } else if (is("PUT", "members", 2)) {
@@ -219,9 +229,16 @@ private:
             text << '\n' << backup_->status();
         for (auto const node : nodes_.peers())
             text << "\nnode " << node << ": " << *nodes_.status(node);
+        constexpr std::size_t listed_max = 100;
+        std::set<std::string> listed;
+        for (auto const& flow : flows_.list_stuck(1min, listed_max)) {
+            listed.insert(flow.id);
+            text << "\nstuck: " << flow;
+        }
         // Listing replays workflows on the loop, so listing all could cost this member its lead.
-        for (auto const& flow : flows_.list_from("", 100))
-            text << '\n' << flow;
+        for (auto const& flow : flows_.list_from("", listed_max))
+            if (listed.size() < listed_max && listed.insert(flow.id).second)
+                text << '\n' << flow;
         return text.str();
     }
 

@@ -9,6 +9,7 @@
 #include <perdure/replicated/group/metrics.hpp>
 #include <perdure/world/metrics.hpp>
 
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <string>
@@ -46,6 +47,9 @@ void collect_workflows(metric_set& m, auto const& flows, std::string const& name
     live("running", census.running);
     live("failing", census.failing);
     live("parked", census.parked);
+    m.gauge("perdure_workflow_oldest_attempt_age_seconds",
+            "Age of the oldest attempt of a step or undo that has not returned.",
+            std::chrono::duration<double>(census.attempt_age).count(), {{"name", name}});
 }
 
 } // namespace detail

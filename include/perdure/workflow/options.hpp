@@ -13,6 +13,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <limits>
 #include <ostream>
 #include <string>
 #include <vector>
@@ -86,6 +87,15 @@ struct workflow_options {
     /// The newest format of journals that this program reads and writes: 1 or 2. Keep 1 while you
     /// may go back to an older release. A group uses 2 once all its members do.
     std::uint8_t format = 2;
+    /// How many attempts of steps and undos may run concurrently in this process; at least 1. The
+    /// others wait in the order of their arrival, which counts neither as silence nor as an
+    /// attempt. An attempt keeps its place until its function returns. Tasks of workers and
+    /// steps::apply do not count.
+    std::size_t running_max = (std::numeric_limits<std::size_t>::max)();
+    /// Records the sleeps and signals that a workflow waits for, with their deadlines, and parks a
+    /// replay that does not get there. With `false`, perdure neither writes nor obeys such records,
+    /// so a new program can change a wait that has begun.
+    bool record_waits = true;
 };
 
 /// A step that failed and is being retried.
@@ -108,6 +118,9 @@ struct workflow_status {
     /// For people: the reasons why its steps are delayed although they do not fail, such as "no
     /// worker knows 'count'".
     std::vector<std::string> obstacles{};
+    /// The age of its oldest attempt that has not returned; 0 if there is none. For a task, it
+    /// includes the wait for a worker. A restart begins a new attempt.
+    std::chrono::nanoseconds attempt_age{};
 
     /// On one line: "order-17 (buy, version 1): waits for 'signal sent', 'sleep'".
     friend std::ostream& operator<<(std::ostream& out, workflow_status const& s)
@@ -122,6 +135,8 @@ struct workflow_status {
             out << "; '" << f.name << "' failed " << f.failed << " times: " << f.error;
         for (auto const& obstacle : s.obstacles)
             out << "; " << obstacle;
+        if (auto const minutes = s.attempt_age / std::chrono::minutes(1); minutes != 0)
+            out << "; an attempt began " << minutes << " min ago";
         return out;
     }
 };
@@ -162,6 +177,7 @@ inline void validate(workflow_options const& o)
     require(o.results_kept != 0, "results_kept", 0, "at least 1, or nobody could ask for a result");
     require(o.stop_timeout.count() > 0, "stop_timeout", o.stop_timeout.count(), "more than 0 ms");
     require(o.format == 1 || o.format == 2, "format", unsigned{o.format}, "1 or 2");
+    require(o.running_max != 0, "running_max", 0, "at least 1, or no step could run");
 }
 
 } // namespace perdure

@@ -319,7 +319,8 @@ public:
         return {};
     }
 
-    /// A durable timer. It ends `d` after now(), even if the process restarts meanwhile.
+    /// A durable timer. It ends `d` after now(), even if the process restarts meanwhile. Once the
+    /// journal has its deadline, a program with another `d` does not move it.
     step<void> sleep(std::chrono::nanoseconds d)
     {
         auto& s = ask("sleep");

@@ -20,6 +20,7 @@
 #include <boost/asio/async_result.hpp>
 #include <boost/asio/deferred.hpp>
 
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -444,6 +445,14 @@ public:
     std::vector<workflow_status> list_from(std::string const& first_id, std::size_t count_max) const
     {
         return engine_->list(first_id, count_max);
+    }
+    /// The part of list() that may need an operator: workflows that are parked, have a failing step,
+    /// or have an attempt older than `age_max`. It returns the first `count_max` in the order of
+    /// their ids, and replays none.
+    std::vector<workflow_status> list_stuck(std::chrono::nanoseconds age_max,
+                                            std::size_t count_max) const
+    {
+        return engine_->list_stuck(age_max, count_max);
     }
 
     /// This process's counters since opening. In a group, the leader counts ends, steps and undos.

@@ -114,6 +114,29 @@ def check_refused_refund(shop: Shop) -> None:
     assert shop.call("GET", "/orders/refused") == (200, "reserved")
 
 
+def check_stuck_workflows(shop: Shop) -> None:
+    """The procedure of docs/operations.md. The bank is down, so every refund fails."""
+    wait_until("it is listed", lambda: any(line.startswith("stuck: refused ") and "'refund' failed" in line
+                                           for line in shop.call("GET", "/status")[1].splitlines()))
+    assert shop.call("POST", "/workflows/refused/give-up/charge")[0] == 404
+    assert shop.call("POST", "/workflows/refused/give-up/refund")[0] == 200
+    wait_until("the next undo runs", lambda: shop.call("GET", "/orders/refused") == (200, "cancelled"))
+
+    with socket.create_server((HOST, 9000)):  # The charge hangs.
+        assert shop.call("POST", "/orders/vase/1", "hangs")[0] == 202
+        wait_until("it is reserved", lambda: shop.call("GET", "/orders/hangs") == (200, "reserved"))
+        assert shop.call("POST", "/workflows/hangs/terminate")[0] == 200
+        assert "hangs (" not in shop.call("GET", "/status")[1] and shop.call("GET", "/orders/hangs") == (200, "reserved")
+
+        # On a busy machine, an order may fail before its cancellation arrives.
+        assert shop.call("POST", "/stock/jug/20", "jugs")[0] == 200
+        assert any(shop.call("POST", "/orders/jug/1", f"jug-{i}")[0] == shop.call("POST", f"/workflows/jug-{i}/cancel")[0] == 202
+                   for i in range(20))
+    for action in "cancel", "terminate", "give-up/refund", "other":
+        assert shop.call("POST", f"/workflows/hangs/{action}")[0] == 404, action
+    assert shop.call("GET", "/workflows/hangs/terminate")[0] == 405
+
+
 def check_many_orders(shop: Shop) -> None:
     """The bank is down, so orders pile up."""
     assert shop.call("POST", "/stock/cup/150", "cups")[0] == 200
@@ -224,6 +247,7 @@ def main(program: str) -> None:
         check_fields()
         check_order(shop)
         check_refused_refund(shop)
+        check_stuck_workflows(shop)
         check_many_orders(shop)
         check_systemd(shop)
         check_outdated_members(shop, program)

@@ -22,6 +22,7 @@ enum class step_phase : std::uint8_t {
     idle,
     held,      ///< It waits for attempts of a former epoch, or of the step that it undoes.
     pausing,   ///< It waits for the time of its next attempt.
+    queued,    ///< It waits for room: see workflow_options::running_max.
     running,   ///< It has an attempt.
     recording, ///< An entry is on its way to the journal.
 };

@@ -45,12 +45,14 @@ public:
     static constexpr std::int64_t not_begun = (std::numeric_limits<std::int64_t>::min)();
 
     struct attempt {
-        attempt(step_ref&& step, attempt_ptr const& a, prepared_event&& e)
+        attempt(step_ref&& step, attempt_ptr const& a, prepared_event&& e, time_point now)
             : of(std::move(step)),
               key(a->info.key),
               type(a->work->type),
               handle(a),
               event(std::move(e)),
+              began(now),
+              is_local(!a->work->is_task),
               is_noted(a->is_noted)
         {
         }
@@ -60,6 +62,8 @@ public:
         std::uint64_t type;
         std::weak_ptr<step_attempt> handle;
         prepared_event event;
+        time_point began;
+        bool is_local;           ///< It is no task.
         attempt_ptr unstarted{}; ///< A local once() attempt, until its marker is written.
         marker once = marker::none;
         bool is_noted;         ///< See step_attempt.
@@ -85,11 +89,14 @@ public:
     }
 
     /// Returns the attempt's serial number.
-    std::uint64_t start(step_ref&& of, attempt_ptr const& handle, prepared_event&& event)
+    std::uint64_t start(step_ref&& of, attempt_ptr const& handle, prepared_event&& event,
+                        time_point now)
     {
         ++counts_[of.epoch];
         attempt_key const key{of.id, ++last_serial_};
-        auto& a = attempts_.try_emplace(key, std::move(of), handle, std::move(event)).first->second;
+        auto& a =
+            attempts_.try_emplace(key, std::move(of), handle, std::move(event), now).first->second;
+        running_here_ += a.is_local;
         if (handle->work->once && !handle->work->is_task) {
             a.unstarted = handle;
             mark(key);
@@ -239,7 +246,8 @@ public:
     void on_returned(attempt_key const& key)
     {
         if (auto const at = attempts_.find(key); at != attempts_.end()) {
-            at->second.has_returned = true;
+            if (!std::exchange(at->second.has_returned, true))
+                running_here_ -= at->second.is_local;
             erase_if_over(at);
         }
     }
@@ -273,6 +281,7 @@ public:
         for (auto const& [epoch, r] : std::exchange(retired_, {}))
             epochs.push_back(epoch);
         counts_.clear();
+        running_here_ = 0;
         deadlines_.clear();
         return running;
     }
@@ -322,6 +331,27 @@ public:
             is_running = is_running || (a.key == key && !a.has_returned);
         });
         return is_running;
+    }
+    /// The number of attempts that have not returned, without tasks.
+    std::size_t running_here() const noexcept { return running_here_; }
+    /// The age of the oldest attempt that has not returned, or 0.
+    std::chrono::nanoseconds oldest_age(time_point now) const
+    {
+        auto first = now;
+        for (auto const& [key, a] : attempts_)
+            if (!a.has_returned)
+                first = (std::min)(first, a.began);
+        return now - first;
+    }
+    /// The same for one workflow.
+    std::chrono::nanoseconds oldest_age(std::string const& id, time_point now) const
+    {
+        auto first = now;
+        for_each_of(id, [&](attempt_key const&, attempt const& a) {
+            if (!a.has_returned)
+                first = (std::min)(first, a.began);
+        });
+        return now - first;
     }
     /// The attempts of a workflow that still exist.
     std::vector<attempt_ptr> handles(std::string const& id) const
@@ -458,6 +488,7 @@ private:
     /// Of stopped attempts, with the ids of their workflows.
     std::set<std::tuple<time_point, std::string, attempt_key>> deadlines_;
     std::uint64_t last_serial_ = 0;
+    std::size_t running_here_ = 0;
     bool is_closing_ = false;
 };
 

@@ -31,6 +31,8 @@ struct format_rules {
     bool orders_signals = false;
     /// A cancellation stops the steps, and throws once. Otherwise later waits throw too.
     bool cancels_once = false;
+    /// The runner records the start of a wait: see wait_note.
+    bool records_waits = false;
 };
 
 constexpr format_rules rules_of(std::uint8_t format) noexcept
@@ -45,7 +47,8 @@ constexpr format_rules rules_of(std::uint8_t format) noexcept
             .remembers_ids = true,
             .remembers_signal_keys = true,
             .orders_signals = true,
-            .cancels_once = true};
+            .cancels_once = true,
+            .records_waits = true};
 }
 
 } // namespace perdure::detail

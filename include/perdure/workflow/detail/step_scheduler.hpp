@@ -14,7 +14,9 @@
 
 #include <algorithm>
 #include <chrono>
+#include <cstddef>
 #include <cstdint>
+#include <deque>
 #include <memory>
 #include <set>
 #include <string>
@@ -55,7 +57,8 @@ enum class attempt_end : std::uint8_t {
  *   2. an unwanted step gets no retry;
  *   3. an attempt is not signalled if only its result can undo its effect;
  *   4. no coroutine sees the value of an attempt that was interrupted or had the wrong program, and
- *      such an attempt ends its step only if the step is unwanted, or is once() and has begun.
+ *      such an attempt ends its step only if the step is unwanted, or is once() and has begun;
+ *   5. at most `running_max` attempts run in this process.
  */
 class step_scheduler {
 protected:
@@ -68,12 +71,13 @@ protected:
     static constexpr char const* stopped = "it was stopped";
 
     step_scheduler(workflow_journals const& journals, std::shared_ptr<step_home const> home,
-                   workflow_observer const& observer, std::chrono::nanoseconds stop_timeout,
+                   workflow_observer const& observer, workflow_options const& options,
                    std::uint64_t seed)
         : journals_(journals),
           home_(std::move(home)),
           observer_(observer),
-          stop_timeout_(stop_timeout),
+          stop_timeout_(options.stop_timeout),
+          running_max_(options.running_max),
           random_(seed)
     {
     }
@@ -164,13 +168,25 @@ protected:
         auto const* const tried = attempts_of(run, s);
         if (s.place != 0 || (s.is_change && !tried))
             return;
-        if (s.phase == step_phase::pausing) {
+        if (s.phase == step_phase::pausing ||
+            (s.phase == step_phase::queued && !(s.is_inherited && run.needs_result(s)))) {
             record_failure(run, s, tried ? tried->error : stopped);
         } else if (s.phase == step_phase::running && !run.needs_result(s)) {
             attempts_.stop({run.id(), s.attempt}, now_.steady);
         } else if (s.phase == step_phase::running && !s.is_inherited) {
             attempts_.withdraw({run.id(), s.attempt}, now_.steady);
         }
+    }
+
+    bool has_room() const noexcept { return attempts_.running_here() < running_max_; }
+    /// Whether this is the suspect whose turn it is.
+    bool has_turn(std::string const& id) const { return !id.empty() && id == journals_.alone(); }
+
+    /// The turn of a step in the run queue has come.
+    void admit(workflow_run& run, asked_step& s)
+    {
+        if (s.phase == step_phase::queued && run.parked().empty())
+            start_attempt(run, s);
     }
 
     /// The current attempt of a step has its outcome.
@@ -236,6 +252,9 @@ protected:
     std::shared_ptr<step_home const> home_;
     workflow_observer const& observer_;
     std::chrono::nanoseconds stop_timeout_;
+    std::size_t running_max_;
+    /// The steps that wait for room. It keeps those that have ended meanwhile.
+    std::deque<step_ref> run_queue_;
     workflow_time now_;
     std::uint64_t epoch_ = 0;        ///< 0 while this process does not run the workflows.
     time_point former_epochs_end_{}; ///< From then on, their attempts count as ended.
@@ -285,7 +304,7 @@ private:
         // A dead process may have had the effect, and only another attempt gives its result.
         if (s.is_inherited && run.needs_result(s))
             return true;
-        return !s.work->is_task; // A local step has no queue: asking for it has begun it.
+        return !s.work->is_task; // Asking for a local step has begun it, if there is room.
     }
 
     void record_failure(workflow_run const& run, asked_step& s, std::string error)
@@ -302,6 +321,21 @@ private:
                             "it with another id");
         if (s.is_change)
             return write_change(run, s);
+        if (s.work->is_task || (has_room() && run_queue_.empty()))
+            return start_attempt(run, s);
+        s.phase = step_phase::queued;
+        auto place = run_queue_.end();
+        if (has_turn(run.id())) // A crash counts against it meanwhile, so it must not wait long.
+            place =
+                std::ranges::find_if(run_queue_, [&](auto const& q) { return q.id != run.id(); });
+        run_queue_.insert(place, ref(run, s));
+        if (s.is_unwanted)
+            stop(run, s);
+    }
+
+    void start_attempt(workflow_run& run, asked_step& s)
+    {
+        BOOST_ASSERT(s.work->is_task || has_room());
         auto const a = std::make_shared<step_attempt>();
         a->work = s.work;
         a->info.key = run.key_of(s);
@@ -317,7 +351,8 @@ private:
         if (a->is_noted)
             note_as_queued(run, s);
         s.phase = step_phase::running;
-        s.attempt = attempts_.start(ref(run, s), a, observer_.prepare(run, epoch_, s, a->number));
+        s.attempt = attempts_.start(ref(run, s), a, observer_.prepare(run, epoch_, s, a->number),
+                                    now_.steady);
         if (s.is_unwanted)
             stop(run, s);
     }

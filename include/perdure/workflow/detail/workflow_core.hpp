@@ -10,6 +10,7 @@
 #include <perdure/workflow/detail/delivery_checks.hpp>
 #include <perdure/workflow/detail/step_scheduler.hpp>
 #include <perdure/workflow/detail/suspects.hpp>
+#include <perdure/workflow/detail/wait_recorder.hpp>
 #include <perdure/workflow/detail/workflow_state.hpp>
 
 #include <algorithm>
@@ -53,8 +54,7 @@ public:
 
     workflow_core(workflow_state const& state, workflow_observer const& observer,
                   workflow_options const& options, std::uint64_t seed)
-        : step_scheduler(state.journals, state.program().home, observer, options.stop_timeout,
-                         seed),
+        : step_scheduler(state.journals, state.program().home, observer, options, seed),
           state_(state),
           checks_replay_(options.check_replay),
           replacements_(state.replacements()),
@@ -98,6 +98,9 @@ public:
     void close()
     {
         auto const epoch = epoch_;
+        read_changes();
+        if (epoch_ == journals_.epoch())
+            waits_.close(epoch_);
         resign();
         attempts_.close(now_.steady);
         // Other members need not wait for this one's attempts before they take over.
@@ -123,7 +126,11 @@ public:
     }
 
     /// Allows another slice of the backlog. Give the loop a turn before each one.
-    void allow_slice() noexcept { budget_ = slice; }
+    void allow_slice() noexcept
+    {
+        budget_ = slice;
+        starts_left_ = starts_per_slice;
+    }
 
     /// A worker is free for a task that the journal must hear of first.
     void on_ready(attempt_key const& key)
@@ -203,6 +210,8 @@ public:
         bool const continues = is_taken && t.of.epoch == epoch_ && epoch_ == journals_.epoch();
         if (t.why == purpose::task_begins && continues)
             attempts_.proceed(key);
+        if (t.why == purpose::wait && t.of.epoch == epoch_)
+            waits_.on_written();
         if (t.why == purpose::once_unmarker)
             attempts_.on_unmarked(key, continues, now_.steady);
         if (t.why == purpose::change)
@@ -249,6 +258,7 @@ public:
         if (!changed_.empty())
             visit_changed();
         step_backlog();
+        waits_.step(epoch_, now_.steady);
         attempts_.step(now_.steady);
         PERDURE_COSTLY_ASSERT(is_halted_ || check_invariants() == 0);
         return out_;
@@ -257,13 +267,16 @@ public:
     time_point next_deadline() const
     {
         auto next = (std::min)({attempts_.next_deadline(), timers_.next_deadline(),
-                                deliveries_.next_deadline(), turn_ends_});
+                                deliveries_.next_deadline(), waits_.next_deadline(), turn_ends_});
         if (awaits_former_epochs_)
             next = (std::min)(next, former_epochs_end_);
         return revisits_.empty() ? next : (std::min)(next, revisits_.begin()->first);
     }
     /// Whether it waits for allow_slice().
-    bool has_backlog() const { return unvisited_ || timers_.has_due() || timers_.has_cleared(); }
+    bool has_backlog() const
+    {
+        return unvisited_ || timers_.has_due() || timers_.has_cleared() || can_admit();
+    }
 
     bool runs_workflows() const noexcept { return epoch_ != 0 && !is_halted_; }
     /// Whether this epoch has visited all journals.
@@ -288,6 +301,10 @@ private:
 
     /// The work of one slice, in entries. It takes a few milliseconds.
     static constexpr std::ptrdiff_t slice = 4096, cost_of_visit = 8;
+    /// Queued steps have their own share of a slice, so that a long queue starves no timer.
+    static constexpr int starts_per_slice = 256;
+
+    bool can_admit() const noexcept { return !run_queue_.empty() && has_room(); }
 
     std::set<std::string> loaded_ids() const
     {
@@ -303,6 +320,8 @@ private:
         for (auto const& id : loaded_ids()) // The program's destructors run in a fixed order.
             loaded_.erase(id);
         timers_.clear();
+        waits_.clear();
+        run_queue_.clear();
         revisits_.clear();
         late_successes_.clear();
         unvisited_.reset();
@@ -371,6 +390,8 @@ private:
         // A round that is in memory has no attempts or timers of another one.
         if (auto const at = loaded_.find(id); at == loaded_.end() || !at->second.run->is_of(j)) {
             attempts_.abandon_others(id, j, now_.steady);
+            if (!j || at != loaded_.end())
+                waits_.forget(id);
             if (at != loaded_.end())
                 loaded_.erase(at);
             timers_.remove(id, j ? std::optional(j->seed) : std::nullopt);
@@ -398,6 +419,8 @@ private:
             out_.write(kind::present, {.why = purpose::present, .of = {.epoch = epoch_}});
         while (!revisits_.empty() && revisits_.begin()->first <= now_.steady)
             changed_.push_back(std::move(revisits_.extract(revisits_.begin()).value().second));
+        if (turn_ends_ != never && !run_queue_.empty() && has_turn(run_queue_.front().id))
+            turn_ends_ = after(now_.steady, suspects::turn); // Its steps have not begun.
         if (turn_ends_ != never && (now_.steady >= turn_ends_ || journals_.alone().empty())) {
             turn_ends_ = never;
             next_suspect();
@@ -421,6 +444,13 @@ private:
     void step_backlog()
     {
         timers_.free_some(budget_);
+        for (; starts_left_ > 0 && can_admit() && !is_halted_; --starts_left_) {
+            auto const of = std::move(run_queue_.front());
+            run_queue_.pop_front();
+            auto* const w = loaded(of);
+            if (auto* const s = w ? w->run->find(of.name, of.number) : nullptr)
+                admit(*w->run, *s);
+        }
         while (budget_ > 0 && timers_.has_due() && !is_halted_) {
             auto const timer = timers_.take();
             budget_ -= visit(timer.id, &timer);
@@ -477,7 +507,9 @@ private:
             act(w, timer);
         run.park_if_stuck();
         auto const length = run.length();
-        if (run.rests() && run.is_short() && run.misfits().empty())
+        bool const stays = !run.rests() || !run.is_short() || !run.misfits().empty();
+        waits_.observe(w.run, stays, now_.steady);
+        if (!stays)
             loaded_.erase(at);
         return cost_of_visit + static_cast<std::ptrdiff_t>(length);
     }
@@ -634,7 +666,7 @@ private:
         if (t.why == purpose::result && !t.is_shortest)
             return write_failure(t.of, too_large);
         auto* const w = loaded(t.of);
-        if (!w || t.why == purpose::notice)
+        if (!w || t.why == purpose::notice || t.why == purpose::wait)
             return;
         if (t.is_shortest || t.why == purpose::once_marker || t.why == purpose::task_begins ||
             t.why == purpose::suspect)
@@ -684,12 +716,14 @@ private:
     std::uint64_t last_epoch_ = 0;
     loaded_map loaded_;
     delivery_checks deliveries_{state_, out_, now_.steady};
+    wait_recorder waits_{out_};
     std::deque<std::string> changed_; ///< The next step visits them.
     std::set<std::pair<time_point, std::string>> revisits_;
     std::optional<std::string> unvisited_; ///< This epoch has visited the journals before this id.
     std::uint64_t recent_ = 0; ///< Before those, it visits the changes from this revision back.
     std::set<std::string> visited_early_; ///< The ids of these changes.
     std::ptrdiff_t budget_ = slice;
+    int starts_left_ = starts_per_slice;
     suspects suspects_;
     time_point turn_ends_ = never; ///< The turn of a suspect.
     bool awaits_former_epochs_ = false;

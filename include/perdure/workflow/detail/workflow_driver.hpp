@@ -59,6 +59,7 @@ public:
         : base(std::move(world)), options_(std::move(options))
     {
         program_->home->executor = executor_;
+        program_->home->records_waits = options_.record_waits;
         program_->format = options_.format;
         program_->unique_keys = options_.unique_keys;
         program_->results_kept = options_.results_kept;
@@ -101,12 +102,19 @@ public:
                                       std::size_t count_max) const override
     {
         return has_core() && core_->runs_workflows()
-                   ? list_of(*core_, journals_->state(), first_id, count_max)
+                   ? list_of(*core_, journals_->state(), first_id, count_max, world_.now())
+                   : std::vector<workflow_status>();
+    }
+    std::vector<workflow_status> list_stuck(std::chrono::nanoseconds age_max,
+                                            std::size_t count_max) const override
+    {
+        return has_core() && core_->runs_workflows()
+                   ? stuck_of(*core_, journals_->state(), age_max, count_max, world_.now())
                    : std::vector<workflow_status>();
     }
     workflow_census census() const override
     {
-        return has_core() && core_->runs_workflows() ? take_census(*core_, state())
+        return has_core() && core_->runs_workflows() ? take_census(*core_, state(), world_.now())
                                                      : workflow_census();
     }
 
@@ -337,7 +345,7 @@ private:
         if (!opening_)
             return;
         if (!ec)
-            count_workflows(report_, *core_, journals_->state());
+            count_workflows(report_, *core_, journals_->state(), world_.now());
         std::exchange(opening_, nullptr)->complete_all(ec, std::exchange(report_, {}));
     }
 

@@ -58,6 +58,7 @@ struct write_ticket {
         once_marker,
         once_unmarker,
         task_begins, ///< See task_note.
+        wait,        ///< See wait_note.
         change,
         signal_hand_over,
         success,

@@ -15,6 +15,7 @@
 
 #include <boost/asio/any_io_executor.hpp>
 
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -42,6 +43,7 @@ struct workflow_function {
 /// The numbers of the workflows that list() would show, by their state.
 struct workflow_census {
     std::size_t running = 0, failing = 0, parked = 0;
+    std::chrono::nanoseconds attempt_age{}; ///< Of the oldest attempt that has not returned.
 };
 
 /* The engine behind basic_workflows: it keeps the journals and runs the coroutines. The functions
@@ -76,6 +78,8 @@ public:
     virtual void abandon() = 0;
     virtual std::vector<workflow_status> list(std::string const& first_id,
                                               std::size_t count_max) const = 0;
+    virtual std::vector<workflow_status> list_stuck(std::chrono::nanoseconds age_max,
+                                                    std::size_t count_max) const = 0;
     virtual workflow_census census() const = 0;
     virtual workflow_counters counters() const noexcept = 0;
 };

@@ -10,6 +10,7 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
+#include <iterator>
 #include <map>
 #include <optional>
 #include <set>
@@ -53,12 +54,14 @@ inline std::vector<std::string> obstacles_of(workflow_core const& core, loaded_w
     for (auto const& a : core.attempts().handles(w.run->id()))
         if (a->remote)
             all.insert(a->remote->obstacle());
+    if (w.run->has_queued_step())
+        all.insert("a step is queued, because running_max others run");
     all.erase("");
     return {all.begin(), all.end()};
 }
 
 inline workflow_status status_of(workflow_core const& core, workflow_program const& program,
-                                 std::string const& id, workflow_journal const& j)
+                                 std::string const& id, workflow_journal const& j, time_point now)
 {
     auto const at = core.loaded().find(id);
     bool const is_loaded = at != core.loaded().end() && at->second.run->is_of(&j);
@@ -69,7 +72,8 @@ inline workflow_status status_of(workflow_core const& core, workflow_program con
         .version = j.version,
         .since = std::chrono::nanoseconds(j.entries.empty() ? j.begun : j.entries.back().time),
         .waits_for = run->waits_for(),
-        .parked = run->parked()};
+        .parked = run->parked(),
+        .attempt_age = core.attempts().oldest_age(id, now)};
     if (is_loaded)
         s.obstacles = obstacles_of(core, at->second);
     for (auto const* const tried : failing_steps(j))
@@ -80,27 +84,55 @@ inline workflow_status status_of(workflow_core const& core, workflow_program con
 }
 
 inline std::vector<workflow_status> list_of(workflow_core const& core, workflow_state const& state,
-                                            std::string const& first_id, std::size_t count_max)
+                                            std::string const& first_id, std::size_t count_max,
+                                            time_point now)
 {
     std::vector<workflow_status> all;
     auto const& living = state.journals.living();
     for (auto at = living.lower_bound(first_id); at != living.end() && all.size() < count_max; ++at)
         if (auto const& [id, journal] = *at; id != ended_ids_journal)
-            all.push_back(status_of(core, state.program(), id, journal));
+            all.push_back(status_of(core, state.program(), id, journal, now));
+    return all;
+}
+
+inline bool is_failing(workflow_run const& run)
+{
+    return !failing_steps(run.journal()).empty() || !run.misfits().empty();
+}
+
+/// All stuck workflows are in memory, so it replays none.
+inline std::vector<workflow_status> stuck_of(workflow_core const& core, workflow_state const& state,
+                                             std::chrono::nanoseconds age_max,
+                                             std::size_t count_max, time_point now)
+{
+    std::map<std::string, workflow_journal const*> stuck;
+    for (auto const& [id, w] : core.loaded()) {
+        auto const* const j = journal_of(state.journals, id);
+        if (w.run->is_of(j) && (!w.run->parked().empty() || is_failing(*w.run) ||
+                                core.attempts().oldest_age(id, now) > age_max))
+            stuck.emplace(id, j);
+        if (stuck.size() > count_max)
+            stuck.erase(std::prev(stuck.end()));
+    }
+    std::vector<workflow_status> all;
+    all.reserve(stuck.size());
+    for (auto const& [id, j] : stuck)
+        all.push_back(status_of(core, state.program(), id, *j, now));
     return all;
 }
 
 /// It visits only the workflows in memory, because a million others may wait.
-inline workflow_census take_census(workflow_core const& core, workflow_journals const& all)
+inline workflow_census take_census(workflow_core const& core, workflow_journals const& all,
+                                   time_point now)
 {
-    workflow_census c;
+    workflow_census c{.attempt_age = core.attempts().oldest_age(now)};
     for (auto const& [id, w] : core.loaded()) {
         auto const* const j = journal_of(all, id);
         if (!w.run->is_of(j))
             continue;
         if (!w.run->parked().empty())
             ++c.parked;
-        else if (!failing_steps(*j).empty() || !w.run->misfits().empty())
+        else if (is_failing(*w.run))
             ++c.failing;
     }
     auto const& living = all.living();
@@ -109,7 +141,7 @@ inline workflow_census take_census(workflow_core const& core, workflow_journals 
 }
 
 inline void count_workflows(workflow_report& r, workflow_core const& core,
-                            workflow_state const& state)
+                            workflow_state const& state, time_point now)
 {
     auto const& living = state.journals.living();
     std::map<std::string, workflow_journal const*> parked;
@@ -117,7 +149,7 @@ inline void count_workflows(workflow_report& r, workflow_core const& core,
         if (!w.run->parked().empty())
             parked.emplace(id, &w.run->journal());
     for (auto const& [id, journal] : parked)
-        r.parked.push_back(status_of(core, state.program(), id, *journal));
+        r.parked.push_back(status_of(core, state.program(), id, *journal, now));
     r.going_on = living.size() - r.parked.size() - living.count(std::string(ended_ids_journal));
 }
 

@@ -6,6 +6,7 @@
 
 #include <perdure/detail/invariant.hpp>
 #include <perdure/workflow/detail/task_notes.hpp>
+#include <perdure/workflow/detail/wait_notes.hpp>
 #include <perdure/workflow/workflow.hpp>
 
 #include <algorithm>
@@ -37,7 +38,8 @@ using workflow_maker = std::function<std::pair<std::coroutine_handle<>, workflow
  *   1. the coroutine begins once, and is not resumed after it has ended;
  *   2. every end of the coroutine passes leave(), and the rest of the journal is still compared;
  *   3. the workflow ends only when no step is under way, and the journal has no unknown step;
- *   4. steps are undone only after a failure, each at most once.
+ *   4. steps are undone only after a failure, each at most once;
+ *   5. a replay that does not reach the last recorded wait is parked.
  */
 class workflow_run {
 public:
@@ -78,8 +80,15 @@ public:
         BOOST_ASSERT(heard_ <= all.size());
         if (parked_ == no_steps)
             parked_.clear();
-        while (heard_ != all.size() && parked_.empty())
-            guarded([&] { hear(steps_.reader_.place_of(heard_++)); });
+        for (auto i = heard_; i != all.size() && parked_.empty(); ++i)
+            if (wait_notes::is_note(all[i]) && steps_.home_->records_waits)
+                waits_.read(all[i], seed_);
+        if (auto const* const note = has_caught_up_ ? nullptr : waits_.binding(journal())) {
+            hear_until(note->position);
+            if (parked_.empty() && !has_reached(*note))
+                parked_ = missed_wait(*note);
+        }
+        hear_until(~std::uint32_t{});
         if (std::exchange(has_caught_up_, true))
             return;
         for (auto const& tried : journal().attempts)
@@ -139,6 +148,10 @@ public:
                            steps_.order_.end(),
                            [](auto const& s) { return s->work && s->place == 0; });
     }
+    bool has_queued_step() const
+    {
+        return std::ranges::count(steps_.under_way_, step_phase::queued, &asked_step::phase) != 0;
+    }
     /// Whether it waits for nothing that is under way in this process.
     bool rests() const
     {
@@ -153,11 +166,38 @@ public:
         return s && s->place == 0 ? s : nullptr;
     }
     std::string key_of(asked_step const& s) const { return steps_.key_of(s); }
-    /// Nothing if the step is no sleep.
+    /// Nothing if the step is no sleep. A recorded deadline holds, whatever the program asks for.
     std::optional<sleep_time> sleep_of(asked_step const& s) const
     {
         auto const at = steps_.sleeps_.find(&s);
-        return at == steps_.sleeps_.end() ? std::nullopt : std::optional(at->second);
+        if (at == steps_.sleeps_.end())
+            return std::nullopt;
+        return waits_.deadline_of(s.number).value_or(at->second);
+    }
+
+    /// If the coroutine waits for a sleep or a signal, and the journal lacks the note of that: the
+    /// number of entries after which the wait began.
+    std::optional<std::uint32_t> unrecorded_wait() const
+    {
+        if (!steps_.waiting_ || !parked_.empty() ||
+            std::ranges::none_of(steps_.awaited_, is_wait) || !steps_.home_->records_waits ||
+            !rules_of(journal().format).records_waits || waits_.has_note_since(resumed_at_))
+            return std::nullopt;
+        return resumed_at_;
+    }
+    /// That note. It is no event, so it has the time of the last one.
+    workflow_entry note_of_wait() const
+    {
+        wait_note note{.seed = seed_, .position = entries_heard(), .under_way = last_under_way()};
+        for (auto const* const s : steps_.awaited_)
+            if (is_wait(s))
+                note.awaited.push_back({*s->name, s->number});
+        for (auto const* const s : steps_.under_way_)
+            if (auto const sleep = sleep_of(*s); sleep && !waits_.deadline_of(s->number))
+                note.deadlines.push_back({s->number, *sleep});
+        return {.what = workflow_entry::kind::signal,
+                .time = steps_.now_,
+                .result = archive_command_codec<wait_note>::encode(note)};
     }
 
     std::string const& id() const noexcept { return steps_.id(); }
@@ -202,9 +242,11 @@ public:
     std::vector<workflow_entry> skipped(std::map<std::string, std::uint32_t>& heard) const
     {
         BOOST_ASSERT(heard_ == journal().entries.size());
-        std::string const notes(task_note::signal_name); // Those of earlier rounds mean nothing.
-        if (auto const count = journal().backlog ? journal().backlog->count(notes) : 0)
-            heard[notes] = count;
+        for (auto const name : {task_note::signal_name, wait_note::signal_name}) {
+            std::string const notes(name); // Those of earlier rounds mean nothing.
+            if (auto const count = journal().backlog ? journal().backlog->count(notes) : 0)
+                heard[notes] = count;
+        }
         return steps_.reader_.skipped(heard);
     }
     /// Whether a replay takes only microseconds, so that its coroutine need not stay in memory.
@@ -289,6 +331,42 @@ private:
                (has_left_ ? "it fails with: " + error_ : "it waits for " + waiting_text());
     }
 
+    /// Whether a step that has not ended is a sleep or a wait for a signal.
+    static bool is_wait(asked_step const* s) noexcept { return !s->work; }
+
+    /// As wait_note::under_way.
+    std::map<std::string, std::uint32_t> last_under_way() const
+    {
+        std::map<std::string, std::uint32_t> last;
+        for (auto const* const s : steps_.under_way_)
+            if (!s->reads)
+                last[*s->name] = s->number;
+        return last;
+    }
+
+    /// The program may wait for more signals. Another step or sleep would write an entry, and then
+    /// the former program would no longer fit.
+    bool has_reached(wait_note const& note) const
+    {
+        return steps_.waiting_ && last_under_way() == note.under_way &&
+               std::ranges::all_of(note.awaited, [this](wait_note::wait const& w) {
+                   return std::ranges::count(steps_.awaited_, steps_.find(w.name, w.number)) != 0;
+               });
+    }
+    std::string missed_wait(wait_note const& note) const
+    {
+        auto all = note.under_way;
+        for (auto const& w : note.awaited)
+            all.emplace(w.name, w.number);
+        std::string text = "it had begun to wait for ";
+        for (auto const& [name, number] : all)
+            text += "'" + name + "', ";
+        return text + "and the program " +
+               (failing_    ? "fails with: " + error_
+                : has_left_ ? "ends before its journal does"
+                            : "waits elsewhere, for " + waiting_text());
+    }
+
     /// The first signal that the coroutine waits for and has not received, or 0.
     entry_place next_awaited()
     {
@@ -310,6 +388,12 @@ private:
     {
         steps_.reached_ = place;
         steps_.now_ = steps_.entry(place).time;
+    }
+
+    void hear_until(std::uint32_t position)
+    {
+        while (heard_ != journal().entries.size() && entries_heard() < position && parked_.empty())
+            guarded([&] { hear(steps_.reader_.place_of(heard_++)); });
     }
 
     void hear(entry_place place)
@@ -399,6 +483,8 @@ private:
     {
         if (e.name == task_note::signal_name)
             return notes_.read(e, seed_);
+        if (wait_notes::is_note(e))
+            return; // catch_up() has read it.
         auto const name = journal_reader::wait_for(e.name);
         steps_.reader_.add_signal(name, place);
         if (steps_.in_order_)
@@ -434,6 +520,7 @@ private:
     {
         BOOST_ASSERT(h && !h.done());
         BOOST_ASSERT(!has_left_);
+        resumed_at_ = entries_heard();
         h.resume();
         if ((main_.done() || steps_.next_) && steps_.diverged_.empty())
             leave();
@@ -515,6 +602,7 @@ private:
     std::size_t heard_ = 0; ///< Entries.
     std::size_t begun_ = 0; ///< Of steps_.order_.
     std::uint32_t received_ = ~std::uint32_t{};
+    std::uint32_t resumed_at_ = 0; ///< entries_heard() when the coroutine last ran.
     bool has_caught_up_ = false;
     bool has_left_ = false;
     bool failing_ = false;
@@ -525,6 +613,7 @@ private:
     std::vector<asked_step*> unwanted_;
     std::vector<std::uint64_t> overtaken_;
     task_notes notes_;
+    wait_notes waits_;
     std::string error_;
     std::string parked_;
     std::optional<workflow_outcome> outcome_;
