@@ -506,6 +506,29 @@ TEST_CASE("etcd: a swap that the gateway cancels too late reports its effect", "
     CHECK(write->value == g.get(2, "job").revision);
 }
 
+TEST_CASE("etcd: a quiet watch skips history only if its keys have not changed",
+          "[replicated][sim]")
+{
+    group g(17, {.patience = 1s});
+    g.set(2, "a/1", "1");
+    auto const seen = g.set(2, "a/2", "1");
+    auto const [erased, set] = GENERATE(std::pair("b/1", "b/2"), std::pair("a/1", "b/2"),
+                                        std::pair("b/1", "a/2"), std::pair("a/1", "a/3"));
+    bool const has_changed = erased[0] == 'a' || set[0] == 'a';
+    g.erase(2, erased);
+    auto const newest = g.set(2, set, "2");
+    g.stored.stalls_watches = has_changed;
+    auto const change = g.watch(1, "a/", seen);
+    g.run_for(4s);
+    CHECK(!change->ec);
+    CHECK(g.stored.watched_from == (has_changed ? seen : newest));
+    g.stored.stalls_watches = false;
+    if (!has_changed)
+        g.erase(2, "a/1");
+    REQUIRE(g.ends(change));
+    CHECK(*change->ec == error_code());
+}
+
 TEST_CASE("etcd: a watch moves on from a member that refuses it", "[replicated][sim]")
 {
     group g(16);

@@ -271,6 +271,26 @@ TEST_CASE("etcd, real: a watch may have missed more bytes than a response holds"
     g.erase(1, "routes");
 }
 
+TEST_CASE("etcd, real: a quiet watch continues from a later revision", "[timed]")
+{
+    group g;
+    g.set(2, "quiet/a", "1");
+    auto const seen = g.set(2, "quiet/b", "1");
+    g.set(2, "other", "1");
+    wire w(g.io, 1);
+    w.cut_after(R"("start_revision":")" + std::to_string(g.set(2, "other", "2")));
+    g.processes[0].emplace(
+        g.io,
+        etcd_options{.members = {w.address(), g.members[1]}, .silence_max = 2s, .patience = 2s});
+    auto const change = g.watch(1, "quiet/", seen);
+    REQUIRE(g.run_until([&] { return w.is_cut(); }, 60s));
+    CHECK(!change->ec);
+    g.erase(2, "quiet/a"); // The stream is dead, so a later one must report this.
+    REQUIRE(g.ends(change, 60s));
+    CHECK(*change->ec == error_code());
+    CHECK(change->value.values.size() == 1);
+}
+
 TEST_CASE("etcd, real: one with users wants to know who asks")
 {
     group g;

@@ -70,8 +70,10 @@ public:
     std::vector<change> changes{};
     std::string token{}; ///< That its user gets by signing in. Empty: it has no users.
     unsigned sign_ins = 0;
-    unsigned refused_watches = 0; ///< A broken proxy answers so many watches with 404.
-    std::uint64_t ttl_min = 2;    ///< In seconds, as with etcd's default election timeout.
+    std::uint64_t watched_from = 0; ///< The first revision of the newest watch.
+    bool stalls_watches = false;    ///< New watches are created, but get no events.
+    unsigned refused_watches = 0;   ///< A broken proxy answers so many watches with 404.
+    std::uint64_t ttl_min = 2;      ///< In seconds, as with etcd's default election timeout.
 
     /// Like etcd 3.4.23, it also drops an erasure at that very revision.
     void compact(std::uint64_t up_to)
@@ -94,6 +96,8 @@ public:
         expire();
         json::object out{{"header", header()}};
         if (path == "/v3/kv/range") {
+            if (q.contains("revision") && number_in(q, "revision") < compacted)
+                return {400, {{"message", "required revision has been compacted"}, {"code", 11}}};
             range(q, out);
         } else if (path == "/v3/kv/txn") {
             bool holds = true;
@@ -185,13 +189,36 @@ private:
         return kv;
     }
 
+    std::map<std::string, entry> entries_at(std::uint64_t past) const
+    {
+        std::map<std::string, entry> all;
+        for (auto const& c : changes) {
+            if (c.revision > past)
+                break;
+            auto const& kv = object_in(c.event, "kv");
+            auto const v = value_of(kv);
+            if (text_in(c.event, "type") == "DELETE")
+                all.erase(v.key);
+            else
+                all[v.key] = {v.value, number_in(kv, "create_revision"), c.revision, v.lease};
+        }
+        return all;
+    }
+
     void range(json::object const& q, json::object& out) const
     {
         std::vector<std::pair<std::string, entry>> found;
         auto const newest = number_in(q, "max_create_revision");
-        for (auto const& [key, e] : entries_)
-            if (is_in(key, q) && (newest == 0 || e.created <= newest))
+        auto const past = entries_at(number_in(q, "revision"));
+        for (auto const& [key, e] : q.contains("revision") ? past : entries_)
+            if (is_in(key, q))
                 found.emplace_back(key, e);
+        if (!found.empty())
+            out["count"] = std::to_string(found.size());
+        std::erase_if(found, [&](auto const& f) {
+            return q.contains("count_only") || (newest != 0 && f.second.created > newest) ||
+                   f.second.modified < number_in(q, "min_mod_revision");
+        });
         auto const limit = number_in(q, "limit");
         // Without an order or a filter, etcd reads one key more than the limit, and sorts only those.
         if (!q.contains("sort_order") && newest == 0 && limit != 0 && found.size() > limit)
@@ -373,7 +400,7 @@ private:
         begin.chunked(true);
         http::response_serializer<http::empty_body> head(begin);
         co_await http::async_write_header(client, head, asio::use_awaitable);
-        auto const start = number_in(range, "start_revision");
+        auto const start = store_.watched_from = number_in(range, "start_revision");
         auto next = static_cast<std::size_t>(
             std::ranges::lower_bound(store_.changes, start, {}, &store::change::revision) -
             store_.changes.begin());
@@ -383,7 +410,7 @@ private:
             first["cancel_reason"] = "etcdserver: permission denied";
         }
         co_await tell(client, first);
-        if (!known)
+        if (!known || store_.stalls_watches)
             co_await rest(24h); // The stream stays open.
         if (start < store_.compacted) {
             json::object const gone{{"canceled", true},

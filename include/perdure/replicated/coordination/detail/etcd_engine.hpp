@@ -82,6 +82,13 @@ class etcd_engine final : public coordination_service,
         time_point seen_at{};
     };
 
+    /// The progress of a watch on a prefix.
+    struct watch_position {
+        std::uint64_t revision = 0; ///< The values at this revision are those that the caller has.
+        std::uint64_t reread =
+            0; ///< The revisions that etcd has read for streams that began there.
+    };
+
 public:
     etcd_engine(any_world const& world, etcd_gateway::settings s)
         : world_(world),
@@ -278,7 +285,6 @@ private:
                                                    waiting<coordinated_values> caller)
     {
         auto const keys = keys_under(prefix);
-        auto const is_new = changed_after(after);
         if (after > newest_revision_) { // Another process has seen that revision.
             auto const ec = co_await probe(keys);
             if (ec || after > newest_revision_)
@@ -287,12 +293,9 @@ private:
         }
         for (;;) {
             if (after != 0) {
-                // Older etcds silently drop an erasure at the very revision of a compaction (their
-                // issue 18089). A watch that starts one revision early reports that compaction.
-                auto const event =
-                    co_await next_event(keys, after, is_new, [&] { return caller->empty(); });
-                if (event.ec)
-                    co_return std::pair(event.ec, coordinated_values());
+                auto const ec = co_await wait_for_change(keys, after, caller);
+                if (ec)
+                    co_return std::pair(ec, coordinated_values());
             }
             auto const reply = co_await call("/v3/kv/range", keys);
             coordinated_values now{reply.revision(), {}};
@@ -302,6 +305,54 @@ private:
             if (after == 0 || (reply.ec ? reply.ec != condition::transient : now.revision > after))
                 co_return std::pair(reply.ec, now);
         }
+    }
+
+    /// Waits until one of the keys changes after a revision, or etcd compacts unread history.
+    asio::awaitable<error_code> wait_for_change(json::object const& keys, std::uint64_t after,
+                                                waiting<coordinated_values> caller)
+    {
+        auto const is_new = changed_after(after);
+        auto const give_up = [&] { return caller->empty(); };
+        for (watch_position at{after};;) {
+            // Older etcds silently drop an erasure at the very revision of a compaction (their
+            // issue 18089). A watch that starts one revision early reports that compaction.
+            auto const event = co_await next_event(keys, at.revision, is_new, give_up, false);
+            if (event.ec != condition::transient || give_up())
+                co_return event.ec;
+            auto const ec = co_await probe(keys);
+            if (ec && ec != condition::transient)
+                co_return ec;
+            if (!ec && event.ec == errc::timed_out && event.created_at > at.revision)
+                co_await advance(keys, at, event.created_at);
+        }
+    }
+
+    /** Moves a quiet watch to a later revision, so that etcd does not read that history again.
+     *
+     *  Silence is no proof, because the stream may have died. Neither is a progress notification,
+     *  which older etcds send ahead of events. But if no key is newer and their number is the same,
+     *  none was changed, added or erased.
+     */
+    asio::awaitable<void> advance(json::object const& keys, watch_position& at, std::uint64_t to)
+    {
+        auto request = keys;
+        request["revision"] = std::to_string(at.revision);
+        request["count_only"] = true;
+        auto const before = co_await call("/v3/kv/range", request);
+        auto const count = number_in(before.body, "count");
+        // etcd reads all the keys for the proof, so that waits until the history has cost as much.
+        at.reread += to - at.revision;
+        if (before.ec || at.reread < count)
+            co_return;
+        request = keys;
+        request["revision"] = std::to_string(to);
+        request["min_mod_revision"] = std::to_string(at.revision + 1); // The count ignores filters.
+        request["keys_only"] = true;
+        request["limit"] = 1;
+        auto const newer = co_await call("/v3/kv/range", request);
+        if (!newer.ec && array_in(newer.body, "kvs").empty() &&
+            number_in(newer.body, "count") == count)
+            at = {to, 0};
     }
 
     static etcd_gateway::event_filter changed_after(std::uint64_t revision)

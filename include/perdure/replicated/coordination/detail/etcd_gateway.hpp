@@ -41,6 +41,8 @@ struct etcd_response {
     json::object body{};
     /// An attempt got no usable answer. It may have taken effect, or may still do so.
     bool may_have_applied = false;
+    /// For a watch, etcd's revision when it created the watch; 0: it did not.
+    std::uint64_t created_at = 0;
 
     std::uint64_t revision() const { return number_in(object_in(body, "header"), "revision"); }
 };
@@ -437,6 +439,8 @@ private:
             reply.body.clear();
             if (reply.ec)
                 return true;
+            if (result.contains("created"))
+                reply.created_at = number_in(object_in(result, "header"), "revision");
             for (auto const& event : array_in(result, "events"))
                 if (event.is_object() && wanted(object_in(event.get_object(), "kv"))) {
                     reply.body = object_in(event.get_object(), "kv");
