@@ -289,7 +289,8 @@ TEST_CASE("judge: what errors mean", "[retry][core]")
     CHECK(judge(asio::error::host_not_found_try_again) == verdict::harmless);
     for (auto const after_the_request_too :
          {sys::not_connected, sys::host_unreachable, sys::network_unreachable, sys::network_down,
-          sys::resource_unavailable_try_again, sys::no_buffer_space, sys::too_many_files_open})
+          sys::resource_unavailable_try_again, sys::no_buffer_space, sys::too_many_files_open,
+          sys::network_reset})
         CHECK(judge(sys::make_error_code(after_the_request_too)) == verdict::unknown);
     CHECK(judge(asio::error::connection_reset) == verdict::unknown);
     CHECK(judge(asio::error::eof) == verdict::unknown);

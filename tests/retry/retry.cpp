@@ -986,3 +986,85 @@ TEST_CASE("retry: a call continues although on_event throws", "[retry][sim]")
     s.machines.run_for(1s);
     CHECK(r->ec == error_code());
 }
+
+namespace {
+
+/// Makes 100 calls a second on average, at random times.
+void overload(service& s, sim_retry& bank, std::chrono::nanoseconds time)
+{
+    for (auto const end = s.now() + time; s.now() < end;) {
+        call(s, bank);
+        s.machines.run_for(s.machines.random().exponential(10ms));
+    }
+}
+
+/// Ways to allow 50 calls a second, if each takes 200 ms.
+std::vector<retry_options> limits_of_50()
+{
+    return {{.deadline = 5s,
+             .attempt_longest = 1s,
+             .idempotent = true,
+             .running_max = 10,
+             .waiting_max = 10'000},
+            {.deadline = 1s, .running_max = 10, .waiting_max = 10'000},
+            {.deadline = 500ms, .running_max = 10, .waiting_max = 20},
+            {.deadline = 1s, .per_second = 50}};
+}
+
+} // namespace
+
+TEST_CASE("retry: twice the capacity does not lower the rate of successes", "[retry][sim]")
+{
+    auto const o = GENERATE(from_range(limits_of_50()));
+    auto const spread = GENERATE(0ms, 150ms);
+    CAPTURE(o.deadline, o.running_max, o.per_second, spread);
+    service s;
+    s.replies.clear();
+    for (int i = 0; i != 2000; ++i)
+        s.replies.push_back({200ms + spread * (i * 7 % 11 - 5) / 5});
+    sim_retry bank(*s.here, s.options(o));
+    overload(s, bank, 3 * o.deadline); // The queue fills.
+    auto const before = bank.counters().succeeded;
+    overload(s, bank, 10s);
+    CHECK(static_cast<double>(bank.counters().succeeded - before) / 500 >= 0.95);
+    CHECK(s.said.find("most calls fail") == std::string::npos);
+}
+
+TEST_CASE("retry: time in the queue does not count against the service", "[retry][sim]")
+{
+    service s;
+    s.replies = {{600ms}};
+    bool const limits_rate = GENERATE(false, true);
+    sim_retry bank(*s.here, {.deadline = 1s,
+                             .breaker = {.calls = 1},
+                             .running_max = limits_rate ? 0U : 1U,
+                             .waiting_max = 1,
+                             .per_second = limits_rate ? 2.0 : 0});
+    call(s, bank);
+    auto const second = call(s, bank);
+    s.machines.run_for(1500ms);
+    CHECK(s.calls() == 2);
+    CHECK(second->ec == errc::timed_out);
+    CHECK(bank.status().breaker == circuit_breaker::state::closed);
+}
+
+TEST_CASE("retry: a full queue does not hide a service that hangs", "[retry][sim]")
+{
+    auto o = GENERATE(from_range(limits_of_50()));
+    CAPTURE(o.deadline, o.running_max, o.per_second);
+    o.breaker.window = 4s;
+    o.breaker.open_longest = 1s;
+    service s;
+    s.replies = {{200ms}};
+    sim_retry bank(*s.here, s.options(o));
+    overload(s, bank, 3s);
+    s.replies = {{1h}};
+    overload(s, bank, 7s);
+    CHECK(s.said.find("most calls fail") != std::string::npos);
+
+    s.replies = {{200ms}};
+    overload(s, bank, 3s);
+    auto const before = bank.counters().succeeded;
+    overload(s, bank, 2s);
+    CHECK(bank.counters().succeeded - before >= 90);
+}

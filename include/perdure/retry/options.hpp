@@ -39,7 +39,7 @@ struct retry_options {
 
     std::size_t running_max = 0; ///< The limit of concurrent attempts; 0: no limit.
     /// The limit of calls that wait because of `running_max`. Further calls fail with
-    /// errc::overloaded.
+    /// errc::overloaded. Under overload, calls with too little time left are overtaken or refused.
     std::size_t waiting_max = 0;
     double per_second = 0; ///< The limit of attempts per second; 0: no limit.
     double burst = 1;      ///< The number of attempts that may start at once.

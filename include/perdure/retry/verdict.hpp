@@ -40,8 +40,27 @@ constexpr std::string_view to_string(verdict v) noexcept
     return "unknown verdict";
 }
 
-/** The default retry predicate. It classifies the errors of Asio's sockets, the system and perdure.
- *  Other errors are final.
+namespace detail {
+
+/// Whether a TLS stream or Beast reports a connection that ended or timed out. It compares names
+/// and numbers, so that programs need neither OpenSSL nor Beast.
+inline bool is_lost_stream(error_code ec) noexcept
+{
+    auto const is = [ec](std::string_view category, int value) {
+        return ec.value() == value && ec.category().name() == category;
+    };
+    return is("asio.ssl.stream", 1) ||     // stream_truncated
+           is("asio.ssl.stream", 2) ||     // unspecified_system_error
+           is("boost.beast", 1) ||         // timeout
+           is("beast.http", 1) ||          // end_of_stream
+           is("beast.http", 2) ||          // partial_message
+           is("boost.beast.websocket", 1); // closed
+}
+
+} // namespace detail
+
+/** The default retry predicate. It classifies the errors of Asio's sockets and TLS streams,
+ *  Boost.Beast, the system and perdure. Other errors are final.
  *
  *  An error is harmless only if it proves that the request was not sent, such as a refused
  *  connection or a temporary failure to resolve a name. All other connection errors can also occur
@@ -57,15 +76,15 @@ inline verdict judge(error_code ec) noexcept
         ec == boost::system::errc::connection_refused ||
         ec == asio::error::host_not_found_try_again)
         return verdict::harmless;
-    if (ec == condition::transient || ec == asio::error::eof)
+    if (ec == condition::transient || ec == asio::error::eof || detail::is_lost_stream(ec))
         return verdict::unknown;
     for (auto const passing :
          {boost::system::errc::connection_reset, boost::system::errc::connection_aborted,
           boost::system::errc::broken_pipe, boost::system::errc::timed_out,
           boost::system::errc::not_connected, boost::system::errc::host_unreachable,
           boost::system::errc::network_unreachable, boost::system::errc::network_down,
-          boost::system::errc::resource_unavailable_try_again, boost::system::errc::no_buffer_space,
-          boost::system::errc::too_many_files_open,
+          boost::system::errc::network_reset, boost::system::errc::resource_unavailable_try_again,
+          boost::system::errc::no_buffer_space, boost::system::errc::too_many_files_open,
           boost::system::errc::too_many_files_open_in_system})
         if (ec == passing)
             return verdict::unknown;

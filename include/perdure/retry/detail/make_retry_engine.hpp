@@ -8,6 +8,7 @@
 // Qt's macros are hidden until the end of this file.
 
 #include <perdure/retry/detail/retry_engine.hpp>
+#include <perdure/retry/detail/time_needed.hpp>
 #include <perdure/retry/latency.hpp>
 #include <perdure/retry/rate_limit.hpp>
 #include <perdure/world/attachment.hpp>
@@ -18,6 +19,7 @@
 #include <boost/asio/error.hpp>
 
 #include <algorithm>
+#include <chrono>
 #include <cstddef>
 #include <deque>
 #include <exception>
@@ -163,6 +165,7 @@ private:
             return start(c, again);
         if (!again && waiting_.size() >= options_.waiting_max)
             return refuse(c, kind::too_much_under_way, errc::overloaded, again);
+        c.queued = c.queued.value_or(now_);
         waiting_.push_back(&c);
         schedule(c);
     }
@@ -170,11 +173,50 @@ private:
     void next_in_queue()
     {
         while (!waiting_.empty() && running_ < options_.running_max) {
-            auto& c = *waiting_.front();
-            waiting_.pop_front();
-            now_ = world_.now(); // An attempt that succeeds does not read the clock.
-            start(c, true);
+            now_ = world_.now(); // An attempt that succeeds may not read the clock.
+            auto& c = take_next();
+            if (now_ < c.options.deadline && !is_cut_off() &&
+                needed_.is_hopeless(time_left(c), now_))
+                shed(c, true);
+            else
+                start(c, true);
         }
+    }
+
+    /// Takes the oldest waiting call that has enough time left, or else the one that has most.
+    retry_call& take_next()
+    {
+        auto at = std::ranges::find_if(waiting_, [this](retry_call const* c) {
+            return needed_.is_enough(time_left(*c), now_);
+        });
+        if (at == waiting_.end())
+            at = std::ranges::max_element(waiting_, {},
+                                          [](retry_call const* c) { return c->options.deadline; });
+        auto& c = **at;
+        waiting_.erase(at);
+        return c;
+    }
+
+    std::chrono::duration<double> time_left(retry_call const& c) const
+    {
+        return std::chrono::duration<double>(c.options.deadline.time_since_epoch()) -
+               now_.time_since_epoch();
+    }
+
+    /// Whether a call has time to wait for the rate. A few calls wait even if their time is tight,
+    /// or turns would go unused.
+    bool can_wait(retry_call const& c, std::chrono::duration<double> wait) const
+    {
+        auto const left = time_left(c) - wait;
+        bool const few_wait = wait.count() * options_.per_second <= 4;
+        return few_wait ? !needed_.is_hopeless(left, now_) : needed_.is_enough(left, now_);
+    }
+
+    /// Refuses a call because waiting leaves it too little time.
+    void shed(retry_call& c, bool posted)
+    {
+        needed_.missed(now_);
+        refuse(c, kind::too_much_under_way, errc::overloaded, posted);
     }
 
     /// `posted`: we are not inside the function that began the call.
@@ -187,10 +229,14 @@ private:
             auto const wait = rate_.wait(now_);
             if (wait > options_.wait_longest || after(now_, wait) >= c.options.deadline)
                 return refuse(c, kind::too_much_under_way, errc::overloaded, posted);
-            rate_.take(now_);
             c.waits_for_rate = wait.count() != 0;
-            if (c.waits_for_rate)
+            if (c.waits_for_rate && !can_wait(c, wait))
+                return shed(c, posted);
+            rate_.take(now_);
+            if (c.waits_for_rate) {
+                c.queued = c.queued.value_or(now_);
                 return pause(c, wait);
+            }
         }
         start_attempt(c, posted);
     }
@@ -235,9 +281,28 @@ private:
             succeeded(*c, a);
     }
 
-    void succeeded(retry_call& c, retry_attempt const& a)
+    /// The service has answered, with a result or a final error.
+    void answered(retry_attempt const& a)
     {
         breaker_.succeeded(a.permit, now_);
+        if (options_.running_max != 0 || options_.per_second != 0) // Otherwise no call waits.
+            needed_.answered(a.begun, world_.now());
+    }
+
+    /// Counts a failure against the service, unless our own queue took some of the attempt's time.
+    void unanswered(retry_call const& c, retry_attempt const& a)
+    {
+        bool const had_whole_time = options_.attempt_longest.count() != 0 &&
+                                    after(a.begun, options_.attempt_longest) <= c.options.deadline;
+        if (!c.queued || now_ < c.options.deadline || had_whole_time)
+            return breaker_.failed(a.permit, now_, world_.entropy());
+        breaker_.forget(a.permit);
+        needed_.cut_short(*c.queued, a.begun, now_);
+    }
+
+    void succeeded(retry_call& c, retry_attempt const& a)
+    {
+        answered(a);
         if (options_.hedge_after != 0)
             latency_.add(world_.now() - a.begun);
         if (c.winner < 0) {
@@ -257,9 +322,9 @@ private:
         if (unwanted)
             breaker_.forget(a.permit);
         else if (means == verdict::final)
-            breaker_.succeeded(a.permit, now_); // It answered.
+            answered(a);
         else
-            breaker_.failed(a.permit, now_, world_.entropy());
+            unanswered(c, a);
         if (!unwanted) {
             c.cause = ec;
             c.last = a.place;
@@ -501,7 +566,8 @@ private:
                     a->late = true;
             return stop_all(c);
         }
-        std::erase(waiting_, &c);
+        if (std::erase(waiting_, &c) != 0)
+            needed_.missed(now_);
         end(c, errc::timed_out, true);
     }
 
@@ -561,6 +627,7 @@ private:
     circuit_breaker breaker_;
     rate_limit rate_;
     latency latency_;
+    time_needed needed_;
     retry_counters counters_;
 
     time_point now_{}; ///< The last clock reading, which is recent enough for most uses.

@@ -19,6 +19,7 @@
 #include <chrono>
 #include <cstdint>
 #include <memory>
+#include <optional>
 
 namespace perdure {
 
@@ -92,6 +93,8 @@ public:
 
     std::shared_ptr<retry_engine> engine{};
     call_options options{};
+    /// The start of its first wait for running_max or per_second.
+    std::optional<time_point> queued{};
     /// The running attempts; unused places are null.
     std::array<std::shared_ptr<retry_attempt>, 2> attempts{};
     std::chrono::nanoseconds asked{0}; ///< The pause that the last failed attempt requested.
