@@ -33,6 +33,8 @@ groups:
       - alert: WorkflowsStuck
         expr: perdure_workflows{state=~"failing|parked"} > 0
         for: 15m
+      - alert: WorkflowStepHangs # Choose a limit above your longest step.
+        expr: perdure_workflow_oldest_attempt_age_seconds > 900
       - alert: BreakerOpen
         expr: perdure_retry_breaker_open == 1
         for: 5m

@@ -98,6 +98,13 @@ tests:
       - { alertname: WorkflowsStuck, eval_time: 40m, exp_alerts: [] }
   - interval: 1m
     input_series:
+      - { series: 'perdure_workflow_oldest_attempt_age_seconds{name="orders"}', values: 0+60x39 0 }
+    alert_rule_test:
+      - { alertname: WorkflowStepHangs, eval_time: 15m, exp_alerts: [] }
+      - { alertname: WorkflowStepHangs, eval_time: 16m, exp_alerts: [{ exp_labels: { name: "orders" } }] }
+      - { alertname: WorkflowStepHangs, eval_time: 40m, exp_alerts: [] }
+  - interval: 1m
+    input_series:
       - { series: 'perdure_retry_breaker_open{name="bank"}', values: 0x19 1x19 0 }
     alert_rule_test:
       - { alertname: BreakerOpen, eval_time: 24m, exp_alerts: [] }
