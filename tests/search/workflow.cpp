@@ -314,7 +314,10 @@ private:
     {
         auto const& j = *r.of;
         return (r.how->what == verb::sleep || r.how->what == verb::signal) && !r.outcome &&
-               !j.saw_cancellation && !j.is_reborn && !j.may_have_format_1;
+               !j.saw_cancellation && !j.is_reborn && !j.may_have_format_1 &&
+               std::ranges::none_of(j.signals, [&](auto const& s) {
+                   return !s.second.fits && s.second.name == r.how->name;
+               });
     }
 
     /// The waits that this server has on disk. The manual says that it writes them after 0.1 s, so

@@ -19,7 +19,18 @@ using namespace workflow_test;
 
 namespace {
 
-enum class edit { none, throws, throws_late, returns, renames, adds_step, shortens, prolongs };
+enum class edit {
+    none,
+    throws,
+    throws_late,
+    returns,
+    renames,
+    adds_step,
+    shortens,
+    prolongs,
+    retypes,
+    asks_first
+};
 edit deployed = edit::none;
 
 void give_back(step_info const& info, int)
@@ -34,6 +45,12 @@ workflow<int> await_parcel(steps& run)
         throw std::runtime_error("no such item");
     if (deployed == edit::returns)
         co_return -1;
+    if (deployed == edit::retypes)
+        co_await run.signal<std::string>("sent");
+    if (deployed == edit::asks_first) {
+        co_await run.signal<int>("approved");
+        co_await run("pack", did);
+    }
     auto const sent = run.signal<int>(deployed == edit::renames ? "shipped" : "sent");
     auto const late = run.sleep(deployed == edit::shortens   ? 0h
                                 : deployed == edit::prolongs ? 9h
@@ -154,6 +171,50 @@ TEST_CASE("workflow: without record_waits, a program can change a wait", "[workf
     d.deploy(edit::adds_step);
     CHECK(d.report.parked.empty());
     d.now()->async_signal("order", "sent", 1, ignore);
+    CHECK(d.result("order").get<int>() == 0);
+}
+
+TEST_CASE("workflow: one start without record_waits replaces a wrong wait", "[workflow][sim]")
+{
+    depot d;
+    d.deploy(edit::renames);
+    d.start_order();
+    d.deploy(edit::none);
+    CHECK(d.report.parked.size() == 1);
+    d.adjust = [](workflow_options& o) { o.record_waits = false; };
+    d.deploy(edit::none);
+    d.adjust = nullptr;
+    d.deploy(edit::none);
+    REQUIRE(d.report.parked.empty());
+    d.now()->async_signal("order", "sent", 1, ignore);
+    CHECK(d.result("order").get<int>() == 0);
+}
+
+TEST_CASE("workflow: a later sleep does not get the deadline of a dropped one", "[workflow][sim]")
+{
+    depot d;
+    d.start_order();
+    d.adjust = [](workflow_options& o) { o.record_waits = false; };
+    d.deploy(edit::asks_first);
+    d.machines.run_for(3h);
+    d.now()->async_signal("order", "approved", 1, ignore);
+    d.machines.run_for(1s);
+    d.adjust = nullptr;
+    d.deploy(edit::asks_first);
+    CHECK(d.result("order", 10h).get<int>() == 1);
+    CHECK(d.machines.now() / 1min == 300);
+}
+
+TEST_CASE("workflow: a program can correct the type of an early signal", "[workflow][sim]")
+{
+    depot d;
+    d.deploy(edit::retypes);
+    d.start_order(0s);
+    d.until([&] { return !d.now()->list().empty(); });
+    d.now()->async_signal("order", "sent", 1, ignore);
+    d.machines.run_for(1s);
+    d.deploy(edit::none);
+    REQUIRE(d.report.parked.empty());
     CHECK(d.result("order").get<int>() == 0);
 }
 

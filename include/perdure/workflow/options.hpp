@@ -93,8 +93,8 @@ struct workflow_options {
     /// steps::apply do not count.
     std::size_t running_max = (std::numeric_limits<std::size_t>::max)();
     /// Records the sleeps and signals that a workflow waits for, with their deadlines, and parks a
-    /// replay that does not get there. With `false`, perdure neither writes nor obeys such records,
-    /// so a new program can change a wait that has begun.
+    /// replay that does not get there. With `false`, a new program can change a wait that has
+    /// begun: perdure obeys no such record, and only replaces those that the program misses.
     bool record_waits = true;
 };
 

@@ -67,7 +67,7 @@ public:
         if (!note || note->seed != seed)
             return;
         for (auto const& d : note->deadlines)
-            deadlines_.emplace(d.number, d.time);
+            deadlines_.emplace(std::pair(d.number, start_of(d.time)), d.time);
         if (!last_ || last_->position <= note->position)
             last_ = std::move(*note);
     }
@@ -77,10 +77,13 @@ public:
         return last_ && last_->position >= position;
     }
 
-    std::optional<sleep_time> deadline_of(std::uint32_t sleep) const
+    /// A sleep that begins later than the recorded one is another one, although it has its number.
+    std::optional<sleep_time> deadline_of(std::uint32_t sleep, sleep_time const& asked) const
     {
-        auto const at = deadlines_.find(sleep);
-        return at == deadlines_.end() ? std::nullopt : std::optional(at->second);
+        auto const at = deadlines_.lower_bound({sleep, start_of(asked)});
+        if (at == deadlines_.end() || at->first.first != sleep)
+            return std::nullopt;
+        return at->second;
     }
 
     /// The wait that a replay must reach, or null. It forgets a note that is overruled.
@@ -91,7 +94,17 @@ public:
         return last_ ? &*last_ : nullptr;
     }
 
+    /// The program has left the recorded wait, so the journal needs a new note.
+    void withdraw() noexcept
+    {
+        last_.reset();
+        has_withdrawn_ = true;
+    }
+    bool has_withdrawn() const noexcept { return has_withdrawn_; }
+
 private:
+    static std::int64_t start_of(sleep_time const& t) noexcept { return t.until - t.length; }
+
     /// A later step overrules the last note, because a process that ignores notes may have taken
     /// another way, and then no program would fit both.
     bool is_overruled(workflow_journal const& j) const
@@ -116,7 +129,9 @@ private:
     }
 
     std::optional<wait_note> last_;
-    std::map<std::uint32_t, sleep_time> deadlines_; ///< By the number of the sleep.
+    /// By the number and the start of the sleep.
+    std::map<std::pair<std::uint32_t, std::int64_t>, sleep_time> deadlines_;
+    bool has_withdrawn_ = false;
 };
 
 } // namespace perdure::detail

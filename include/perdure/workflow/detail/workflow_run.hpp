@@ -81,12 +81,16 @@ public:
         if (parked_ == no_steps)
             parked_.clear();
         for (auto i = heard_; i != all.size() && parked_.empty(); ++i)
-            if (wait_notes::is_note(all[i]) && steps_.home_->records_waits)
+            if (wait_notes::is_note(all[i]))
                 waits_.read(all[i], seed_);
         if (auto const* const note = has_caught_up_ ? nullptr : waits_.binding(journal())) {
             hear_until(note->position);
-            if (parked_.empty() && !has_reached(*note))
-                parked_ = missed_wait(*note);
+            if (parked_.empty() && !has_reached(*note)) {
+                if (steps_.home_->records_waits)
+                    parked_ = missed_wait(*note);
+                else
+                    waits_.withdraw();
+            }
         }
         hear_until(~std::uint32_t{});
         if (std::exchange(has_caught_up_, true))
@@ -172,7 +176,9 @@ public:
         auto const at = steps_.sleeps_.find(&s);
         if (at == steps_.sleeps_.end())
             return std::nullopt;
-        return waits_.deadline_of(s.number).value_or(at->second);
+        if (!steps_.home_->records_waits)
+            return at->second;
+        return waits_.deadline_of(s.number, at->second).value_or(at->second);
     }
 
     /// If the coroutine waits for a sleep or a signal, and the journal lacks the note of that: the
@@ -180,8 +186,11 @@ public:
     std::optional<std::uint32_t> unrecorded_wait() const
     {
         if (!steps_.waiting_ || !parked_.empty() ||
-            std::ranges::none_of(steps_.awaited_, is_wait) || !steps_.home_->records_waits ||
+            std::ranges::none_of(steps_.awaited_, is_wait) ||
+            (!steps_.home_->records_waits && !waits_.has_withdrawn()) ||
             !rules_of(journal().format).records_waits || waits_.has_note_since(resumed_at_))
+            return std::nullopt;
+        if (!misfits().empty()) // A program with the right type would not wait here.
             return std::nullopt;
         return resumed_at_;
     }
@@ -193,7 +202,7 @@ public:
             if (is_wait(s))
                 note.awaited.push_back({*s->name, s->number});
         for (auto const* const s : steps_.under_way_)
-            if (auto const sleep = sleep_of(*s); sleep && !waits_.deadline_of(s->number))
+            if (auto const sleep = sleep_of(*s); sleep && !waits_.deadline_of(s->number, *sleep))
                 note.deadlines.push_back({s->number, *sleep});
         return {.what = workflow_entry::kind::signal,
                 .time = steps_.now_,
