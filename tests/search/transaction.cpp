@@ -441,7 +441,7 @@ private:
         return nullptr;
     }
 
-    /// A group of coordinators settles by itself.
+    /// Coordinators settle by themselves. Only a failed disk needs the program, which restarts.
     void must_settle()
     {
         transfer* last = nullptr;
@@ -451,7 +451,7 @@ private:
             if (!last || !last->committed)
                 give(b, *(last = &model_.add({1, 1, 1})));
             for (auto& each : branches_)
-                if (!shares_log_)
+                if (!InGroup)
                     each.host.post([this, &each] { settle(each); });
             for (int i = 0; i != 20; ++i) {
                 cluster_.simulator().run_for(100ms);

@@ -64,7 +64,7 @@ public:
         std::uint64_t settled_calls = 0; ///< All accounts have heard their outcome.
     };
 
-    /// A coordinator with its own log leaves a silent account's reservation to async_settle.
+    /// A coordinator with its own log leaves a silent account's reservation to a later settlement.
     explicit transfer_model(bool keeps_failed_tries) : keeps_failed_tries_(keeps_failed_tries) {}
 
     /// A deposit, or money from one account to one or two others. It often takes all that is there.

@@ -23,6 +23,7 @@
 #include <limits>
 #include <memory>
 #include <optional>
+#include <sstream>
 #include <string>
 #include <utility>
 #include <vector>
@@ -81,7 +82,7 @@ struct slow_participant final : transaction_participant {
 };
 
 struct program {
-    explicit program(postgresql_options o = {.connection = where()})
+    explicit program(postgresql_options o = {.connection = where()}, bool has_shop = false)
         : bank(io, [&] {
               o.on_refusal = [this](std::string const& why) { refusal = why; };
               return o;
@@ -91,6 +92,8 @@ struct program {
             "INSERT INTO account VALUES ('ann', 100); GRANT ALL ON account TO tenant");
         money.add("bank", bank);
         money.add("slow", slow);
+        if (has_shop)
+            money.add("shop", shop);
         std::optional<error_code> opened;
         money.async_open()([&](error_code ec, auto const&) { opened = ec; });
         until([&] { return opened.has_value(); });
@@ -160,9 +163,10 @@ struct program {
     std::string refusal{};
     int ids = 0;
     postgresql_database bank;
+    postgresql_database shop{io, {.connection = where() + " dbname=empty"}};
     slow_participant slow{io};
     temporary_directory directory{};
-    transactions money{io, {.directory = directory.path()}};
+    transactions money{io, {.directory = directory.path(), .silence_max = 60s}};
 };
 
 } // namespace
@@ -181,6 +185,75 @@ TEST_CASE("postgresql: a change that finds nothing refuses the transaction")
     CHECK(p.change("SELECT cents FROM account WHERE name = $1", "nobody"));
     CHECK(!p.change("COMMIT")); // So that nothing could be promised.
     CHECK(p.refusal == "a statement ended the transaction");
+}
+
+TEST_CASE("postgresql: a refusal names its cause")
+{
+    program p;
+    auto const said = [](transaction_result const& r) {
+        std::ostringstream out;
+        out << r << " [" << r.sqlstate << ']';
+        return out.str();
+    };
+    CHECK(said(p.change("DELETE FROM account WHERE false")) ==
+          "aborted, since bank refused: a statement found nothing to change []");
+    auto const mistyped = p.change("DELETE FROM acount");
+    CHECK(said(mistyped) ==
+          "aborted, since bank refused: relation \"acount\" does not exist [42P01]");
+    CHECK(!mistyped.reason); // Programs retry if there is one.
+
+    ask("BEGIN; UPDATE account SET cents = 0; PREPARE TRANSACTION 'obstacle'");
+    auto const locked =
+        p.commit(p.bank.change("SET LOCAL lock_timeout = 1"), p.bank.change("DELETE FROM account"));
+    ask("ROLLBACK PREPARED 'obstacle'");
+    CHECK(said(locked) ==
+          "aborted, since bank refused: canceling statement due to lock timeout [55P03]");
+    CHECK(locked.reason == errc::unavailable);
+}
+
+TEST_CASE("postgresql: transactions do not deadlock between databases")
+{
+    program p({.connection = where()}, true);
+    auto const here = p.bank.change("UPDATE account SET cents = cents - 1");
+    auto const there = p.shop.change("SELECT pg_advisory_xact_lock(1)");
+    std::vector<std::shared_ptr<std::optional<transaction_result>>> results;
+    while (results.size() != 40)
+        results.push_back(results.size() % 2 == 0 ? p.begin(here, there) : p.begin(there, here));
+    for (auto const& result : results)
+        p.until([&] { return result->has_value(); });
+    CHECK(p.refusal.empty());
+    CHECK(ask("SELECT cents FROM account") == "60");
+}
+
+TEST_CASE("postgresql: callers wait for the server's 64 prepared transactions")
+{
+    program p({.connection = where()}, true), other;
+    std::vector<std::shared_ptr<std::optional<transaction_result>>> results(50);
+    std::vector<std::function<void(error_code, vote)>> votes;
+    for (auto& result : results) {
+        result = p.begin(p.bank.change("SELECT 1"), p.shop.change("SELECT 1"),
+                         transaction_part(p.slow, {}));
+        p.until([&] { return bool(p.slow.answer); });
+        votes.push_back(std::exchange(p.slow.answer, nullptr));
+    }
+    p.until([&] {
+        p.rest(20ms);
+        return ask("SELECT count(*) FROM pg_prepared_xacts") == "64";
+    });
+    CHECK(ask("SELECT count(*) FROM pg_prepared_xacts WHERE database = 'empty'") == "32");
+    // Another coordinator learns only from the server that the places are taken.
+    auto const later = other.begin(other.bank.change("UPDATE account SET cents = cents - 1"));
+    other.until([&] { return !other.refusal.empty(); });
+
+    for (auto const& answer : votes)
+        answer({}, vote::yes);
+    for (auto const& result : results) {
+        p.until([&] { return result->has_value(); });
+        CHECK((*result)->committed);
+    }
+    CHECK(p.refusal.empty());
+    other.until([&] { return later->has_value(); });
+    CHECK(ask("SELECT cents FROM account") == "99");
 }
 
 TEST_CASE("postgresql: values arrive as they are, or are refused")

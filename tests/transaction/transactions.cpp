@@ -2,13 +2,19 @@
 // SPDX-License-Identifier: BSL-1.0
 
 #include "support/catch.hpp"
+#include "support/temporary_directory.hpp"
 #include "transaction/bank.hpp"
 #include <perdure/simulation/disk_files.hpp>
 #include <perdure/transaction/metrics.hpp>
 
 #include <boost/asio/error.hpp>
+#include <boost/asio/io_context.hpp>
+#include <boost/asio/post.hpp>
+#include <boost/asio/strand.hpp>
 
+#include <any>
 #include <cstddef>
+#include <functional>
 #include <map>
 #include <optional>
 #include <sstream>
@@ -38,7 +44,132 @@ std::pair<error_code, std::string> outcome(bank& city, auto operation)
     return *end;
 }
 
+/// Writes its calls into a transcript, and votes when the test says so. Its server has three places.
+struct locking_database final : transaction_participant {
+    locking_database(asio::any_io_executor e, std::string n, std::string& t)
+        : executor(std::move(e)), name(std::move(n)), transcript(t)
+    {
+    }
+    bool prepares_in_order() const override { return true; }
+    detail::server_places places_of_server() const override { return {1, 3}; }
+    void prepare(std::string const& key, std::vector<std::any>,
+                 std::function<void(error_code, vote)> voted) override
+    {
+        transcript += name + " prepares " + key.back() + ". ";
+        answer = std::move(voted);
+    }
+    void decide(std::string const& key, bool commit,
+                std::function<void(error_code, bool)> done) override
+    {
+        transcript += name + (commit ? " commits " : " aborts ") + key.back() + ". ";
+        asio::post(executor, [done] { done({}, true); });
+    }
+    void in_doubt(std::function<void(error_code, std::vector<std::string>)> told) override
+    {
+        ++questions;
+        asio::post(executor, [told, ec = outage] { told(ec, {}); });
+    }
+
+    asio::any_io_executor executor;
+    std::string name;
+    std::string& transcript;
+    std::function<void(error_code, vote)> answer{};
+    error_code outage{};
+    int questions = 0;
+};
+
 } // namespace
+
+TEST_CASE("transaction: participants that lock prepare in order, once their places are free",
+          "[transaction][sim]")
+{
+    bank city;
+    std::string transcript;
+    locking_database x(city.here->get_executor(), "x", transcript);
+    locking_database y(city.here->get_executor(), "y", transcript);
+    basic_transactions<world> money(*city.here, {.directory = "other"});
+    money.add("y", y);
+    money.add("x", x);
+    REQUIRE(!outcome(city, money.async_open()).first);
+    auto const begin = [&](std::string const& id) {
+        money.async_commit(id,
+                           {{y, {}}, {x, {}}})([&, id](error_code, transaction_result const& r) {
+            transcript += id + " is " + text(r) + ". ";
+        });
+    };
+    auto const next_3s = [&] {
+        city.machines.run_for(3s);
+        return std::exchange(transcript, {});
+    };
+    for (auto const* const id : {"1", "2", "3"})
+        begin(id);
+    CHECK(next_3s() == "x prepares 1. "); // The third place is not enough for another one.
+    x.answer({}, vote::no);
+    CHECK(next_3s() == "x prepares 2. 1 is aborted, since x refused. ");
+    x.answer({}, vote::yes);
+    CHECK(next_3s() == "y prepares 2. ");
+    CHECK(next_3s() == "3 is aborted, since x refused: no place became free in time; "
+                       "raise max_prepared_transactions. ");
+    y.answer({}, vote::yes);
+    CHECK(next_3s() == "x commits 2. y commits 2. 2 is committed. ");
+    CHECK(money.untold().empty());
+    begin("4");
+    city.machines.run_for(10s);
+    CHECK(next_3s() ==
+          "x prepares 4. x aborts 4. 4 is aborted, since x refused: no answer came in time. ");
+}
+
+TEST_CASE("transaction: the coordinator repeats a decision by itself", "[transaction][sim]")
+{
+    bool const commits = GENERATE(false, true);
+    bank city;
+    city.machines.run_for(1000h); // Its pauses have grown.
+    city.there.hears_decision = false;
+    auto& t = *city.now();
+    CHECK(city.commit("1", {{t.far, {}}, t.a.change(commits ? 5 : -5)}).late.size() == 1);
+    city.machines.run_for(10min);
+    city.there.hears_decision = true;
+    city.machines.run_for(30s);
+    CHECK((commits ? city.there.made : city.there.given_up) == 1);
+    CHECK(t.money.untold().empty());
+}
+
+TEST_CASE("transaction: settling in the background does not keep the loop running", "[transaction]")
+{
+    temporary_directory const directory;
+    std::optional<asio::io_context> io(std::in_place);
+    bool const loop_ends_first = GENERATE(false, true);
+    asio::any_io_executor executor = io->get_executor();
+    if (!loop_ends_first) // A strand must not outlive its loop.
+        executor = asio::make_strand(*io);
+    std::string transcript;
+    locking_database away(executor, "away", transcript);
+    away.outage = asio::error::connection_refused;
+    std::optional<transactions> money(
+        std::in_place, executor,
+        transaction_options{.directory = directory.path(), .silence_max = 20ms});
+    money->add("away", away);
+    money->async_open([](error_code ec, transaction_report const&) { CHECK(!ec); });
+    auto const runs_out_of_work = [&] {
+        io->run_for(60s);
+        bool const has_stopped = io->stopped();
+        io->restart();
+        return has_stopped;
+    };
+    REQUIRE(runs_out_of_work());
+
+    io->get_executor().on_work_started();
+    for (away.questions = 0; away.questions < 3;)
+        REQUIRE(io->run_one_for(60s) == 1);
+    if (!loop_ends_first)
+        money.reset();
+    io->poll();
+    CHECK(!io->stopped()); // The program's own work still counts.
+    asio::post(*io, [&] { io->get_executor().on_work_finished(); });
+    CHECK(runs_out_of_work());
+    if (loop_ends_first)
+        io.reset();
+}
 
 TEST_CASE("transaction: G20 the machine crashes at every moment, and no money is lost or made",
           "[transaction][sim]")
@@ -330,8 +461,8 @@ TEST_CASE("transaction: G5 to G7 and G13 who was away learns of the commit, howe
     CHECK(text(late) == "committed; far may not know");
     CHECK(city.now()->money.untold().size() == 1);
     CHECK(city.commit("1", {}).late.size() == 2); // Now any of them may not know.
-    city.machines.run_for(1000h);
     city.there.answers_questions = false;
+    city.machines.run_for(1h);
     if (crashes)
         city.crash();
     else

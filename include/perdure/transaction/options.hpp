@@ -14,6 +14,7 @@
 #include <functional>
 #include <ostream>
 #include <string>
+#include <string_view>
 #include <vector>
 
 namespace perdure {
@@ -21,6 +22,11 @@ namespace perdure {
 namespace detail {
 inline std::string participant_error(error_code ec)
 {
+    // The usual message speaks of a majority, which a database does not have. See explained().
+    std::string_view const explanation = ec.location().file_name();
+    if (auto const end = explanation.rfind(" -- ");
+        ec == errc::unavailable && end != explanation.npos)
+        return std::string(explanation.substr(0, end));
     return ec == errc::wrong_log ? "it has another disk than before" : ec.message();
 }
 } // namespace detail
@@ -30,8 +36,8 @@ struct transaction_options {
     /// Holds two directories, `log` and `snapshots`. One object at a time has it open.
     std::string directory{};
     /// The timeout for participants. One that has not voted within this time aborts the
-    /// transaction. One that has not confirmed the decision within it is told again later. The
-    /// longest duration is no limit.
+    /// transaction. One that has not confirmed the decision within it is told again later. It also
+    /// limits the wait for a server's prepared transactions. The longest duration is no limit.
     std::chrono::nanoseconds silence_max = std::chrono::seconds(10);
     /// How many committed transactions are remembered by id after all participants have confirmed
     /// them, so that they do not happen twice. The last 10 000 are kept as texts, and older ones as
@@ -55,13 +61,18 @@ struct transaction_result {
     std::string refused_by{};
     error_code reason{}; ///< That participant's error, or errc::timed_out; none if it voted no.
     std::vector<std::string>
-        late{}; ///< Participants that have not confirmed the decision. See async_settle.
+        late{}; ///< Participants that have not confirmed the decision. They are told again.
     /// Participants where an operator had decided otherwise (a heuristic decision). Repair their
     /// states.
     std::vector<std::string> contradicted{};
     /// The changes happen nowhere. After an error, neither this nor `committed` may be set: the
     /// outcome is unknown, so commit the same id again.
     bool aborted = false;
+    /// Why a database refused, for people: usually its error message. Otherwise it is empty.
+    std::string cause{};
+    /// The SQLSTATE of the statement that failed, such as "42P01" for an unknown table. It is empty
+    /// if none failed, as when a statement found nothing to change.
+    std::string sqlstate{};
 
     explicit operator bool() const noexcept { return committed; }
 
@@ -71,7 +82,9 @@ struct transaction_result {
         out << (r.committed ? "committed" : r.aborted ? "aborted" : "unknown");
         if (!r.refused_by.empty())
             out << ", since " << r.refused_by << (r.aborted ? " refused" : " gave no answer");
-        if (r.reason)
+        if (!r.cause.empty())
+            out << ": " << r.cause;
+        else if (r.reason)
             out << ": " << detail::participant_error(r.reason);
         for (auto const& name : r.late)
             out << "; " << name << " may not know";
@@ -99,7 +112,7 @@ struct transaction_report {
         std::string participant{}; ///< The participant's name.
         error_code reason{}; ///< Its error; errc::timed_out; errc::wrong_log for another disk.
     };
-    /// These participants may still be in doubt. Call async_settle when they are back.
+    /// These participants may still be in doubt. The coordinator asks them again by itself.
     std::vector<silent> silent{};
     /// Prepared changes of transactions that other members of a group may still decide.
     std::size_t under_way = 0;

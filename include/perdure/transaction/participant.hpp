@@ -8,6 +8,7 @@
 #include <perdure/transaction/commit_log.hpp>
 
 #include <any>
+#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <string>
@@ -18,14 +19,26 @@ namespace perdure {
 
 namespace detail {
 class participant_links;
-}
+
+/// A server's limit on prepared transactions, which its participants share.
+struct server_places {
+    std::uint64_t server = 0;
+    std::size_t count = 0; ///< 0: no limit is known.
+};
+
+/// See transaction_result.
+struct refusal_details {
+    std::string cause{}, sqlstate{};
+    bool lacks_place = false; ///< The server's places were all taken.
+};
+} // namespace detail
 
 /** A participant in transactions (resource manager): a state of this process (see transactional),
  *  or something elsewhere that can prepare, such as a database.
  *
  *  Each function calls its callback once, later, on the executor of the transactions. An error
- *  means that the outcome is unknown. Then the participant is asked again, or told again, by
- *  `transactions::async_settle`.
+ *  means that the outcome is unknown. The coordinator then asks for its in-doubt transactions
+ *  later, and repeats the decisions.
  *
  *  For PostgreSQL: `PREPARE TRANSACTION`, `COMMIT PREPARED` or `ROLLBACK PREPARED`, and
  *  `SELECT gid FROM pg_prepared_xacts`. A key that it does not know any more was told before, or an
@@ -62,11 +75,19 @@ public:
      *  such as an empty directory. With 0, it trusts the participant's name alone.
      */
     virtual std::uint64_t identity() const { return 0; }
+    /** Whether it needs lock ordering. Return true if `prepare` waits for the locks of other
+     *  transactions. Such participants prepare one after the other, in the order of their names, so
+     *  that transactions cannot deadlock between them. All others prepare at once.
+     */
+    virtual bool prepares_in_order() const { return false; }
 
 private:
     friend class detail::participant_links;
     /// See detail::surplus_reservations.
     virtual std::uint64_t doubtful_refusals() const { return 0; }
+    virtual detail::server_places places_of_server() const { return {}; }
+    /// Explains the vote against a transaction whose callback is running.
+    virtual detail::refusal_details details_of_refusal() const { return {}; }
 };
 
 /// One participant's change in a transaction. It has a constructor, so that every compiler handles

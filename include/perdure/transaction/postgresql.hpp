@@ -67,10 +67,11 @@ struct postgresql_options {
  *
  *  An UPDATE, DELETE or INSERT that finds nothing to change refuses the transaction, as an error
  *  does; after a transient error, such as a deadlock, the result's reason is errc::unavailable. The
- *  rows that a transaction has changed stay locked until it is decided.
+ *  result's `cause` and `sqlstate` have the details. The rows that a transaction has changed stay
+ *  locked until it is decided, so databases prepare in the order of their names.
  *
  *  The server needs `max_prepared_transactions` to be at least the number of connections. Its
- *  default is 0.
+ *  default is 0. Transactions beyond that limit wait for their turn.
  *
  *  @par Thread safety  use it from the executor that it was given, which is that of the
  *                      transactions.
@@ -112,25 +113,7 @@ public:
         connections_->change(
             key, std::move(statements),
             [this, key, voted = std::move(voted)](error_code ec, detail::sql_answer const& a) {
-                auto const refuse = [&](std::string const& why) {
-                    if (on_refusal_)
-                        on_refusal_(why);
-                };
-                if (!a.error.empty())
-                    refuse(a.error);
-                identity_ = 0; // A refusal promises nothing.
-                if (ec || !a.error.empty())
-                    return voted(!ec && is_passing(a.state) ? errc::unavailable : ec, vote::no);
-                if (a.last != "PREPARE TRANSACTION") // It was withdrawn.
-                    return voted({}, vote::no);
-                if (a.idle == 0) {
-                    if (!a.rows.back().empty())
-                        promised_[key].number = a.rows.back();
-                    identify(a.rows[a.rows.size() - 2]);
-                    return voted({}, vote::yes);
-                }
-                refuse("a statement found nothing to change");
-                decide(key, false, [voted](error_code failed, bool) { voted(failed, vote::no); });
+                count_vote(key, ec, a, voted);
             });
     }
     void decide(std::string const& key, bool commit,
@@ -148,7 +131,7 @@ public:
     }
     void in_doubt(std::function<void(error_code, std::vector<std::string>)> told) override
     {
-        detail::sql_batch all{{fails_on_a_standby}, {which_database}};
+        detail::sql_batch all{{fails_on_a_standby}, which_database()};
         std::vector<std::string> promised;
         for (auto const& [key, p] : promised_) {
             all.push_back({fate, {p.number}});
@@ -169,6 +152,7 @@ public:
         });
     }
     std::uint64_t identity() const override { return identity_; }
+    bool prepares_in_order() const override { return true; }
     /// @endcond
 
 private:
@@ -180,6 +164,37 @@ private:
         /// The first decision. Once a coordinator has forgotten a commit, it presumes an abort.
         std::optional<bool> commit{};
     };
+
+    detail::server_places places_of_server() const override { return places_; }
+    detail::refusal_details details_of_refusal() const override { return refusal_; }
+
+    void count_vote(std::string const& key, error_code ec, detail::sql_answer const& a,
+                    std::function<void(error_code, vote)> const& voted)
+    {
+        static constexpr char const* nothing_found = "a statement found nothing to change";
+        if (!a.error.empty() && on_refusal_)
+            on_refusal_(a.error);
+        // Without an error, it was withdrawn.
+        if (ec || !a.error.empty() || a.last != "PREPARE TRANSACTION") {
+            identity_ = 0; // A refusal promises nothing.
+            // libpq does not know of our timeout, so its message is incomplete then.
+            refusal_ = {ec == errc::timed_out ? "" : a.error.substr(0, a.error.find('\n')), a.state,
+                        a.lacks_place};
+            return voted(!ec && is_passing(a.state) ? error_of(a) : ec, vote::no);
+        }
+        if (a.idle == 0) {
+            if (!a.rows.back().empty())
+                promised_[key].number = a.rows.back();
+            identify(a.rows[a.rows.size() - 2]);
+            return voted({}, vote::yes);
+        }
+        if (on_refusal_)
+            on_refusal_(nothing_found);
+        decide(key, false, [this, voted](error_code failed, bool) {
+            refusal_ = {nothing_found};
+            voted(failed, vote::no);
+        });
+    }
 
     void ask(detail::sql_batch all, detail::postgresql_connections::handler f)
     {
@@ -198,11 +213,7 @@ private:
             all.push_back(std::any_cast<detail::sql_statement>(std::move(c)));
         // Deferred triggers must still see the program's role and settings.
         all.push_back({"SET CONSTRAINTS ALL IMMEDIATE"});
-        s.append_reset(all);
-        all.push_back({which_database});
-        // From version 10 on, a transaction's outcome can be queried by its number.
-        all.push_back({"SELECT CASE WHEN current_setting('server_version_num')::int >= 100000 "
-                       "THEN txid_current() END"});
+        s.append_reset(all, s.receipt);
         all.push_back({"PREPARE TRANSACTION " + detail::sql_literal(s.name_of(key))});
         return all;
     }
@@ -255,13 +266,19 @@ private:
         "ELSE substring(gid FROM '^(.*)@') END AS key) AS k "
         "WHERE database = current_database() AND key IS NOT NULL) AS p";
 
-    /// The server's identifier is drawn by initdb, and its physical standbys share it.
-    static constexpr char const* which_database =
-        "SELECT system_identifier || '/' || current_database() FROM pg_control_system()";
-
-    void identify(std::string const& database)
+    static detail::sql_statement which_database()
     {
+        return {std::string("SELECT ") + detail::which_database};
+    }
+
+    /// Reads the value of detail::which_database.
+    void identify(std::string_view answer)
+    {
+        auto const database = answer.substr(answer.find(' ') + 1);
+        auto const server = database.substr(0, database.find('/'));
         identity_ = xxh3_64(database.data(), database.size());
+        places_.server = xxh3_64(server.data(), server.size());
+        std::from_chars(answer.data(), answer.data() + answer.size(), places_.count);
     }
 
     /// The database does not know a key. Finds out which database that is, and how the change ended.
@@ -270,7 +287,7 @@ private:
         auto const p = promised_.find(key);
         bool const is_known = p != promised_.end();
         bool const expected = is_known ? p->second.commit.value_or(commit) : commit;
-        detail::sql_batch all{{fails_on_a_standby}, {which_database}};
+        detail::sql_batch all{{fails_on_a_standby}, which_database()};
         all.push_back(is_known ? detail::sql_statement{fate, {p->second.number}}
                                : detail::sql_statement{"SELECT NULL"});
         all.push_back(
@@ -315,7 +332,7 @@ private:
                (state.size() == 5 && state != no_prepared_transactions &&
                 classes.find(state.substr(0, 2)) != classes.npos);
     }
-    /// The error code for a failed statement that does not depend on the user's changes.
+    /// The error code for a transient failure, or for one of perdure's own statements.
     static error_code error_of(detail::sql_answer const& a)
     {
         if (a.error.empty())
@@ -382,7 +399,9 @@ private:
     std::map<std::string, promise> promised_;
     /// The keys of changes that somebody committed before this object heard a decision.
     std::deque<std::string> committed_early_;
-    std::uint64_t identity_ = 0; ///< Of the last answer; 0 if that needs no check.
+    std::uint64_t identity_ = 0;      ///< Of the last answer; 0 if that needs no check.
+    detail::server_places places_;    ///< As the server last reported them.
+    detail::refusal_details refusal_; ///< Of the last vote against a transaction.
     std::shared_ptr<detail::postgresql_connections> connections_;
 };
 

@@ -31,8 +31,7 @@ namespace perdure {
  *  concurrently. If a member is lost, any other one finishes its transactions. As
  *  basic_transactions, but for these:
  *
- *  - `async_open` waits until a majority is there. From then on members settle by themselves, every
- *    transaction_options::silence_max.
+ *  - `async_open` waits until a majority is there.
  *  - An id happens once, whichever members it is given to. If it ends with an error, give it again,
  *    to any of them.
  *  - A prepared change that is older than `silence_max`, and whose transaction is not decided, is

@@ -144,8 +144,9 @@ public:
             asio::deferred);
     }
 
-    /** Asks all participants for their in-doubt transactions, and sends them the decisions. Call it
-     *  when a silent participant is back, or periodically.
+    /** Asks all participants for their in-doubt transactions, and sends them the decisions. The
+     *  coordinator also does this by itself, while the loop has other work. Call it to get the
+     *  report, or to finish before the program ends.
      *
      *  @par Completion signature        void(error_code, transaction_report)
      *  @par Errors                      errc::closed, also after a commit has reported a disk error.

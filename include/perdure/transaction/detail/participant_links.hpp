@@ -86,6 +86,18 @@ public:
         return at == names_.end() ? nullptr : &at->second;
     }
     bool decides_alone(std::string const& name) const { return all_.at(name).to->decides_alone(); }
+    bool prepares_in_order(std::string const& name) const
+    {
+        return all_.at(name).to->prepares_in_order();
+    }
+    server_places places(std::string const& name) const
+    {
+        return all_.at(name).to->places_of_server();
+    }
+    refusal_details refusal(std::string const& name) const
+    {
+        return all_.at(name).to->details_of_refusal();
+    }
     /// It changes when one of these participants refuses while it holds a surplus reservation.
     std::uint64_t doubtful_refusals(std::vector<std::string> const& names) const
     {

@@ -116,14 +116,14 @@ public:
             pg_, [](void*, PGresult const*) {}, nullptr);
         PQsetnonblocking(pg_, 1);
         PQenterPipelineMode(pg_);
-        auto const questions = sql_session::questions();
+        auto const questions = sql_session::questions(PQbackendPID(pg_));
         sql_answer found;
         ec = co_await ask(questions, found);
         why = found.error;
         if (ec || found.rows.size() != questions.size())
             co_return explained(ec ? ec : make_error_code(errc::unavailable),
                                 "cannot read the settings of a new PostgreSQL session. " + why);
-        session_ = {found.rows[0], found.rows[1], found.rows[2]};
+        session_ = {found.rows[0], found.rows[1], found.rows[2], found.rows[3]};
         co_return error_code();
     }
     sql_session const& session() const noexcept { return session_; }
@@ -319,10 +319,14 @@ private:
             answer.error = text(PQresultErrorField(&r, PG_DIAG_MESSAGE_PRIMARY));
             if (answer.error.empty())
                 answer.error = "SQLSTATE " + answer.state;
+            // A lack of memory has the same state, and messages may be translated.
+            answer.lacks_place = answer.state == "53200" &&
+                                 text(PQresultErrorField(&r, PG_DIAG_SOURCE_FILE)) == "twophase.c";
             break;
         case PGRES_TUPLES_OK:
             for (int row = 0; !is_users && row != PQntuples(&r); ++row)
-                answer.rows.emplace_back(PQgetvalue(&r, row, 0));
+                for (int column = 0; column != PQnfields(&r); ++column)
+                    answer.rows.emplace_back(PQgetvalue(&r, row, column));
             [[fallthrough]]; // A change with RETURNING answers by rows, too.
         case PGRES_COMMAND_OK:
             answer.last = PQcmdStatus(&r);

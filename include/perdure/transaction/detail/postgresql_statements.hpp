@@ -23,11 +23,12 @@ using sql_batch = std::vector<sql_statement>;
 
 /// A database's response to a batch of statements.
 struct sql_answer {
-    std::vector<std::string> rows{}; ///< The first column of perdure's own statements.
+    std::vector<std::string> rows{}; ///< The values that perdure's own statements return.
     std::size_t idle = 0;            ///< Statements that found nothing to change.
     std::string last{};              ///< The command tag of the last one: "PREPARE TRANSACTION".
     std::string state{}; ///< The SQLSTATE of the one that failed; the others had no effect either.
     std::string error{}; ///< Its error message.
+    bool lacks_place = false; ///< It failed because `max_prepared_transactions` was reached.
 };
 
 /// A string constant that is right whatever `standard_conforming_strings` is.
@@ -82,6 +83,12 @@ inline bool ends_transaction(std::string_view text)
            (first == "prepare" && second == "transaction");
 }
 
+/// An expression for "PLACES SERVER/DATABASE". The server's identifier is drawn by initdb, and its
+/// physical standbys share it.
+inline constexpr char const* which_database =
+    "concat(current_setting('max_prepared_transactions'), ' ', "
+    "(pg_control_system()).system_identifier, '/', current_database())";
+
 /// The state of a new connection, as the server reports it. A pooler may have chosen the database,
 /// and changed settings.
 struct sql_session {
@@ -89,29 +96,42 @@ struct sql_session {
     std::string statement_timeout{};
     /// A statement that releases the session's locks, and repeats those settings.
     std::string restore{};
+    /// Two columns, each after a comma: which_database, and the number by which servers from version
+    /// 10 on report a transaction's outcome. The first is costly, so it is a constant unless a
+    /// pooler may change the server.
+    std::string receipt{};
 
-    /// Each gives one row, for the members in their order.
-    static sql_batch questions()
+    /// Each gives one row, for the members in their order. `process` is the server's process id as
+    /// libpq knows it; a pooler makes one up.
+    static sql_batch questions(int process)
     {
+        std::string const which = which_database;
         return {{"SELECT current_database()"},
                 {"SHOW statement_timeout"},
                 {"SELECT 'SELECT pg_advisory_unlock_all()' || "
-                 "string_agg(format(', set_config(%L, %L, false)', name, setting), '') "
+                 "concat(string_agg(format(', set_config(%L, %L, false)', name, setting), '')) "
                  "FROM (SELECT name, setting FROM pg_settings WHERE source = 'session' "
                  "AND context = 'user' AND name NOT LIKE 'transaction%' "
-                 "UNION ALL SELECT 'role', current_setting('role')) AS settings"}};
+                 "UNION ALL SELECT 'role', current_setting('role') "
+                 "WHERE current_setting('role') <> 'none') AS settings"},
+                {"SELECT format(', %s, %s', CASE WHEN pg_backend_pid() = $1 THEN quote_literal(" +
+                     which +
+                     ") ELSE $2 END, "
+                     "CASE WHEN current_setting('server_version_num')::int >= 100000 "
+                     "THEN 'txid_current()' ELSE 'NULL' END)",
+                 {std::to_string(process), which}}};
     }
 
     /// All databases of a server share the names of prepared transactions.
     std::string name_of(std::string const& key) const { return key + '@' + database; }
 
     /// Undoes the program's changes to the session. They would outlast PREPARE TRANSACTION, and the
-    /// current role would own the transaction.
-    void append_reset(sql_batch& all) const
+    /// current role would own the transaction. The last statement also selects `columns`.
+    void append_reset(sql_batch& all, std::string const& columns = {}) const
     {
         all.push_back({"SET SESSION AUTHORIZATION DEFAULT"});
         all.push_back({"RESET ALL"});
-        all.push_back({restore});
+        all.push_back({restore + columns});
     }
 };
 

@@ -7,6 +7,7 @@
 #include <perdure/error.hpp>
 #include <perdure/time.hpp>
 #include <perdure/transaction/commit_log.hpp>
+#include <perdure/transaction/detail/background_alarm.hpp>
 #include <perdure/transaction/detail/decision_notes.hpp>
 #include <perdure/transaction/detail/decision_store.hpp>
 #include <perdure/transaction/detail/participant_links.hpp>
@@ -32,6 +33,9 @@ namespace perdure::detail {
 /* A coordinator's recovery: resolves the prepared changes whose transaction is not running here,
  * and forgets the decisions that all participants have heard.
  *
+ * It also settles in the background. That must not keep run() from returning, so its timers are no
+ * work, and its questions leave gaps. A group needs neither, because it runs until it is closed.
+ *
  * Invariants:
  *   1. a decision is forgotten only after an answer from each of its participants;
  *   2. in a group, the log records a release before a participant hears of it;
@@ -54,7 +58,8 @@ public:
           participants_(std::move(participants)),
           runs_(std::move(runs)),
           silence_(world_),
-          again_(world_)
+          again_(world_),
+          ends_due_(world_)
     {
     }
 
@@ -63,49 +68,27 @@ public:
     void start(decision_store& log)
     {
         log_ = &log;
-        if (log.is_shared())
-            settle_again();
+        settle_after(period());
     }
     void stop(error_code why)
     {
         log_ = nullptr;
         again_.cancel();
+        ends_due_.cancel();
         if (settling_)
             complete(why);
     }
 
-    /// Starts a settlement, or waits for the one under way.
+    /// Starts a settlement, or waits for that of another caller.
     void settle(report_function done)
     {
-        if (settling_)
+        if (settling_ && !settling_->callers.empty())
             return settling_->callers.push_back(std::move(done));
-        auto const s = settling_ = std::make_shared<settlement>();
-        s->callers.push_back(std::move(done));
-        s->before = std::exchange(doubts_, {});
-        // A transaction that is committed from here on may be missing from the participants'
-        // answers.
-        for (auto const& [key, unused] : decisions().untold())
-            if (!runs_(key))
-                s->untold.push_back(key);
-        auto const names = participants_->names();
-        s->waits_for.insert(names.begin(), names.end());
-        s->heard.insert(names.begin(), names.end());
-        if (names.empty())
-            return end(*s);
-        set(silence_, silence_max_, [this, s] {
-            if (s != settling_)
-                return;
-            for (auto const& name : std::exchange(s->waits_for, {}))
-                s->report.silent.push_back({name, errc::timed_out});
-            end(*s);
-        });
-        for (auto const& name : names)
-            participants_->in_doubt(name, [self = shared_from_this(), s, name](
-                                              error_code ec, std::vector<std::string> const& keys) {
-                if (!ec && s == self->settling_)
-                    self->resolve_all(s, name, keys);
-                self->settled(*s, name, ec);
-            });
+        if (settling_) { // It may have asked before a participant was back.
+            settling_->waits_for.clear();
+            doubts_.merge(settling_->before);
+        }
+        begin({std::move(done)});
     }
 
     /// The same for a report that the program sees, which therefore takes the contradictions.
@@ -130,9 +113,11 @@ public:
     }
     /// Whether a participant may hold a reservation for a try that has ended here.
     bool has_leftovers() const noexcept { return leftovers_; }
-    void expect_leftovers() noexcept
+    void expect_leftovers()
     {
         leftovers_ = true;
+        if (log_ && pause_ != period())
+            settle_after(period());
         if (settling_)
             settling_->leftovers = true;
     }
@@ -180,15 +165,34 @@ public:
     /// asked once more.
     void forget(std::string const& key)
     {
-        if (!decisions().decided_to_commit(key) || !ending_.insert(key).second)
+        if (begin_ending(key))
+            write_ends();
+    }
+    /// The same, but the record waits briefly to share the next decision's sync. A sync of its own
+    /// would delay that decision, while its participants hold their locks.
+    void forget_soon(std::string const& key)
+    {
+        if (begin_ending(key) && !ends_due_.is_set())
+            set(ends_due_, end_delay_max, [this] { write_ends(); });
+    }
+    void write_ends()
+    {
+        if (!log_)
             return;
-        write(decision_notes::finishing(commit_command::kind::end, key, ids_kept_),
-              [this, key](error_code, commit_answer const&) { ending_.erase(key); });
+        ends_due_.cancel();
+        for (auto const& key : std::exchange(unwritten_ends_, {}))
+            write(decision_notes::finishing(commit_command::kind::end, key, ids_kept_),
+                  [this, key](error_code, commit_answer const&) { ending_.erase(key); });
     }
     /// Whether all participants have confirmed, and that is not on disk yet.
     bool is_ending(std::string const& key) const { return ending_.contains(key); }
 
 private:
+    static constexpr std::chrono::nanoseconds period_max = std::chrono::seconds(10);
+    static constexpr std::chrono::milliseconds end_delay_max{20};
+    /// After this time, a question without an answer counts as lost.
+    static constexpr std::chrono::minutes question_age_max{5};
+
     struct settlement {
         std::vector<std::string> untold;          // keys, from before the participants were asked
         std::multiset<std::string> waits_for;     // once for each call that has no answer
@@ -197,7 +201,7 @@ private:
         std::map<std::string, time_point> before; // see doubts_
         bool leftovers = false;                   // A try has left some since it began.
         transaction_report report{};
-        std::vector<report_function> callers;
+        std::vector<report_function> callers; // none in the background
     };
 
     commit_log const& decisions() const { return log_->decisions(); }
@@ -212,13 +216,72 @@ private:
         });
     }
 
-    /// Settles periodically, so that the program need not clean up after other members.
-    void settle_again()
+    bool begin_ending(std::string const& key)
     {
-        set(again_, silence_max_, [this] {
-            if (!settling_)
-                settle([](error_code, transaction_report const&) {});
-            settle_again();
+        if (!decisions().decided_to_commit(key) || !ending_.insert(key).second)
+            return false;
+        unwritten_ends_.push_back(key);
+        return true;
+    }
+
+    std::chrono::nanoseconds period() const { return (std::min)(silence_max_, period_max); }
+
+    /// Other members may leave something at any time. Without members or leftovers, only a prepare
+    /// that was sent long ago can still arrive, so the pauses double.
+    void settle_after(std::chrono::nanoseconds pause)
+    {
+        pause_ = pause;
+        if (!log_->is_shared() &&
+            leftovers_) // Coordinators must not fill one another's gaps for ever.
+            pause += pause / 32 * static_cast<int>(world_.entropy() % 16);
+        again_.set(pause, log_->is_shared(), on_loop([this] {
+                       settle_after(log_->is_shared() || leftovers_ ? period() : 2 * pause_);
+                       if (!settling_)
+                           begin({});
+                   }));
+    }
+
+    void begin(std::vector<report_function> callers)
+    {
+        write_ends();
+        auto const s = settling_ = std::make_shared<settlement>();
+        s->callers = std::move(callers);
+        s->before = std::exchange(doubts_, {});
+        // A transaction that is committed from here on may be missing from the participants'
+        // answers.
+        for (auto const& [key, unused] : decisions().untold())
+            if (!runs_(key))
+                s->untold.push_back(key);
+        auto const names = participants_->names();
+        s->waits_for.insert(names.begin(), names.end());
+        s->heard.insert(names.begin(), names.end());
+        if (names.empty())
+            return end(*s);
+        bool const is_work = log_->is_shared() || !s->callers.empty();
+        silence_.set(silence_max_, is_work, on_loop([this, s] {
+                         for (auto const& name : std::exchange(s->waits_for, {}))
+                             s->report.silent.push_back({name, errc::timed_out});
+                         end(*s);
+                     }));
+        for (auto const& name : names)
+            if (is_work || world_.now() >= rests_until_[name])
+                ask(s, name);
+            else
+                settled(*s, name, errc::timed_out);
+    }
+
+    /// Afterwards, the participant rests for as long as its answer took.
+    void ask(std::shared_ptr<settlement> const& s, std::string const& name)
+    {
+        auto const asked = world_.now();
+        rests_until_[name] = asked + question_age_max;
+        participants_->in_doubt(name, [self = shared_from_this(), s, name,
+                                       asked](error_code ec, std::vector<std::string> const& keys) {
+            auto const now = self->world_.now();
+            self->rests_until_[name] = (std::min)(after(now, now - asked), after(now, period_max));
+            if (!ec && s == self->settling_)
+                self->resolve_all(s, name, keys);
+            self->settled(*s, name, ec);
         });
     }
 
@@ -347,7 +410,9 @@ private:
         for (auto const& name : s.heard)
             if (knows(name))
                 heard_.insert(name);
-        leftovers_ = s.leftovers || !silent.empty();
+        leftovers_ = false;
+        if (s.leftovers || !silent.empty())
+            expect_leftovers();
         if (silent.empty())
             lost_ids_.clear();
         for (auto const& key : s.lost)
@@ -373,6 +438,7 @@ private:
     std::function<bool(std::string const&)> runs_;
     std::shared_ptr<settlement> settling_;
     std::set<std::string> heard_, ending_, lost_ids_;
+    std::vector<std::string> unwritten_ends_; // a part of ending_
     bool is_report_due_ = false;
     bool leftovers_ = true;
     /// Prepared changes of other members' transactions, with the time when each was first seen.
@@ -380,7 +446,10 @@ private:
     /// By participant and key: the latest settlement that waits for the log to resolve that change.
     std::map<std::pair<std::string, std::string>, std::shared_ptr<std::shared_ptr<settlement>>>
         awaiting_log_;
-    alarm<any_world> silence_, again_;
+    std::map<std::string, time_point> rests_until_; // by participant
+    std::chrono::nanoseconds pause_{};              // of again_
+    background_alarm silence_, again_;
+    alarm<any_world> ends_due_;
 };
 
 } // namespace perdure::detail

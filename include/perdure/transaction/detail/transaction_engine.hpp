@@ -180,6 +180,7 @@ private:
     void close_log(error_code why, std::function<void()> then)
     {
         log_open_ = false;
+        commits_->recovery().write_ends();
         commits_->stop(why);
         log_->close([self = shared_from_this(), then = std::move(then)](error_code ec) {
             self->life_.closed();

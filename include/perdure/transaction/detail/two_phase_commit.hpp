@@ -14,6 +14,7 @@
 #include <perdure/transaction/detail/decision_notes.hpp>
 #include <perdure/transaction/detail/decision_store.hpp>
 #include <perdure/transaction/detail/participant_links.hpp>
+#include <perdure/transaction/detail/place_queue.hpp>
 #include <perdure/transaction/detail/settler.hpp>
 #include <perdure/transaction/options.hpp>
 #include <perdure/transaction/participant.hpp>
@@ -46,6 +47,10 @@ namespace perdure::detail {
  * and the next one waits until the participants hold no rival. A rival is either still listed by
  * the participant, or has left a note in the log before its release. A try also yields if
  * rivals of another id may have caused its refusal: see surplus_reservations.
+ *
+ * All tries take what they may wait for in one order, so they cannot deadlock: first their places,
+ * server by server, and then the votes of the participants that lock, by name. Other coordinators
+ * may have taken a server's places, and then the try yields too.
  *
  * Invariants:
  *   1. a try is decided once;
@@ -198,6 +203,14 @@ private:
     /// while its disk is full or stalls.
     static constexpr std::size_t early_answers_max = 10'000;
 
+    /// The places that a try needs on one server.
+    struct demand {
+        std::string participant{}; // one of those on that server
+        std::size_t places = 0;
+        bool can_fit = true;
+        bool is_granted = false;
+    };
+
     /// One try.
     struct transaction {
         transaction(any_world const& world, std::string i, std::vector<std::string> n,
@@ -212,7 +225,11 @@ private:
         std::uint64_t began = 0; // see commit_command::number
         time_point called{};
         vote_count votes;
-        std::size_t unanswered = 0; // prepares, or questions about rivals
+        std::set<std::string> unasked;           // participants that wait for their turn to prepare
+        std::map<std::uint64_t, demand> demands; // by server
+        std::uint64_t ticket = 0;                // in the queues of those servers
+        bool takes_locks = false;                // A participant prepares in order.
+        std::size_t unanswered = 0;              // prepares, or questions about rivals
         enum {
             awaiting_rivals,
             voting,
@@ -298,10 +315,22 @@ private:
             if (t->at == transaction::being_written)
                 return; // The write decides.
             if (t->at == transaction::voting)
-                t->result.refused_by = t->votes.waiting().front();
+                blame_silence(*t);
             t->result.reason = errc::timed_out;
             abort(t);
         });
+    }
+
+    static void blame_silence(transaction& t)
+    {
+        for (auto const& [server, d] : t.demands)
+            if (!d.is_granted) {
+                t.result.refused_by = d.participant;
+                t.result.cause = "no place became free in time; raise max_prepared_transactions";
+                return;
+            }
+        t.result.refused_by = *std::ranges::find_if(
+            t.votes.waiting(), [&](auto const& name) { return !t.unasked.contains(name); });
     }
 
     void prepare(transaction_ptr const& t)
@@ -311,18 +340,83 @@ private:
         t->at = transaction::voting;
         t->result = {};
         t->doubtful_refusals = participants_->doubtful_refusals(t->names);
-        t->unanswered = t->names.size();
-        if (single) // It decides alone, so a timeout could not abort it.
+        t->ticket = last_number_;
+        if (single) { // It decides alone, so a timeout could not abort it.
             t->timer.cancel();
-        else
-            limit_silence(t);
-        std::map<std::string, std::vector<std::any>> changes;
+            return ask(t, t->names.front());
+        }
+        limit_silence(t);
+        for (auto const& name : t->names)
+            if (participants_->prepares_in_order(name))
+                line_up(*t, name);
+            else
+                ask(t, name);
+        advance(t);
+    }
+
+    void line_up(transaction& t, std::string const& name)
+    {
+        t.takes_locks = true;
+        t.unasked.insert(name);
+        auto const [server, capacity] = participants_->places(name);
+        if (capacity == 0)
+            return;
+        queues_[server].set_capacity(capacity);
+        auto& d = t.demands.try_emplace(server, demand{name}).first->second;
+        d.can_fit = ++d.places <= capacity;
+    }
+
+    /// Takes the next step in the order: a server's places, or a participant's vote.
+    void advance(transaction_ptr const& t)
+    {
+        if (t->unasked.empty())
+            return;
+        for (auto const& [server, d] : t->demands)
+            if (!d.is_granted) {
+                queues_[server].request(t->ticket, d.places, t);
+                return grant_places(server);
+            }
+        limit_silence(t);
+        ask(t, t->unasked.extract(t->unasked.begin()).value());
+    }
+
+    void grant_places(std::uint64_t server)
+    {
+        while (auto const next = queues_[server].grant()) {
+            (*next)->demands[server].is_granted = true;
+            advance(*next);
+        }
+    }
+
+    void release_places(transaction& t)
+    {
+        for (auto const& [server, unused] : std::exchange(t.demands, {})) {
+            queues_[server].release(t.ticket);
+            if (log_)
+                grant_places(server);
+        }
+    }
+
+    /// Participants that were never asked hold nothing, so they need no decision.
+    void stop_asking(transaction& t)
+    {
+        for (auto const& name : std::exchange(t.unasked, {}))
+            t.votes.handle(name, vote::no);
+        if (std::ranges::any_of(t.demands, [](auto const& d) { return !d.second.is_granted; }))
+            release_places(t);
+    }
+
+    void ask(transaction_ptr const& t, std::string const& name)
+    {
+        std::vector<std::any> changes;
         for (auto const& part : t->parts)
-            changes[*participants_->name_of(part.by())].push_back(part.change());
-        for (auto& [name, all] : changes)
-            participants_->prepare(name, t->key, std::move(all),
-                                   [self = shared_from_this(), t, name = name](
-                                       error_code ec, vote v) { self->voted(t, name, ec, v); });
+            if (*participants_->name_of(part.by()) == name)
+                changes.push_back(part.change());
+        ++t->unanswered;
+        participants_->prepare(name, t->key, std::move(changes),
+                               [self = shared_from_this(), t, name](error_code ec, vote v) {
+                                   self->voted(t, name, ec, v);
+                               });
     }
 
     void voted(transaction_ptr const& t, std::string const& name, error_code ec, vote v)
@@ -343,20 +437,29 @@ private:
         if (t->at != transaction::voting)
             return;
         if (ec || v == vote::no)
-            return refused(t, name, ec);
+            return refused(t, name, ec,
+                           v == vote::no ? participants_->refusal(name) : refusal_details());
         if (t->votes.unanimous())
             commit(t);
+        else if (participants_->prepares_in_order(name))
+            advance(t);
     }
 
-    void refused(transaction_ptr const& t, std::string const& name, error_code ec)
+    void refused(transaction_ptr const& t, std::string const& name, error_code ec,
+                 refusal_details const& why)
     {
         t->result.refused_by = name;
         t->result.reason = ec;
+        t->result.cause = why.cause;
+        t->result.sqlstate = why.sqlstate;
+        stop_asking(*t);
         if (commit_log::is_single(t->key)) {
             if (ec)
                 settler_->lose_track(name);
             return end(t, ec);
         }
+        if (why.lacks_place)
+            return may_wait_for_places(*t) ? yield(t) : abort(t);
         // A database reports a rival's lock as errc::unavailable.
         if (ec && ec != errc::unavailable)
             return abort(t);
@@ -377,6 +480,14 @@ private:
                 self->look_for_released_rival(t);
             });
     }
+
+    /// Whether another try can succeed, and would begin within `silence_max` of the call.
+    bool may_wait_for_places(transaction const& t) const
+    {
+        return world_.now() - t.called < silence_max_ - pause_max() &&
+               std::ranges::all_of(t.demands, [](auto const& d) { return d.second.can_fit; });
+    }
+    std::chrono::nanoseconds pause_max() const { return silence_max_ / 4; }
 
     void look_for_released_rival(transaction_ptr const& t)
     {
@@ -409,6 +520,7 @@ private:
     void try_again(transaction& last)
     {
         last.timer.cancel();
+        release_places(last);
         auto const t = std::make_shared<transaction>(world_, last.id, last.names, last.who);
         // It needs a key for an abort while it waits.
         t->key = decision_notes::key(decisions(), t->id, start_, ++last_number_);
@@ -426,7 +538,7 @@ private:
         std::chrono::nanoseconds const age = world_.now() - t->called;
         if (age / 3 >= silence_max_)
             return abort(t, errc::timed_out);
-        auto const longest = (std::min)(age + std::chrono::milliseconds(1), silence_max_ / 4);
+        auto const longest = (std::min)(age + std::chrono::milliseconds(1), pause_max());
         auto const drawn = world_.entropy() % (static_cast<std::uint64_t>(longest.count()) + 1);
         set(t->timer, std::chrono::nanoseconds(static_cast<std::int64_t>(drawn)),
             [this, t] { look_for_rivals(t); });
@@ -496,6 +608,7 @@ private:
         if (reason)
             t->result.reason = reason;
         t->votes.give_up();
+        stop_asking(*t);
         if (!log_->is_shared()) // A single coordinator presumes abort, and writes nothing.
             return tell(t);
         t->has_proposed_abort = true;
@@ -521,6 +634,7 @@ private:
     {
         BOOST_ASSERT(t->at != transaction::decided);
         t->at = transaction::being_written;
+        settler_->write_ends();
         bool const to_commit = c.what == commit_command::kind::commit;
         log_->write(std::move(c), [self = shared_from_this(), t,
                                    to_commit](error_code ec, commit_answer const& a) {
@@ -580,13 +694,14 @@ private:
         if (t->yields) // If an operator has made a part, another try would repeat it.
             return t->result.contradicted.empty() ? try_again(*t) : end(t, errc::timed_out);
         if (t->commit && t->result.late.empty())
-            settler_->forget(t->key);
+            t->takes_locks ? settler_->forget_soon(t->key) : settler_->forget(t->key);
         end(t, {});
     }
 
     void end(transaction_ptr const& t, error_code ec)
     {
         t->timer.cancel();
+        release_places(*t);
         t->result.aborted = !ec && !t->result.committed;
         ++(t->result.committed ? counters_.committed : ec ? counters_.unknown : counters_.aborted);
         t->who->complete_all(ec, t->result);
@@ -605,7 +720,8 @@ private:
     std::shared_ptr<participant_links> participants_;
     std::shared_ptr<settler> settler_;
     std::function<void(error_code)> fail_;
-    std::map<std::string, transaction_ptr> running_; // by their ids
+    std::map<std::string, transaction_ptr> running_;               // by their ids
+    std::map<std::uint64_t, place_queue<transaction_ptr>> queues_; // by server
     decision_notes::start start_;
     std::uint64_t last_number_ = 0;
     transaction_counters counters_;
