@@ -5,6 +5,7 @@
 #
 #   postgresql.sh install               from Debian's package
 #   postgresql.sh PROGRAM TRANSACTIONS  prints how many transactions a second the program does over both
+#   postgresql.sh PROGRAM TURNS callers prints its comparison with two-phase commit on plain libpq
 set -euo pipefail
 cd "$(dirname "$0")/.."
 if [[ $1 == install ]]; then
@@ -28,4 +29,4 @@ for database in a b; do
     psql -q "$(at $database)" -c 'CREATE TABLE account (id int PRIMARY KEY, cents bigint)' \
         -c 'INSERT INTO account SELECT id, 0 FROM generate_series(0, 1023) AS id'
 done
-"$program" postgresql "$2" "$(at a)" "$(at b)"
+"$program" "${3:-postgresql}" "$2" "$(at a)" "$(at b)"

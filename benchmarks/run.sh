@@ -77,6 +77,9 @@ for name in "${names[@]}"; do
     driver=()
     if [[ $name == databases ]]; then driver=(benchmarks/databases/measure.py); fi
     "${driver[@]}" "$build/benchmarks/benchmark_$name" | tee "$out"
+    if [[ $name == transaction && -n ${PERDURE_POSTGRESQL:-} ]]; then
+        { echo; benchmarks/postgresql.sh "$build/benchmarks/benchmark_transaction" 11 callers; } | tee -a "$out"
+    fi
     if [[ $name == replicated ]]; then benchmarks/replicated/compare.sh | tee -a "$out"; fi
     if [[ $name == heartbeats ]]; then benchmarks/membership/compare.sh | tee -a "$out"; fi
     if [[ $name == engines && -n ${PERDURE_S3:-} ]]; then
