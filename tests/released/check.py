@@ -56,6 +56,8 @@ edits = {
         (r"CHECK\(page\.find", r'if (fault != "all segments gone" || page.find("losses, loss not told") == page.npos) \g<0>'),
     "workflow: all come to their end whatever befalls the machines":
         (r"seed <= last\b.*; \+\+seed", "seed <= last || (!only && repeated == 0 && seed <= 50 * last); ++seed"),
+    "transaction: G5 to G7 and G13 who was away learns of the commit, however late":
+        (r"city\.machines\.run_for\(1000h\);", "city.there.answers_questions = false; city.machines.run_for(1h);"),
     "replica: what implementations get wrong is found":
         (r"CHECK\(violation_of\(\[&\] \{ w\.scenario\(w\.mistake\);", r"if (w.mistake != planted::reused_ballot) \g<0>"),
 }
