@@ -19,10 +19,10 @@
 #include <boost/asio/basic_waitable_timer.hpp>
 #include <boost/asio/io_context.hpp>
 
-#include <atomic>
 #include <chrono>
 #include <functional>
 #include <memory>
+#include <mutex>
 #include <optional>
 #include <utility>
 
@@ -83,14 +83,18 @@ private:
             : scheduler(asio::use_service<asio::detail::io_context_impl>(context))
         {
         }
+        /// The timer's handler runs outside the strand. It must not return while the destructor is
+        /// still repaying, or the count could reach 0.
         void repay()
         {
-            if (!is_repaid.exchange(true))
+            std::lock_guard const lock(mutex);
+            if (!std::exchange(is_repaid, true))
                 scheduler.work_started();
         }
 
         asio::detail::io_context_impl& scheduler;
-        std::atomic<bool> is_repaid{false}; ///< The timer's handler runs outside the strand.
+        std::mutex mutex;
+        bool is_repaid = false;
     };
 
     asio::basic_waitable_timer<clock, asio::wait_traits<clock>, bare_executor> timer_;

@@ -33,8 +33,9 @@ namespace perdure::detail {
 /* A coordinator's recovery: resolves the prepared changes whose transaction is not running here,
  * and forgets the decisions that all participants have heard.
  *
- * It also settles in the background. That must not keep run() from returning, so its timers are no
- * work, and its questions leave gaps. A group needs neither, because it runs until it is closed.
+ * It also settles in the background. That must not keep run() from returning, so its timers do not
+ * count as work, and it pauses between questions. A group needs neither, because it runs until it
+ * is closed.
  *
  * Invariants:
  *   1. a decision is forgotten only after an answer from each of its participants;
@@ -231,8 +232,8 @@ private:
     void settle_after(std::chrono::nanoseconds pause)
     {
         pause_ = pause;
-        if (!log_->is_shared() &&
-            leftovers_) // Coordinators must not fill one another's gaps for ever.
+        // Without jitter, two coordinators' questions could alternate and keep run() from returning.
+        if (!log_->is_shared() && leftovers_)
             pause += pause / 32 * static_cast<int>(world_.entropy() % 16);
         again_.set(pause, log_->is_shared(), on_loop([this] {
                        settle_after(log_->is_shared() || leftovers_ ? period() : 2 * pause_);
