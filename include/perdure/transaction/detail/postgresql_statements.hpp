@@ -109,11 +109,10 @@ struct sql_session {
         return {{"SELECT current_database()"},
                 {"SHOW statement_timeout"},
                 {"SELECT 'SELECT pg_advisory_unlock_all()' || "
-                 "concat(string_agg(format(', set_config(%L, %L, false)', name, setting), '')) "
+                 "string_agg(format(', set_config(%L, %L, false)', name, setting), '') "
                  "FROM (SELECT name, setting FROM pg_settings WHERE source = 'session' "
                  "AND context = 'user' AND name NOT LIKE 'transaction%' "
-                 "UNION ALL SELECT 'role', current_setting('role') "
-                 "WHERE current_setting('role') <> 'none') AS settings"},
+                 "UNION ALL SELECT 'role', current_setting('role')) AS settings"},
                 {"SELECT format(', %s, %s', CASE WHEN pg_backend_pid() = $1 THEN quote_literal(" +
                      which +
                      ") ELSE $2 END, "
