@@ -27,7 +27,7 @@ ask shop "INSERT INTO account VALUES (0)" >/dev/null
 mkdir run
 "$program" "$(at bank)" "$(at shop)" >out 2>&1 &
 for (( killed = 0; killed != 3; ++killed )); do
-    sleep 0.7
+    sleep 0.1 # All payments may take only half a second.
     if ! kill -0 $! 2>/dev/null; then break; fi
     postgresql_stop immediate # Without a word to anybody, as in a crash.
     start
