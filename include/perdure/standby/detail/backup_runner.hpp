@@ -17,9 +17,9 @@
 #include <perdure/standby/detail/backup_engine.hpp>
 #include <perdure/standby/detail/commit_times.hpp>
 #include <perdure/standby/detail/disk_feed.hpp>
-#include <perdure/standby/detail/idle_call.hpp>
 #include <perdure/standby/detail/watch_backup.hpp>
 #include <perdure/world/detail/attached.hpp>
+#include <perdure/world/detail/background_alarm.hpp>
 #include <perdure/world/detail/explained.hpp>
 #include <perdure/world/detail/runner.hpp>
 
@@ -34,7 +34,6 @@
 #include <optional>
 #include <span>
 #include <string>
-#include <system_error>
 #include <utility>
 
 namespace perdure::detail {
@@ -210,15 +209,10 @@ private:
     {
         if (!world_.lets_threads_wait())
             return;
-        try {
-            next_attempt_.emplace(executor_, executor_, pause(), [weak = this->weak_from_this()] {
-                if (auto const self = weak.lock())
-                    self->run();
-            });
-        } catch (std::system_error const&) {
-            return; // The alarm stays.
-        }
         this->cancel_alarm();
+        run_on(executor_, this->on_loop([this] { // A step may run outside a handler.
+            next_attempt_.set(pause(), false, this->on_loop([this] { this->run(); }));
+        }));
     }
 
     /// Empty if the World has no names.
@@ -546,7 +540,7 @@ private:
     void finish(error_code const& why)
     {
         this->cancel_alarm();
-        next_attempt_.reset();
+        next_attempt_.cancel();
         connect_ = nullptr;
         if (disk_)
             disk_->release();
@@ -570,7 +564,7 @@ private:
     life_cycle life_;
     bool is_abandoned_ = false;
     std::optional<attached<bool>> loop_; ///< Shows whether the loop still exists.
-    std::optional<attached<idle_call>> next_attempt_;
+    background_alarm next_attempt_{world_};
     commit_times times_;
     std::shared_ptr<term> term_; ///< Null between two terms.
     backup_status earlier_;      ///< The sums of earlier terms, and why the last one ended.

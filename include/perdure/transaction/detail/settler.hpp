@@ -7,12 +7,12 @@
 #include <perdure/error.hpp>
 #include <perdure/time.hpp>
 #include <perdure/transaction/commit_log.hpp>
-#include <perdure/transaction/detail/background_alarm.hpp>
 #include <perdure/transaction/detail/decision_notes.hpp>
 #include <perdure/transaction/detail/decision_store.hpp>
 #include <perdure/transaction/detail/participant_links.hpp>
 #include <perdure/transaction/options.hpp>
 #include <perdure/world/any_world.hpp>
+#include <perdure/world/detail/background_alarm.hpp>
 #include <perdure/world/detail/driver.hpp>
 
 #include <boost/assert.hpp>

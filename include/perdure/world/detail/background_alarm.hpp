@@ -1,8 +1,8 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-#ifndef PERDURE_TRANSACTION_DETAIL_BACKGROUND_ALARM_HPP
-#define PERDURE_TRANSACTION_DETAIL_BACKGROUND_ALARM_HPP
+#ifndef PERDURE_WORLD_DETAIL_BACKGROUND_ALARM_HPP
+#define PERDURE_WORLD_DETAIL_BACKGROUND_ALARM_HPP
 
 #include <perdure/detail/hide_qt_macros.hpp>
 // Qt's macros are hidden until the end of this file.
