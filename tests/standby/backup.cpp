@@ -908,7 +908,8 @@ TEST_CASE("backup: a failed opening lets the loop end, and is repeated while it 
 {
     temporary_directory const place;
     auto const bucket = std::make_shared<test::object_store>();
-    *bucket = {.fail_at = 1, .fail_count = 1'000'000};
+    bucket->fail_at = 1;
+    bucket->fail_count = 1'000'000;
     boost::asio::io_context io;
     durable<journal, std::uint64_t> state(io, {.directory = place / "state"});
     backup copy(io, state, object_backend(test::local_client(bucket)), {.every = 50ms});
@@ -943,7 +944,9 @@ TEST_CASE("backup: an opening recovers from a fault at any call", "[standby][sim
         CAPTURE(after_effect, call);
         stepped s;
         s.takes_over = false;
-        *s.bucket = {.fail_at = call, .fail_count = 3, .after_effect = after_effect};
+        s.bucket->fail_at = call;
+        s.bucket->fail_count = 3;
+        s.bucket->after_effect = after_effect;
         REQUIRE_FALSE(s.open());
         s.execute(1, 1);
         s.back_up_to_bucket();
