@@ -5,6 +5,8 @@
  *
  *     s3 conform ENDPOINT       checks the back end
  *     s3 backup ENDPOINT        restores a running backup, and lets the restored state take its prefix
+ *     s3 count ENDPOINT         counts with the manual's backup until it is killed; prints times, values and backed-up values
+ *     s3 restore ENDPOINT MS    prints that counter's value at a time
  *     s3 check ENDPOINT FILE    checks that the last snapshot that FILE lists as acknowledged is there and whole
  *     s3 save ENDPOINT FILE     checks that too, then saves snapshots until it is killed, and lists the acknowledged ones
  *     s3 once ENDPOINT FILE     the same, but ends after the first acknowledged one
@@ -16,6 +18,7 @@
 #include <perdure/standby/backup.hpp>
 #include <perdure/standby/restore_backup.hpp>
 
+#include <boost/asio/executor_work_guard.hpp>
 #include <boost/asio/io_context.hpp>
 
 #include <algorithm>
@@ -224,6 +227,44 @@ int back_up(std::string const& endpoint)
            restore("old", {.history = 1}) != 70;
 }
 
+int count(std::string const& endpoint)
+{
+    using namespace std::chrono_literals;
+    boost::asio::io_context io;
+    perdure::durable<counter, long> total(io, {.directory = "counter"});
+    total.async_open([](error_code, auto const&) {});
+    io.run();
+    io.restart();
+    perdure::backup copy(io, total, open(endpoint, "counter/"));
+    copy.async_open([](error_code ec) { std::cerr << "the backup: " << ec.message() << '\n'; });
+    for (auto const work = boost::asio::make_work_guard(io);;) {
+        error_code result = boost::asio::error::in_progress;
+        total.async_execute(1L, [&](error_code ec, long) { result = ec; });
+        while (result == boost::asio::error::in_progress)
+            io.run_one();
+        if (result)
+            return 1;
+        io.run_for(100ms); // A backup's times are not exact.
+        std::cout << std::chrono::system_clock::now().time_since_epoch() / 1ms << ' '
+                  << total.state().value << ' ' << copy.status().last << std::endl;
+        io.run_for(100ms);
+    }
+}
+
+int restore_counter(std::string const& endpoint, std::string const& unix_ms)
+{
+    auto from = open(endpoint, "counter/");
+    error_code ec;
+    perdure::restore_backup(from, unix_ms, {.unix_ms = std::stoull(unix_ms)}, 7, ec);
+    boost::asio::io_context io;
+    perdure::durable<counter, long> total(io, {.directory = unix_ms});
+    if (!ec)
+        total.async_open([&](error_code failed, auto const&) { ec = failed; });
+    io.run();
+    std::cout << (ec ? ec.what() : std::to_string(total.state().value)) << '\n';
+    return ec ? 1 : 0;
+}
+
 } // namespace
 
 int main(int argc, char** argv)
@@ -241,8 +282,13 @@ int main(int argc, char** argv)
         return save(argv[2], argv[3], what == "once" ? 1 : 0);
     if (what == "backup")
         return back_up(argv[2]);
+    if (what == "count")
+        return count(argv[2]);
+    if (what == "restore" && argc == 4)
+        return restore_counter(argv[2], argv[3]);
     if (what == "large" && argc == 4)
         return large(argv[2], std::strtoull(argv[3], nullptr, 10));
-    std::cerr << "usage: s3 conform|backup|check|save|once|large ENDPOINT [FILE|GIB]\n";
+    std::cerr
+        << "usage: s3 conform|backup|count|restore|check|save|once|large ENDPOINT [FILE|MS|GIB]\n";
     return 2;
 }

@@ -21,6 +21,43 @@ if (( $# > 1 )); then "$program" large $endpoint "$2"; exit; fi
 "$program" conform $endpoint
 "$program" backup $endpoint
 if [[ $server != versitygw ]]; then exit; fi
+
+# A backup without take_over survives ten kills, and a start during an outage.
+start_counter() {
+    : >counted
+    "$program" count $endpoint >>counted 2>>out &
+    worker=$!
+    disown
+}
+kill_counter() {
+    kill -KILL $worker
+    while kill -0 $worker 2>/dev/null; do sleep 0.01; done
+}
+# await_counter CONDITION: until a line of the counter meets this condition of awk.
+await_counter() {
+    local deadline=$((SECONDS + 60))
+    until [[ -n $(awk "NR == 3 { third = \$2 } NR >= 3 && $1" counted) ]]; do
+        (( SECONDS < deadline )) || { echo "the counter never had $1"; cat out; exit 1; }
+        sleep 0.1
+    done
+}
+for (( round = 0; round < 10; ++round )); do
+    start_counter
+    await_counter '$3 > third'
+    sleep 0.$((RANDOM % 10))
+    kill_counter
+done
+"${server}_stop" KILL
+start_counter
+await_counter 'NR == 50'
+"${server}_start" $port
+await_counter '$3 > third'
+kill_counter
+read -r time value _ < <(sed -n 3p counted)
+restored=$("$program" restore $endpoint "$time" || true)
+echo "after $round kills, a restore to a time within the outage gives $restored; the counter had $value"
+[[ $restored == "$value" ]]
+
 : >acknowledged
 
 # A server that was killed while it assembled an object confirms a repeated request, although the object does not exist.

@@ -1,0 +1,1 @@
+perdure_benchmark(backup_month PARTS standby simulation)
