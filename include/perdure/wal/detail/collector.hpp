@@ -194,10 +194,14 @@ public:
     }
 
     /// Lets a thread that waits, now or later, take the pump's baton. Returns the offer's number.
+    /// Returns 0 and offers nothing if a handler awaits the group, because only the pump's own work
+    /// keeps run() from returning before that handler is called.
     std::uint64_t offer()
     {
         std::lock_guard lock(mutex_);
         BOOST_ASSERT(held_ && !is_offered_);
+        if (!flying_.all_of([](log_waiter const& w) { return !w.handler; }))
+            return 0;
         auto* taker = next_thread();
         if (!taker && flying_.has_threads())
             flying_.for_each([&](log_waiter const& w) { taker = taker ? taker : w.thread; });
@@ -212,7 +216,7 @@ public:
     bool reclaim(std::uint64_t offer)
     {
         std::lock_guard lock(mutex_);
-        return offer == offers_ && std::exchange(is_offered_, false);
+        return offer == 0 || (offer == offers_ && std::exchange(is_offered_, false));
     }
 
     /// Gives the baton back.
