@@ -6,6 +6,7 @@
 
 #include "support/measure.hpp"
 #include <perdure/simulation/cluster.hpp>
+#include <perdure/simulation/disk_files.hpp>
 #include <perdure/snapshot/memory_backend.hpp>
 #include <perdure/standby/backup.hpp>
 #include <perdure/standby/restore_backup.hpp>
