@@ -136,7 +136,7 @@ TEST_CASE("backup: a damaged part is reported, and the others are merged", "[sta
     enum fate : std::uint8_t { lasts, passes, replaced_by_snapshot };
     auto const damage = GENERATE(lasts, passes, replaced_by_snapshot);
     CAPTURE(int{damage});
-    machine m(1, damage == replaced_by_snapshot ? 40'000 : 0);
+    machine m(1, damage == replaced_by_snapshot ? 120'000 : 0); // It follows the first merge.
     m.backup_.part_bytes = 100'000;
     m.run_for(500ms);
     auto const name = names(m.objects_, "log-").at(15); // In each choice for the first merge.
