@@ -82,7 +82,7 @@ perdure_part(durable PARTS wal snapshot availability)
 perdure_part(durable_sqlite OPTIONAL PARTS durable EXTERNAL perdure::sqlite_library
   HEADERS durable/sqlite.hpp durable/sqlite_options.hpp durable/detail/sqlite)
 perdure_part(durable_rocksdb OPTIONAL PARTS durable EXTERNAL perdure::rocksdb_library
-  HEADERS durable/rocksdb.hpp durable/detail/rocksdb_database.hpp)
+  HEADERS durable/rocksdb.hpp durable/detail/database/rocksdb_database.hpp)
 perdure_part(replicated PARTS durable)
 perdure_part(replicated_tls OPTIONAL PARTS replicated EXTERNAL OpenSSL::SSL OpenSSL::Crypto
   HEADERS replicated/tls.hpp replicated/link/tls.hpp)

@@ -3,7 +3,7 @@
 
 #include "support/catch.hpp"
 #include <perdure/durable/archive_command_codec.hpp>
-#include <perdure/durable/detail/command_archives.hpp>
+#include <perdure/durable/detail/commands/command_archives.hpp>
 
 #include <cstddef>
 #include <memory>

@@ -4,9 +4,9 @@
 #include "support/catch.hpp"
 #include "support/hex.hpp"
 #include "support/seeds.hpp"
-#include <perdure/durable/detail/command_fingerprint.hpp>
-#include <perdure/durable/detail/command_forms.hpp>
-#include <perdure/durable/detail/stored_errors.hpp>
+#include <perdure/durable/detail/commands/command_fingerprint.hpp>
+#include <perdure/durable/detail/commands/command_forms.hpp>
+#include <perdure/durable/detail/commands/stored_errors.hpp>
 #include <perdure/durable/durable.hpp>
 #include <perdure/simulation/cluster.hpp>
 #include <perdure/simulation/random.hpp>

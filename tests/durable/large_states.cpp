@@ -4,10 +4,10 @@
 // The snapshots of large states: their schedule, their buffers, and the memory of their trials.
 
 #include "support/catch.hpp"
-#include <perdure/durable/detail/process_memory.hpp>
-#include <perdure/durable/detail/session_slices.hpp>
 #include <perdure/durable/detail/snapshot_schedule.hpp>
-#include <perdure/durable/detail/snapshot_trials.hpp>
+#include <perdure/durable/detail/snapshots/process_memory.hpp>
+#include <perdure/durable/detail/snapshots/session_slices.hpp>
+#include <perdure/durable/detail/snapshots/snapshot_trials.hpp>
 #include <perdure/durable/durable.hpp>
 #include <perdure/simulation/disk_world.hpp>
 #include <perdure/snapshot/detail/chunk_pipe.hpp>

@@ -3,7 +3,7 @@
 
 #include "support/catch.hpp"
 #include "support/hex.hpp"
-#include <perdure/durable/detail/manifest.hpp>
+#include <perdure/durable/detail/directory/manifest.hpp>
 
 #include <cstddef>
 #include <cstdint>

@@ -6,8 +6,8 @@
 #include "snapshot/support.hpp"
 #include "support/catch.hpp"
 #include "support/temporary_directory.hpp"
-#include <perdure/durable/detail/manifest.hpp>
-#include <perdure/durable/detail/skipped_commands.hpp>
+#include <perdure/durable/detail/commands/skipped_commands.hpp>
+#include <perdure/durable/detail/directory/manifest.hpp>
 #include <perdure/durable/durable.hpp>
 #include <perdure/simulation/crash_search.hpp>
 #include <perdure/simulation/disk_world.hpp>

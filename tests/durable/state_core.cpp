@@ -2,8 +2,8 @@
 // SPDX-License-Identifier: BSL-1.0
 
 #include "support/catch.hpp"
-#include <perdure/durable/detail/command_times.hpp>
-#include <perdure/durable/detail/recoverable.hpp>
+#include <perdure/durable/detail/commands/command_times.hpp>
+#include <perdure/durable/detail/directory/recoverable.hpp>
 #include <perdure/durable/detail/state_core.hpp>
 
 #include <array>

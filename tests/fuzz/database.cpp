@@ -4,7 +4,7 @@
 // The notes in a database, its offer, and its part of a snapshot. The input is read as each of them.
 
 #include "fuzz/fuzz.hpp"
-#include <perdure/durable/detail/database_offer.hpp>
+#include <perdure/durable/detail/database/database_offer.hpp>
 #include <perdure/snapshot/codec.hpp>
 
 #include <algorithm>

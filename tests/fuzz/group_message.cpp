@@ -8,7 +8,7 @@
 
 #include "fuzz/fuzz.hpp"
 #include "replicated/group_examples.hpp"
-#include <perdure/durable/detail/command_forms.hpp>
+#include <perdure/durable/detail/commands/command_forms.hpp>
 #include <perdure/durable/record.hpp>
 #include <perdure/replicated/clients/detail/client_message.hpp>
 #include <perdure/replicated/group/detail/admin_message.hpp>

@@ -7,8 +7,8 @@
 // Input: a record, the file `wal-lock`, or the file `manifest` or `epochs` without its checksum.
 
 #include "fuzz/fuzz.hpp"
-#include <perdure/durable/detail/epochs.hpp>
-#include <perdure/durable/detail/manifest.hpp>
+#include <perdure/durable/detail/directory/epochs.hpp>
+#include <perdure/durable/detail/directory/manifest.hpp>
 #include <perdure/durable/record.hpp>
 #include <perdure/wal/detail/log_lock.hpp>
 

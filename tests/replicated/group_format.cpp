@@ -4,7 +4,7 @@
 #include "group_examples.hpp"
 #include "support/catch.hpp"
 #include "support/hex.hpp"
-#include <perdure/durable/detail/command_forms.hpp>
+#include <perdure/durable/detail/commands/command_forms.hpp>
 #include <perdure/replicated/group/detail/damaged_tail.hpp>
 #include <perdure/replicated/group/detail/shared_log_format.hpp>
 

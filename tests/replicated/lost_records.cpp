@@ -6,7 +6,7 @@
 #include "replicated/site.hpp"
 #include "support/catch.hpp"
 #include "support/kill_after.hpp"
-#include <perdure/durable/detail/committed_log.hpp>
+#include <perdure/durable/detail/log/committed_log.hpp>
 #include <perdure/replicated/replicated.hpp>
 #include <perdure/replicated/shared_log.hpp>
 #include <perdure/simulation/cluster.hpp>

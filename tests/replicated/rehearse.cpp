@@ -3,7 +3,7 @@
 
 #include "support/catch.hpp"
 #include "support/temporary_directory.hpp"
-#include <perdure/durable/detail/committed_log.hpp>
+#include <perdure/durable/detail/log/committed_log.hpp>
 #include <perdure/durable/durable.hpp>
 #include <perdure/replicated/rehearse.hpp>
 #include <perdure/replicated/replicated.hpp>

@@ -4,7 +4,7 @@
 #include "snapshot/support.hpp"
 #include "support/catch.hpp"
 #include "support/test_data.hpp"
-#include <perdure/durable/detail/snapshot_cipher.hpp>
+#include <perdure/durable/detail/snapshots/snapshot_cipher.hpp>
 #include <perdure/snapshot/catalogue.hpp>
 #include <perdure/snapshot/file.hpp>
 #include <perdure/snapshot/lz4.hpp>

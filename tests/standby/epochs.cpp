@@ -3,7 +3,7 @@
 
 #include "support/catch.hpp"
 #include "support/hex.hpp"
-#include <perdure/durable/detail/epochs_file.hpp>
+#include <perdure/durable/detail/directory/epochs_file.hpp>
 #include <perdure/standby/copy_count.hpp>
 #include <perdure/standby/epochs.hpp>
 

@@ -4,7 +4,7 @@
 // Copies that have other commands at the same positions, or cannot read some of theirs.
 
 #include "standby/machines.hpp"
-#include <perdure/durable/detail/state_directory.hpp>
+#include <perdure/durable/detail/directory/state_directory.hpp>
 
 #include <algorithm>
 #include <cstddef>

@@ -5,7 +5,7 @@
 // prints, how it ends, and what it leaves alone: check PATH-OF-PERDURE-INSPECT
 
 #include "checking.hpp"
-#include <perdure/durable/detail/state_directory.hpp>
+#include <perdure/durable/detail/directory/state_directory.hpp>
 #include <perdure/standby/detail/standby_disk.hpp>
 #include <perdure/wal/detail/log_lock.hpp>
 #include <perdure/world/posix_files.hpp>

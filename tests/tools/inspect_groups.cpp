@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: BSL-1.0
 
 #include "checking.hpp"
-#include <perdure/durable/detail/state_directory.hpp>
+#include <perdure/durable/detail/directory/state_directory.hpp>
 #include <perdure/replicated/consensus/log.hpp>
 #include <perdure/replicated/coordination.hpp>
 #include <perdure/replicated/replicated.hpp>

@@ -6,8 +6,8 @@
 
 #include "log_directory.hpp"
 #include "snapshots.hpp"
-#include <perdure/durable/detail/recoverable.hpp>
-#include <perdure/durable/detail/state_directory.hpp>
+#include <perdure/durable/detail/directory/recoverable.hpp>
+#include <perdure/durable/detail/directory/state_directory.hpp>
 #include <perdure/replicated/group/detail/log_place.hpp>
 #include <perdure/replicated/log.hpp>
 #include <perdure/standby/detail/backup_draft.hpp>

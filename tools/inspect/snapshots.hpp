@@ -5,7 +5,7 @@
 #define PERDURE_TOOLS_INSPECT_SNAPSHOTS_HPP
 
 #include "log_directory.hpp"
-#include <perdure/durable/detail/recoverable.hpp>
+#include <perdure/durable/detail/directory/recoverable.hpp>
 #include <perdure/replicated/log_point.hpp>
 #include <perdure/snapshot/lz4.hpp>
 #include <perdure/snapshot/reader.hpp>

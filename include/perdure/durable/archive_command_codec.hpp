@@ -4,8 +4,8 @@
 #ifndef PERDURE_DURABLE_ARCHIVE_COMMAND_CODEC_HPP
 #define PERDURE_DURABLE_ARCHIVE_COMMAND_CODEC_HPP
 
-#include <perdure/durable/detail/byte_command.hpp>
-#include <perdure/durable/detail/command_forms.hpp>
+#include <perdure/durable/detail/commands/byte_command.hpp>
+#include <perdure/durable/detail/commands/command_forms.hpp>
 #include <perdure/durable/versions.hpp>
 #include <perdure/error.hpp>
 #include <perdure/fwd.hpp>

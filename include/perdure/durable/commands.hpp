@@ -7,8 +7,8 @@
 #include <perdure/detail/hide_qt_macros.hpp>
 // Qt's macros are hidden until the end of this file.
 
+#include <perdure/durable/detail/commands/made_command.hpp>
 #include <perdure/durable/detail/durable_types_of.hpp>
-#include <perdure/durable/detail/made_command.hpp>
 #include <perdure/durable/record.hpp>
 #include <perdure/durable/state_machine.hpp>
 #include <perdure/world/detail/ask.hpp>

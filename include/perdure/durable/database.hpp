@@ -6,7 +6,7 @@
 
 // States that live in an embedded database: see database_state and embedded_database.
 
-#include <perdure/durable/detail/database_runner.hpp>
+#include <perdure/durable/detail/database/database_runner.hpp>
 #include <perdure/durable/detail/durable_types_of.hpp>
 #include <perdure/durable/embedded_database.hpp>
 #include <perdure/durable/state_machine.hpp>

@@ -8,7 +8,7 @@
 // Qt's macros are hidden until the end of this file.
 
 #include <perdure/detail/bad_value.hpp>
-#include <perdure/durable/detail/snapshot_cipher.hpp>
+#include <perdure/durable/detail/snapshots/snapshot_cipher.hpp>
 #include <perdure/durable/event.hpp>
 #include <perdure/durable/health.hpp>
 #include <perdure/durable/sessions.hpp>

@@ -5,7 +5,7 @@
 #define PERDURE_DURABLE_ROCKSDB_HPP
 
 #include <perdure/durable/database.hpp>
-#include <perdure/durable/detail/rocksdb_database.hpp>
+#include <perdure/durable/detail/database/rocksdb_database.hpp>
 
 #include <cstddef>
 #include <optional>

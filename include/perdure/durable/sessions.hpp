@@ -5,8 +5,8 @@
 #define PERDURE_DURABLE_SESSIONS_HPP
 
 #include <perdure/bytes/codec.hpp>
-#include <perdure/durable/detail/refused_clients.hpp>
-#include <perdure/durable/detail/remembered_keys.hpp>
+#include <perdure/durable/detail/commands/refused_clients.hpp>
+#include <perdure/durable/detail/commands/remembered_keys.hpp>
 #include <perdure/durable/record.hpp>
 #include <perdure/error.hpp>
 

@@ -5,7 +5,7 @@
 #define PERDURE_STANDBY_EPOCHS_HPP
 
 // A state without a primary begins epochs too, so they belong to the part `durable`.
-#include <perdure/durable/detail/epochs.hpp>
+#include <perdure/durable/detail/directory/epochs.hpp>
 #include <perdure/replicated/consensus/ballot.hpp>
 
 #endif

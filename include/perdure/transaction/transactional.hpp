@@ -4,8 +4,8 @@
 #ifndef PERDURE_TRANSACTION_TRANSACTIONAL_HPP
 #define PERDURE_TRANSACTION_TRANSACTIONAL_HPP
 
-#include <perdure/durable/detail/command_log.hpp>
-#include <perdure/durable/detail/made_command.hpp>
+#include <perdure/durable/detail/commands/made_command.hpp>
+#include <perdure/durable/detail/log/command_log.hpp>
 #include <perdure/durable/durable.hpp>
 #include <perdure/fwd.hpp>
 #include <perdure/transaction/commit_log.hpp>

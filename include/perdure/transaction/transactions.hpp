@@ -7,7 +7,7 @@
 #include <perdure/detail/hide_qt_macros.hpp>
 // Qt's macros are hidden until the end of this file.
 
-#include <perdure/durable/detail/wait_for_space.hpp>
+#include <perdure/durable/detail/log/wait_for_space.hpp>
 #include <perdure/durable/durable.hpp>
 #include <perdure/fwd.hpp>
 #include <perdure/transaction/commit_log.hpp>

@@ -7,11 +7,11 @@
 #include <perdure/bytes/codec.hpp>
 #include <perdure/bytes/crc32c.hpp>
 #include <perdure/detail/invariant.hpp>
-#include <perdure/durable/detail/command_fingerprint.hpp>
 #include <perdure/durable/detail/command_record.hpp>
+#include <perdure/durable/detail/commands/command_fingerprint.hpp>
+#include <perdure/durable/detail/commands/stored_errors.hpp>
 #include <perdure/durable/detail/durable_image.hpp>
 #include <perdure/durable/detail/durable_types.hpp>
-#include <perdure/durable/detail/stored_errors.hpp>
 #include <perdure/durable/detail/thrown.hpp>
 #include <perdure/durable/record.hpp>
 #include <perdure/durable/sessions.hpp>

@@ -8,7 +8,7 @@
 // Qt's macros are hidden until the end of this file.
 
 #include <perdure/detail/invariant.hpp>
-#include <perdure/durable/detail/recoverable.hpp>
+#include <perdure/durable/detail/directory/recoverable.hpp>
 #include <perdure/error.hpp>
 #include <perdure/snapshot/store.hpp>
 #include <perdure/wal/detail/log_engine.hpp>

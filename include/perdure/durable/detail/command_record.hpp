@@ -4,7 +4,7 @@
 #ifndef PERDURE_DURABLE_DETAIL_COMMAND_RECORD_HPP
 #define PERDURE_DURABLE_DETAIL_COMMAND_RECORD_HPP
 
-#include <perdure/durable/detail/command_forms.hpp>
+#include <perdure/durable/detail/commands/command_forms.hpp>
 #include <perdure/durable/detail/durable_types.hpp>
 #include <perdure/durable/record.hpp>
 #include <perdure/error.hpp>

@@ -5,9 +5,9 @@
 #define PERDURE_DURABLE_DETAIL_DURABLE_PARTS_HPP
 
 #include <perdure/durable/detail/durable_image.hpp>
-#include <perdure/durable/detail/durable_log.hpp>
-#include <perdure/durable/detail/durable_snapshots.hpp>
 #include <perdure/durable/detail/durable_types_of.hpp>
+#include <perdure/durable/detail/log/durable_log.hpp>
+#include <perdure/durable/detail/snapshots/durable_snapshots.hpp>
 #include <perdure/snapshot/codec.hpp>
 #include <perdure/snapshot/options.hpp>
 #include <perdure/wal/options.hpp>

@@ -9,11 +9,11 @@
 
 #include <perdure/detail/invariant.hpp>
 #include <perdure/durable/archive_command_codec.hpp>
-#include <perdure/durable/detail/byte_command.hpp>
-#include <perdure/durable/detail/command_archives.hpp>
-#include <perdure/durable/detail/command_forms.hpp>
+#include <perdure/durable/detail/commands/byte_command.hpp>
+#include <perdure/durable/detail/commands/command_archives.hpp>
+#include <perdure/durable/detail/commands/command_forms.hpp>
+#include <perdure/durable/detail/commands/listed_queries.hpp>
 #include <perdure/durable/detail/durable_types.hpp>
-#include <perdure/durable/detail/listed_queries.hpp>
 #include <perdure/durable/detail/state_of.hpp>
 #include <perdure/durable/detail/thrown.hpp>
 #include <perdure/durable/state_machine.hpp>

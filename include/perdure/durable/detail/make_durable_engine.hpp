@@ -5,13 +5,13 @@
 #define PERDURE_DURABLE_DETAIL_MAKE_DURABLE_ENGINE_HPP
 
 #include <perdure/detail/new_shared.hpp>
-#include <perdure/durable/detail/disk_log.hpp>
 #include <perdure/durable/detail/durable_parts.hpp>
-#include <perdure/durable/detail/snapshot_trials.hpp>
+#include <perdure/durable/detail/log/disk_log.hpp>
+#include <perdure/durable/detail/log/watch_disk.hpp>
+#include <perdure/durable/detail/snapshots/snapshot_trials.hpp>
+#include <perdure/durable/detail/snapshots/usual_snapshots.hpp>
 #include <perdure/durable/detail/state_engine.hpp>
 #include <perdure/durable/detail/state_runner.hpp>
-#include <perdure/durable/detail/usual_snapshots.hpp>
-#include <perdure/durable/detail/watch_disk.hpp>
 #include <perdure/durable/options.hpp>
 #include <perdure/snapshot/detail/make_snapshot_engine.hpp>
 #include <perdure/wal/basic_wal.hpp>

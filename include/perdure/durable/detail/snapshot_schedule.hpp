@@ -5,7 +5,7 @@
 #define PERDURE_DURABLE_DETAIL_SNAPSHOT_SCHEDULE_HPP
 
 #include <perdure/detail/entry_memory.hpp>
-#include <perdure/durable/detail/failure_history.hpp>
+#include <perdure/durable/detail/directory/failure_history.hpp>
 #include <perdure/durable/options.hpp>
 #include <perdure/time.hpp>
 

@@ -8,7 +8,7 @@
 #include <perdure/detail/fifo.hpp>
 #include <perdure/detail/invariant.hpp>
 #include <perdure/detail/life_cycle.hpp>
-#include <perdure/durable/detail/decided_command.hpp>
+#include <perdure/durable/detail/log/decided_command.hpp>
 #include <perdure/durable/record.hpp>
 #include <perdure/error.hpp>
 #include <perdure/wal/position.hpp>

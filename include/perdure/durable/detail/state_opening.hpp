@@ -7,10 +7,10 @@
 #include <perdure/detail/invariant.hpp>
 #include <perdure/detail/new_shared.hpp>
 #include <perdure/detail/shared_function.hpp>
-#include <perdure/durable/detail/command_log.hpp>
-#include <perdure/durable/detail/failure_history.hpp>
-#include <perdure/durable/detail/history_witness.hpp>
-#include <perdure/durable/detail/state_directory.hpp>
+#include <perdure/durable/detail/directory/failure_history.hpp>
+#include <perdure/durable/detail/directory/history_witness.hpp>
+#include <perdure/durable/detail/directory/state_directory.hpp>
+#include <perdure/durable/detail/log/command_log.hpp>
 #include <perdure/durable/detail/state_parts.hpp>
 #include <perdure/durable/detail/state_recovery.hpp>
 #include <perdure/durable/options.hpp>

@@ -5,9 +5,9 @@
 #define PERDURE_DURABLE_DETAIL_STATE_RECOVERY_HPP
 
 #include <perdure/durable/detail/applied_state.hpp>
-#include <perdure/durable/detail/command_alternatives.hpp>
+#include <perdure/durable/detail/commands/command_alternatives.hpp>
+#include <perdure/durable/detail/commands/skipped_commands.hpp>
 #include <perdure/durable/detail/durable_image.hpp>
-#include <perdure/durable/detail/skipped_commands.hpp>
 #include <perdure/durable/options.hpp>
 #include <perdure/durable/report.hpp>
 #include <perdure/error.hpp>

@@ -13,9 +13,9 @@
 #include <perdure/detail/new_shared.hpp>
 #include <perdure/detail/shared_function.hpp>
 #include <perdure/durable/detail/command_callers.hpp>
-#include <perdure/durable/detail/command_log.hpp>
 #include <perdure/durable/detail/command_record.hpp>
-#include <perdure/durable/detail/command_times.hpp>
+#include <perdure/durable/detail/commands/command_times.hpp>
+#include <perdure/durable/detail/log/command_log.hpp>
 #include <perdure/durable/detail/problem_list.hpp>
 #include <perdure/durable/detail/state_core.hpp>
 #include <perdure/durable/detail/state_engine.hpp>

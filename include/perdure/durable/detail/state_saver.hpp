@@ -10,12 +10,12 @@
 #include <perdure/detail/invariant.hpp>
 #include <perdure/detail/new_shared.hpp>
 #include <perdure/detail/shared_function.hpp>
+#include <perdure/durable/detail/directory/state_directory.hpp>
 #include <perdure/durable/detail/durable_image.hpp>
-#include <perdure/durable/detail/durable_snapshots.hpp>
-#include <perdure/durable/detail/saving_status.hpp>
 #include <perdure/durable/detail/snapshot_schedule.hpp>
+#include <perdure/durable/detail/snapshots/durable_snapshots.hpp>
+#include <perdure/durable/detail/snapshots/saving_status.hpp>
 #include <perdure/durable/detail/state_core.hpp>
-#include <perdure/durable/detail/state_directory.hpp>
 #include <perdure/durable/detail/state_engine.hpp>
 #include <perdure/durable/detail/state_opening.hpp>
 #include <perdure/durable/detail/state_parts.hpp>

@@ -9,7 +9,7 @@
 
 #include <perdure/durable/archive_command_codec.hpp>
 #include <perdure/durable/commands.hpp>
-#include <perdure/durable/detail/listed_queries.hpp>
+#include <perdure/durable/detail/commands/listed_queries.hpp>
 #include <perdure/durable/detail/thrown.hpp>
 #include <perdure/error.hpp>
 #include <perdure/fwd.hpp>

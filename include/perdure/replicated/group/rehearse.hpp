@@ -11,9 +11,9 @@
 #include <perdure/bytes/crc32c.hpp>
 #include <perdure/durable/archive_command_codec.hpp>
 #include <perdure/durable/detail/applied_state.hpp>
+#include <perdure/durable/detail/directory/state_directory.hpp>
 #include <perdure/durable/detail/durable_image.hpp>
 #include <perdure/durable/detail/durable_types_of.hpp>
-#include <perdure/durable/detail/state_directory.hpp>
 #include <perdure/durable/detail/state_engine.hpp>
 #include <perdure/durable/detail/state_recovery.hpp>
 #include <perdure/durable/options.hpp>

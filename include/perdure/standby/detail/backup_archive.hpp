@@ -5,8 +5,8 @@
 #define PERDURE_STANDBY_DETAIL_BACKUP_ARCHIVE_HPP
 
 #include <perdure/detail/invariant.hpp>
-#include <perdure/durable/detail/snapshot_cipher.hpp>
-#include <perdure/durable/detail/state_directory.hpp>
+#include <perdure/durable/detail/directory/state_directory.hpp>
+#include <perdure/durable/detail/snapshots/snapshot_cipher.hpp>
 #include <perdure/durable/detail/state_engine.hpp>
 #include <perdure/standby/detail/backup_contents.hpp>
 #include <perdure/standby/detail/backup_core.hpp>

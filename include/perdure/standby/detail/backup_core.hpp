@@ -8,7 +8,7 @@
 #include <perdure/bytes/crc32c.hpp>
 #include <perdure/detail/invariant.hpp>
 #include <perdure/detail/life_cycle.hpp>
-#include <perdure/durable/detail/recoverable.hpp>
+#include <perdure/durable/detail/directory/recoverable.hpp>
 #include <perdure/error.hpp>
 #include <perdure/standby/backup_options.hpp>
 #include <perdure/standby/detail/backup_part.hpp>

@@ -4,7 +4,7 @@
 #ifndef PERDURE_STANDBY_DETAIL_BACKUP_DRAFT_HPP
 #define PERDURE_STANDBY_DETAIL_BACKUP_DRAFT_HPP
 
-#include <perdure/durable/detail/state_directory.hpp>
+#include <perdure/durable/detail/directory/state_directory.hpp>
 #include <perdure/error.hpp>
 #include <perdure/wal/format.hpp>
 #include <perdure/world/detail/explained.hpp>

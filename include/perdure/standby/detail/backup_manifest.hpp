@@ -6,7 +6,7 @@
 
 #include <perdure/bytes/codec.hpp>
 #include <perdure/bytes/crc32c.hpp>
-#include <perdure/durable/detail/manifest.hpp>
+#include <perdure/durable/detail/directory/manifest.hpp>
 #include <perdure/error.hpp>
 #include <perdure/snapshot/backend.hpp>
 #include <perdure/standby/detail/backup_names.hpp>

@@ -5,7 +5,7 @@
 #define PERDURE_STANDBY_DETAIL_BACKUP_OWNER_HPP
 
 #include <perdure/bytes/codec.hpp>
-#include <perdure/durable/detail/state_directory.hpp>
+#include <perdure/durable/detail/directory/state_directory.hpp>
 #include <perdure/error.hpp>
 #include <perdure/standby/detail/backup_names.hpp>
 #include <perdure/standby/detail/backup_storage.hpp>

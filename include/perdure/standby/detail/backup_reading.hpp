@@ -4,7 +4,7 @@
 #ifndef PERDURE_STANDBY_DETAIL_BACKUP_READING_HPP
 #define PERDURE_STANDBY_DETAIL_BACKUP_READING_HPP
 
-#include <perdure/durable/detail/snapshot_files.hpp>
+#include <perdure/durable/detail/snapshots/snapshot_files.hpp>
 #include <perdure/snapshot/reader.hpp>
 #include <perdure/standby/detail/backup_contents.hpp>
 #include <perdure/standby/detail/backup_manifest.hpp>

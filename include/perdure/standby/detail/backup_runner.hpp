@@ -8,9 +8,9 @@
 // Qt's macros are hidden until the end of this file.
 
 #include <perdure/detail/life_cycle.hpp>
-#include <perdure/durable/detail/command_log.hpp>
-#include <perdure/durable/detail/committed_log.hpp>
-#include <perdure/durable/detail/manifest.hpp>
+#include <perdure/durable/detail/directory/manifest.hpp>
+#include <perdure/durable/detail/log/command_log.hpp>
+#include <perdure/durable/detail/log/committed_log.hpp>
 #include <perdure/durable/detail/thrown.hpp>
 #include <perdure/standby/detail/backup_archive.hpp>
 #include <perdure/standby/detail/backup_core.hpp>

@@ -4,7 +4,7 @@
 #ifndef PERDURE_STANDBY_DETAIL_BACKUP_UPLOAD_HPP
 #define PERDURE_STANDBY_DETAIL_BACKUP_UPLOAD_HPP
 
-#include <perdure/durable/detail/snapshot_files.hpp>
+#include <perdure/durable/detail/snapshots/snapshot_files.hpp>
 #include <perdure/standby/detail/backup_contents.hpp>
 #include <perdure/standby/detail/backup_reading.hpp>
 #include <perdure/standby/detail/backup_storage.hpp>

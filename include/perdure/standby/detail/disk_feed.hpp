@@ -8,9 +8,9 @@
 // Qt's macros are hidden until the end of this file.
 
 #include <perdure/detail/shared_function.hpp>
-#include <perdure/durable/detail/committed_log.hpp>
-#include <perdure/durable/detail/disk_log.hpp>
-#include <perdure/durable/detail/manifest.hpp>
+#include <perdure/durable/detail/directory/manifest.hpp>
+#include <perdure/durable/detail/log/committed_log.hpp>
+#include <perdure/durable/detail/log/disk_log.hpp>
 #include <perdure/durable/detail/state_engine.hpp>
 #include <perdure/wal/log_follower.hpp>
 

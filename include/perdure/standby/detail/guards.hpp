@@ -4,7 +4,7 @@
 #ifndef PERDURE_STANDBY_DETAIL_GUARDS_HPP
 #define PERDURE_STANDBY_DETAIL_GUARDS_HPP
 
-#include <perdure/durable/detail/manifest.hpp>
+#include <perdure/durable/detail/directory/manifest.hpp>
 #include <perdure/standby/detail/message.hpp>
 
 #include <string>

@@ -6,7 +6,7 @@
 
 #include <perdure/detail/invariant.hpp>
 #include <perdure/detail/life_cycle.hpp>
-#include <perdure/durable/detail/manifest.hpp>
+#include <perdure/durable/detail/directory/manifest.hpp>
 #include <perdure/error.hpp>
 #include <perdure/standby/copy_count.hpp>
 #include <perdure/standby/detail/message.hpp>

@@ -8,8 +8,8 @@
 // Qt's macros are hidden until the end of this file.
 
 #include <perdure/detail/new_shared.hpp>
-#include <perdure/durable/detail/disk_log.hpp>
-#include <perdure/durable/detail/manifest.hpp>
+#include <perdure/durable/detail/directory/manifest.hpp>
+#include <perdure/durable/detail/log/disk_log.hpp>
 #include <perdure/durable/detail/problem_list.hpp>
 #include <perdure/replicated/link/detail/certificate_watch.hpp>
 #include <perdure/replicated/link/peer_link.hpp>

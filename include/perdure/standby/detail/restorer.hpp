@@ -5,9 +5,9 @@
 #define PERDURE_STANDBY_DETAIL_RESTORER_HPP
 
 #include <perdure/bytes/hash128.hpp>
-#include <perdure/durable/detail/committed_log.hpp>
-#include <perdure/durable/detail/snapshot_cipher.hpp>
-#include <perdure/durable/detail/state_directory.hpp>
+#include <perdure/durable/detail/directory/state_directory.hpp>
+#include <perdure/durable/detail/log/committed_log.hpp>
+#include <perdure/durable/detail/snapshots/snapshot_cipher.hpp>
 #include <perdure/snapshot/backend.hpp>
 #include <perdure/standby/detail/backup_draft.hpp>
 #include <perdure/standby/detail/backup_manifest.hpp>

@@ -5,9 +5,9 @@
 #define PERDURE_STANDBY_DETAIL_SNAPSHOT_SENDER_HPP
 
 #include <perdure/detail/invariant.hpp>
-#include <perdure/durable/detail/disk_log.hpp>
-#include <perdure/durable/detail/snapshot_files.hpp>
-#include <perdure/durable/detail/state_directory.hpp>
+#include <perdure/durable/detail/directory/state_directory.hpp>
+#include <perdure/durable/detail/log/disk_log.hpp>
+#include <perdure/durable/detail/snapshots/snapshot_files.hpp>
 #include <perdure/durable/detail/state_engine.hpp>
 #include <perdure/snapshot/reader.hpp>
 #include <perdure/standby/detail/message.hpp>

@@ -4,9 +4,9 @@
 #ifndef PERDURE_STANDBY_DETAIL_STANDBY_DISK_HPP
 #define PERDURE_STANDBY_DETAIL_STANDBY_DISK_HPP
 
-#include <perdure/durable/detail/epochs_file.hpp>
-#include <perdure/durable/detail/snapshot_files.hpp>
-#include <perdure/durable/detail/state_directory.hpp>
+#include <perdure/durable/detail/directory/epochs_file.hpp>
+#include <perdure/durable/detail/directory/state_directory.hpp>
+#include <perdure/durable/detail/snapshots/snapshot_files.hpp>
 #include <perdure/standby/epochs.hpp>
 #include <perdure/world/detail/small_file.hpp>
 

@@ -4,7 +4,7 @@
 #ifndef PERDURE_STANDBY_DETAIL_STANDBY_EFFECTS_HPP
 #define PERDURE_STANDBY_DETAIL_STANDBY_EFFECTS_HPP
 
-#include <perdure/durable/detail/manifest.hpp>
+#include <perdure/durable/detail/directory/manifest.hpp>
 #include <perdure/error.hpp>
 #include <perdure/standby/epochs.hpp>
 #include <perdure/wal/format.hpp>

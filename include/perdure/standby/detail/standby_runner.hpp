@@ -9,8 +9,8 @@
 
 #include <perdure/detail/life_cycle.hpp>
 #include <perdure/detail/shared_function.hpp>
-#include <perdure/durable/detail/disk_log.hpp>
-#include <perdure/durable/detail/state_directory.hpp>
+#include <perdure/durable/detail/directory/state_directory.hpp>
+#include <perdure/durable/detail/log/disk_log.hpp>
 #include <perdure/durable/detail/state_engine.hpp>
 #include <perdure/replicated/link/detail/certificate_watch.hpp>
 #include <perdure/replicated/link/peer_link.hpp>

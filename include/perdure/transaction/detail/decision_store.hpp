@@ -5,9 +5,9 @@
 #define PERDURE_TRANSACTION_DETAIL_DECISION_STORE_HPP
 
 #include <perdure/durable/archive_command_codec.hpp>
-#include <perdure/durable/detail/command_log.hpp>
 #include <perdure/durable/detail/durable_types_of.hpp>
 #include <perdure/durable/detail/inner_state.hpp>
+#include <perdure/durable/detail/log/command_log.hpp>
 #include <perdure/error.hpp>
 #include <perdure/transaction/commit_log.hpp>
 #include <perdure/world/detail/run_on.hpp>

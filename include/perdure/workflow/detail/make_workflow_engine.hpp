@@ -4,7 +4,7 @@
 #ifndef PERDURE_WORKFLOW_DETAIL_MAKE_WORKFLOW_ENGINE_HPP
 #define PERDURE_WORKFLOW_DETAIL_MAKE_WORKFLOW_ENGINE_HPP
 
-#include <perdure/durable/detail/wait_for_space.hpp>
+#include <perdure/durable/detail/log/wait_for_space.hpp>
 #include <perdure/workflow/detail/workflow_driver.hpp>
 
 #if !defined(PERDURE_SEPARATE_COMPILATION)

@@ -5,7 +5,7 @@
 #define PERDURE_WORKFLOW_DETAIL_OWN_STATE_HPP
 
 #include <perdure/durable/archive_command_codec.hpp>
-#include <perdure/durable/detail/command_forms.hpp>
+#include <perdure/durable/detail/commands/command_forms.hpp>
 #include <perdure/durable/detail/durable_types_of.hpp>
 #include <perdure/durable/state_machine.hpp>
 #include <perdure/durable/versions.hpp>

@@ -4,7 +4,7 @@
 #ifndef PERDURE_WORKFLOW_DETAIL_WORKFLOW_PROGRAM_HPP
 #define PERDURE_WORKFLOW_DETAIL_WORKFLOW_PROGRAM_HPP
 
-#include <perdure/durable/detail/command_forms.hpp>
+#include <perdure/durable/detail/commands/command_forms.hpp>
 #include <perdure/error.hpp>
 #include <perdure/workflow/detail/workflow_engine.hpp>
 #include <perdure/workflow/detail/workflow_run.hpp>

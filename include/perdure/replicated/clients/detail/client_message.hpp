@@ -6,7 +6,7 @@
 
 #include <perdure/bytes/codec.hpp>
 #include <perdure/detail/fields.hpp>
-#include <perdure/durable/detail/command_forms.hpp>
+#include <perdure/durable/detail/commands/command_forms.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/group/detail/group_message.hpp>
 #include <perdure/replicated/link/peer_link_options.hpp>

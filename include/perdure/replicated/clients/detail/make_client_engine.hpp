@@ -11,9 +11,9 @@
 #include <perdure/detail/id_map.hpp>
 #include <perdure/detail/invariant.hpp>
 #include <perdure/detail/new_shared.hpp>
-#include <perdure/durable/detail/command_alternatives.hpp>
-#include <perdure/durable/detail/command_forms.hpp>
 #include <perdure/durable/detail/command_record.hpp>
+#include <perdure/durable/detail/commands/command_alternatives.hpp>
+#include <perdure/durable/detail/commands/command_forms.hpp>
 #include <perdure/durable/report.hpp> // Released programs get the reports and status from here.
 #include <perdure/error.hpp>
 #include <perdure/replicated/clients/client_options.hpp>

@@ -10,10 +10,10 @@
 #include <perdure/detail/id_map.hpp>
 #include <perdure/detail/new_shared.hpp>
 #include <perdure/detail/shared_function.hpp>
-#include <perdure/durable/detail/command_log.hpp>
-#include <perdure/durable/detail/committed_log.hpp>
-#include <perdure/durable/detail/manifest.hpp>
-#include <perdure/durable/detail/snapshot_files.hpp>
+#include <perdure/durable/detail/directory/manifest.hpp>
+#include <perdure/durable/detail/log/command_log.hpp>
+#include <perdure/durable/detail/log/committed_log.hpp>
+#include <perdure/durable/detail/snapshots/snapshot_files.hpp>
 #include <perdure/durable/detail/state_engine.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/group/detail/admin_message.hpp>

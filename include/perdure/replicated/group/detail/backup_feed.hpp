@@ -9,7 +9,7 @@
 #include <perdure/detail/fifo.hpp>
 #include <perdure/detail/new_shared.hpp>
 #include <perdure/detail/shared_function.hpp>
-#include <perdure/durable/detail/committed_log.hpp>
+#include <perdure/durable/detail/log/committed_log.hpp>
 #include <perdure/replicated/consensus/detail/replica_core.hpp>
 #include <perdure/replicated/consensus/entry.hpp>
 #include <perdure/replicated/group/detail/older_entries.hpp>

@@ -7,7 +7,7 @@
 #include <perdure/detail/invariant.hpp>
 #include <perdure/detail/life_cycle.hpp>
 #include <perdure/detail/new_shared.hpp>
-#include <perdure/durable/detail/decided_command.hpp>
+#include <perdure/durable/detail/log/decided_command.hpp>
 #include <perdure/durable/record.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/consensus/detail/replica_core.hpp>

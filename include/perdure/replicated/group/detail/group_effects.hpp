@@ -4,7 +4,7 @@
 #ifndef PERDURE_REPLICATED_GROUP_DETAIL_GROUP_EFFECTS_HPP
 #define PERDURE_REPLICATED_GROUP_DETAIL_GROUP_EFFECTS_HPP
 
-#include <perdure/durable/detail/decided_command.hpp>
+#include <perdure/durable/detail/log/decided_command.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/consensus/configuration.hpp>
 #include <perdure/replicated/consensus/detail/planned_records.hpp>

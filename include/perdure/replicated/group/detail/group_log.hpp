@@ -4,8 +4,8 @@
 #ifndef PERDURE_REPLICATED_GROUP_DETAIL_GROUP_LOG_HPP
 #define PERDURE_REPLICATED_GROUP_DETAIL_GROUP_LOG_HPP
 
-#include <perdure/durable/detail/command_log.hpp>
-#include <perdure/durable/detail/state_directory.hpp>
+#include <perdure/durable/detail/directory/state_directory.hpp>
+#include <perdure/durable/detail/log/command_log.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/group/detail/backup_feed.hpp>
 #include <perdure/replicated/group/detail/damaged_tail.hpp>

@@ -5,7 +5,7 @@
 #define PERDURE_REPLICATED_GROUP_DETAIL_GROUP_REPLAY_HPP
 
 #include <perdure/detail/invariant.hpp>
-#include <perdure/durable/detail/command_log.hpp>
+#include <perdure/durable/detail/log/command_log.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/consensus/detail/replica_core.hpp>
 #include <perdure/replicated/consensus/log_point.hpp>

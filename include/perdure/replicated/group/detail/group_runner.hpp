@@ -9,11 +9,11 @@
 
 #include <perdure/detail/new_shared.hpp>
 #include <perdure/detail/wall_time.hpp>
-#include <perdure/durable/detail/command_log.hpp>
 #include <perdure/durable/detail/durable_image.hpp>
-#include <perdure/durable/detail/record_cursor.hpp>
-#include <perdure/durable/detail/snapshot_trials.hpp>
-#include <perdure/durable/detail/usual_snapshots.hpp>
+#include <perdure/durable/detail/log/command_log.hpp>
+#include <perdure/durable/detail/log/record_cursor.hpp>
+#include <perdure/durable/detail/snapshots/snapshot_trials.hpp>
+#include <perdure/durable/detail/snapshots/usual_snapshots.hpp>
 #include <perdure/replicated/clients/detail/client_service.hpp>
 #include <perdure/replicated/group/detail/admin_service.hpp>
 #include <perdure/replicated/group/detail/entry_scan.hpp>

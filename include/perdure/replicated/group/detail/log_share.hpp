@@ -8,7 +8,7 @@
 // Qt's macros are hidden until the end of this file.
 
 #include <perdure/detail/new_shared.hpp>
-#include <perdure/durable/detail/durable_log.hpp>
+#include <perdure/durable/detail/log/durable_log.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/group/detail/log_place.hpp>
 #include <perdure/replicated/group/detail/shared_log_engine.hpp>

@@ -7,9 +7,9 @@
 #include <perdure/detail/hide_qt_macros.hpp>
 // Qt's macros are hidden until the end of this file.
 
+#include <perdure/durable/detail/directory/state_directory.hpp>
 #include <perdure/durable/detail/durable_image.hpp>
-#include <perdure/durable/detail/state_directory.hpp>
-#include <perdure/durable/detail/usual_snapshots.hpp>
+#include <perdure/durable/detail/snapshots/usual_snapshots.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/consensus/log_point.hpp>
 #include <perdure/replicated/consensus/replica.hpp>

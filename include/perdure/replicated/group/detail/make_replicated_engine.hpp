@@ -6,10 +6,10 @@
 
 #include <perdure/detail/new_shared.hpp>
 #include <perdure/durable/detail/durable_image.hpp>
-#include <perdure/durable/detail/snapshot_trials.hpp>
+#include <perdure/durable/detail/log/wait_for_space.hpp>
+#include <perdure/durable/detail/log/watch_disk.hpp>
+#include <perdure/durable/detail/snapshots/snapshot_trials.hpp>
 #include <perdure/durable/detail/state_parts.hpp>
-#include <perdure/durable/detail/wait_for_space.hpp>
-#include <perdure/durable/detail/watch_disk.hpp>
 #include <perdure/replicated/consensus/replica.hpp> // Released programs may count on it.
 #include <perdure/replicated/group/detail/group_log.hpp>
 #include <perdure/replicated/group/detail/named_state.hpp>

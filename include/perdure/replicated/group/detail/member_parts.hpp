@@ -5,10 +5,10 @@
 #define PERDURE_REPLICATED_GROUP_DETAIL_MEMBER_PARTS_HPP
 
 #include <perdure/detail/new_shared.hpp>
-#include <perdure/durable/detail/command_log.hpp>
+#include <perdure/durable/detail/directory/state_directory.hpp>
 #include <perdure/durable/detail/durable_image.hpp>
-#include <perdure/durable/detail/durable_log.hpp>
-#include <perdure/durable/detail/state_directory.hpp>
+#include <perdure/durable/detail/log/command_log.hpp>
+#include <perdure/durable/detail/log/durable_log.hpp>
 #include <perdure/durable/detail/state_engine.hpp>
 #include <perdure/replicated/group/detail/forms_file.hpp>
 #include <perdure/replicated/group/detail/group_core.hpp>

@@ -7,7 +7,7 @@
 #include <perdure/detail/entry_memory.hpp>
 #include <perdure/detail/fifo.hpp>
 #include <perdure/detail/invariant.hpp>
-#include <perdure/durable/detail/decided_command.hpp>
+#include <perdure/durable/detail/log/decided_command.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/consensus/detail/replica_core.hpp>
 #include <perdure/replicated/group/detail/group_effects.hpp>

@@ -7,7 +7,7 @@
 #include <perdure/bytes/codec.hpp>
 #include <perdure/bytes/crc32c.hpp>
 #include <perdure/detail/fields.hpp>
-#include <perdure/durable/detail/command_forms.hpp>
+#include <perdure/durable/detail/commands/command_forms.hpp>
 #include <perdure/replicated/consensus/message.hpp>
 #include <perdure/replicated/group/detail/group_settings.hpp>
 

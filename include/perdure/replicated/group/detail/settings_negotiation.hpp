@@ -6,7 +6,7 @@
 
 #include <perdure/detail/id_map.hpp>
 #include <perdure/detail/invariant.hpp>
-#include <perdure/durable/detail/command_forms.hpp>
+#include <perdure/durable/detail/commands/command_forms.hpp>
 #include <perdure/durable/sessions.hpp>
 #include <perdure/replicated/consensus/ballot.hpp>
 #include <perdure/replicated/consensus/configuration.hpp>

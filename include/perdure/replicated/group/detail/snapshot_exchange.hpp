@@ -9,9 +9,9 @@
 #include <perdure/detail/invariant.hpp>
 #include <perdure/detail/new_shared.hpp>
 #include <perdure/detail/shared_function.hpp>
-#include <perdure/durable/detail/database_driver.hpp>
+#include <perdure/durable/detail/database/database_driver.hpp>
 #include <perdure/durable/detail/durable_image.hpp>
-#include <perdure/durable/detail/snapshot_trials.hpp>
+#include <perdure/durable/detail/snapshots/snapshot_trials.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/group/detail/group_message.hpp>
 #include <perdure/replicated/group/options.hpp>

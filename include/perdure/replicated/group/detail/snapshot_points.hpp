@@ -5,7 +5,7 @@
 #define PERDURE_REPLICATED_GROUP_DETAIL_SNAPSHOT_POINTS_HPP
 
 #include <perdure/detail/invariant.hpp>
-#include <perdure/durable/detail/recoverable.hpp>
+#include <perdure/durable/detail/directory/recoverable.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/consensus/detail/replica_core.hpp>
 #include <perdure/replicated/consensus/log_point.hpp>

@@ -5,7 +5,7 @@
 #define PERDURE_REPLICATED_GROUP_DETAIL_SNAPSHOT_TURNS_HPP
 
 #include <perdure/detail/id_map.hpp>
-#include <perdure/durable/detail/saving_status.hpp>
+#include <perdure/durable/detail/snapshots/saving_status.hpp>
 #include <perdure/replicated/consensus/pulse.hpp>
 #include <perdure/replicated/group/detail/group_message.hpp>
 #include <perdure/time.hpp>

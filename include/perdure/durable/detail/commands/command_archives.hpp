@@ -1,0 +1,68 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_DURABLE_DETAIL_COMMANDS_COMMAND_ARCHIVES_HPP
+#define PERDURE_DURABLE_DETAIL_COMMANDS_COMMAND_ARCHIVES_HPP
+
+#include <perdure/error.hpp>
+#include <perdure/snapshot/archive_io.hpp>
+#include <perdure/snapshot/portable_iarchive.hpp>
+#include <perdure/snapshot/portable_oarchive.hpp>
+
+#include <cstddef>
+#include <memory>
+#include <span>
+#include <utility>
+
+namespace perdure::detail {
+
+/* Does the work of portable_codec with archives that it keeps from one command to the next. Making
+ * an archive allocates in Boost.Serialization, and costs as much as reading a short command.
+ *
+ * An archive that has met an exception, a pointer or a helper is destroyed at once. So nothing of
+ * one command lasts into the next.
+ */
+class command_archives {
+public:
+    template <class T>
+    void encode(T const& value, byte_sink& sink)
+    {
+        auto ar = borrow(out_, sink);
+        *ar << value;
+        ar->flush();
+        if (ar->detach())
+            out_ = std::move(ar);
+    }
+
+    template <class T>
+    void decode(std::span<std::byte const> bytes, T& value)
+    {
+        memory_source source(bytes);
+        auto ar = borrow(in_, source);
+        *ar >> value;
+        if (ar->remaining() != 0)
+            throw_archive_error(errc::malformed, "bytes are left over after the value");
+        if (ar->detach())
+            in_ = std::move(ar);
+    }
+
+private:
+    template <class Archive, class Bytes>
+    static std::unique_ptr<Archive> borrow(std::unique_ptr<Archive>& kept, Bytes& bytes)
+    {
+        if (kept) {
+            kept->attach(bytes);
+        } else {
+            kept = std::make_unique<Archive>(bytes);
+            kept->holds_command_ = true;
+        }
+        return std::move(kept);
+    }
+
+    std::unique_ptr<portable_oarchive> out_;
+    std::unique_ptr<portable_iarchive> in_;
+};
+
+} // namespace perdure::detail
+
+#endif

@@ -1,0 +1,191 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_DURABLE_DETAIL_DATABASE_DATABASE_COMMAND_HPP
+#define PERDURE_DURABLE_DETAIL_DATABASE_DATABASE_COMMAND_HPP
+
+#include <perdure/durable/detail/commands/stored_errors.hpp>
+#include <perdure/durable/detail/database/database_notes.hpp>
+#include <perdure/durable/detail/durable_types.hpp>
+#include <perdure/durable/detail/thrown.hpp>
+#include <perdure/durable/embedded_database.hpp>
+#include <perdure/snapshot/archive_io.hpp>
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <exception>
+#include <memory>
+#include <new>
+#include <span>
+#include <stdexcept>
+#include <vector>
+
+namespace perdure::detail {
+
+/* Stands between applied_state and the commands of one transaction. It puts a savepoint around each,
+ * and notes its result.
+ *
+ * For a command that the database already has, it only repeats that result. So applied_state rebuilds
+ * sessions and keys from a snapshot and the log, as it does for all states.
+ */
+class database_command final : public any_command {
+public:
+    database_command(embedded_database& database, any_command* (*make)())
+        : database_(database), make_(make)
+    {
+    }
+
+    /// Prepares for the next record.
+    void run(any_command& command) noexcept { command_ = &command; }
+    void repeat(noted_result const& result) noexcept
+    {
+        command_ = nullptr;
+        noted_ = result;
+    }
+    /// Call it after each record, because applied_state takes all exceptions for results.
+    void rethrow_fault() const
+    {
+        if (fault_)
+            std::rethrow_exception(fault_);
+    }
+
+    /// The note of this transaction.
+    std::span<std::byte const> results() const noexcept { return results_; }
+    void on_committed() noexcept
+    {
+        results_.clear();
+        kept_.clear();
+        kept_bytes_.clear();
+    }
+
+    bool decode(std::span<std::byte const> bytes, std::uint16_t version) override
+    {
+        bytes_ = bytes;
+        version_ = version;
+        return !command_ || command_->decode(bytes, version);
+    }
+    void apply(any_state& value, apply_info const& info) override
+    {
+        if (!command_ && noted_.is_error)
+            throw boost::system::system_error(errors_.decode(noted_.bytes));
+        if (!command_)
+            return;
+        std::exception_ptr rejected;
+        try {
+            rejected = apply_or_undo(value, info);
+        } catch (...) {
+            fault_ = std::current_exception();
+            throw;
+        }
+        if (rejected)
+            std::rethrow_exception(rejected);
+    }
+    void save_result(byte_sink& sink) const override
+    {
+        if (!command_)
+            return write(as_bytes(noted_.bytes), sink);
+        memory_sink encoded;
+        command_->save_result(encoded);
+        write(encoded.bytes(), sink);
+        try {
+            if (!encoded.bytes().empty())
+                noted_result{false, as_text(encoded.bytes())}.append_to(results_,
+                                                                        kept_.back().info.at);
+        } catch (...) {
+            fault_ = std::current_exception();
+        }
+    }
+    void load_result(byte_source& source) override
+    {
+        if (command_)
+            command_->load_result(source);
+    }
+
+    // applied_state uses none of these.
+    void append_to(std::vector<std::byte>&, command_forms const*, std::uint16_t) override {}
+    plain_result plain() const override { return {}; }
+    void conclude(error_code) override {}
+    error_code outcome() const override { return {}; }
+
+private:
+    struct kept_command {
+        apply_info info;
+        std::uint16_t version;
+        std::size_t offset, size; ///< In kept_bytes_.
+    };
+
+    static void write(std::span<std::byte const> bytes, byte_sink& sink)
+    {
+        for (auto room = sink.exchange(0); !bytes.empty();) {
+            auto const n = (std::min)(room.size(), bytes.size());
+            std::copy_n(bytes.begin(), n, room.begin());
+            bytes = bytes.subspan(n);
+            room = sink.exchange(n);
+        }
+    }
+
+    /// Returns the exception that is the command's result, and throws those of this machine.
+    std::exception_ptr apply_or_undo(any_state& value, apply_info const& info)
+    {
+        std::exception_ptr rejected;
+        database_.begin_command();
+        try {
+            command_->apply(value, info);
+            database_.check_command();
+        } catch (std::bad_alloc const&) {
+            throw;
+        } catch (...) {
+            rejected = std::current_exception();
+        }
+        if (!rejected) {
+            keep();
+            kept_.push_back({info, version_, kept_bytes_.size(), bytes_.size()});
+            kept_bytes_.insert(kept_bytes_.end(), bytes_.begin(), bytes_.end());
+            return nullptr;
+        }
+        if (!database_.end_command(false))
+            repeat_transaction(value);
+        auto const error = errors_.encode(code_of(rejected, errc::apply_threw));
+        noted_result{true, error}.append_to(results_, info.at);
+        return rejected;
+    }
+
+    void keep()
+    {
+        if (!database_.end_command(true))
+            throw std::logic_error("a command has ended the transaction, but was not rejected");
+    }
+
+    void repeat_transaction(any_state& value)
+    {
+        database_.begin();
+        std::unique_ptr<any_command> const again(make_());
+        for (auto const& k : kept_) {
+            if (!again->decode(std::span(kept_bytes_).subspan(k.offset, k.size), k.version))
+                throw std::runtime_error("a command could not be decoded a second time");
+            database_.begin_command();
+            again->apply(value, k.info);
+            database_.check_command();
+            keep();
+        }
+    }
+
+    embedded_database& database_;
+    any_command* (*make_)();
+    stored_errors errors_;
+    mutable std::exception_ptr fault_;
+
+    any_command* command_ = nullptr; ///< Null: noted_ has its result.
+    noted_result noted_;
+    std::span<std::byte const> bytes_;
+    std::uint16_t version_ = 0;
+
+    mutable std::vector<std::byte> results_;
+    std::vector<kept_command> kept_;
+    std::vector<std::byte> kept_bytes_;
+};
+
+} // namespace perdure::detail
+
+#endif

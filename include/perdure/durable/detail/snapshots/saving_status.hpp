@@ -1,0 +1,23 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_DURABLE_DETAIL_SNAPSHOTS_SAVING_STATUS_HPP
+#define PERDURE_DURABLE_DETAIL_SNAPSHOTS_SAVING_STATUS_HPP
+
+namespace perdure::detail {
+
+/// The facts about a state from which a group decides when its member saves.
+struct saving_status {
+    bool is_due = false;     ///< A snapshot waits for log_owner::save.
+    bool will_pause = false; ///< The state will apply no commands while that one is encoded.
+    bool will_retry = false; ///< A snapshot has failed, and becomes due without another command.
+    bool is_saving = false;
+    bool is_paused = false;
+    bool lags = false; ///< The state has not applied all commands that the log has given it.
+    bool is_overloaded = false; ///< So many commands wait that the log must take no more.
+    bool is_installing = false; ///< A fetched snapshot has not replaced the state yet.
+};
+
+} // namespace perdure::detail
+
+#endif

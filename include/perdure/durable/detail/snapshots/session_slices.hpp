@@ -1,0 +1,62 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_DURABLE_DETAIL_SNAPSHOTS_SESSION_SLICES_HPP
+#define PERDURE_DURABLE_DETAIL_SNAPSHOTS_SESSION_SLICES_HPP
+
+#include <perdure/detail/fifo.hpp>
+#include <perdure/durable/detail/commands/remembered_keys.hpp>
+#include <perdure/durable/sessions.hpp>
+
+#include <boost/assert.hpp>
+
+namespace perdure::detail {
+
+/// Writes the bytes of client_sessions::save in slices, because there may be millions of keys.
+class session_slices {
+public:
+    /// Writes all but the keys. The sessions may change afterwards.
+    template <class Archive>
+    void begin(Archive& ar, client_sessions const& sessions)
+    {
+        until_keys<Archive> front{ar, keys_};
+        sessions.save(front);
+    }
+
+    /// Returns whether it needs another call.
+    template <class Archive>
+    bool save_some(Archive& ar)
+    {
+        if (keys_.empty())
+            return false;
+        if (!has_count_)
+            keys_.front().save_count(ar);
+        has_count_ = keys_.front().save_block(ar);
+        if (!has_count_)
+            keys_.pop_front();
+        return true;
+    }
+
+private:
+    template <class Archive>
+    struct until_keys {
+        Archive& ar;
+        fifo<remembered_keys>& later;
+
+        template <class T>
+        until_keys& operator<<(T const& value)
+        {
+            BOOST_ASSERT(later.empty());
+            ar << value;
+            return *this;
+        }
+        void save_later(remembered_keys const& keys) { later.emplace_back(keys); }
+    };
+
+    fifo<remembered_keys> keys_;
+    bool has_count_ = false; ///< The archive has that of the first keys.
+};
+
+} // namespace perdure::detail
+
+#endif
