@@ -154,9 +154,8 @@ void compare_callers(int turns, std::string const& a_is_at, std::string const& b
     benchmark::plain_libpq const peer(a_is_at, b_is_at, perdure::postgresql_options().connections,
                                       directory + "/peer");
     int ids = 0;
-    std::printf(
-        "| pairs of rows | callers | perdure | perdure / usual libpq | perdure / batched libpq |\n"
-        "|---|---|---|---|---|\n");
+    std::printf("| pairs of rows | callers | perdure | perdure / usual | perdure / batched "
+                "| perdure / guarded | guarded / batched |\n|---|---|---|---|---|---|---|\n");
     for (int const rows : {1, 100})
         for (int const callers : {1, 2, 16, 200}) {
             auto const transfer = [&](int n) {
@@ -169,16 +168,21 @@ void compare_callers(int turns, std::string const& a_is_at, std::string const& b
             auto const theirs = [&](style how) {
                 return peer.rate(how, transfers, static_cast<std::size_t>(callers), rows);
             };
-            std::vector<double> ours, to_usual, to_batched;
+            std::vector<double> ours, to_usual, to_batched, to_guarded, limit;
             for (int turn = 0; turn != turns; ++turn) {
                 auto const usual = theirs(style::usual);
                 ours.push_back(a_second(io, transfers, transfer, callers));
                 to_usual.push_back(ours.back() / usual);
-                to_batched.push_back(ours.back() / theirs(style::batched));
+                auto const guarded = theirs(style::guarded);
+                auto const batched = theirs(style::batched);
+                to_batched.push_back(ours.back() / batched);
+                to_guarded.push_back(ours.back() / guarded);
+                limit.push_back(guarded / batched);
             }
-            std::printf("| %d | %d | %.0f/s | %.2f | %.2f |\n", rows, callers,
+            std::printf("| %d | %d | %.0f/s | %.2f | %.2f | %.2f | %.2f |\n", rows, callers,
                         benchmark::median(ours), benchmark::median(to_usual),
-                        benchmark::median(to_batched));
+                        benchmark::median(to_batched), benchmark::median(to_guarded),
+                        benchmark::median(limit));
             std::fflush(stdout);
         }
     wait_for(io, money.async_close());

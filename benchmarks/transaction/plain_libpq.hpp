@@ -11,6 +11,7 @@
 #include <cstdio>
 #include <cstdlib>
 #include <fcntl.h>
+#include <initializer_list>
 #include <libpq-fe.h>
 #include <string>
 #include <thread>
@@ -26,8 +27,11 @@ namespace benchmark {
 class plain_libpq {
 public:
     enum class style {
-        usual,  ///< One call for each statement, with parameters.
-        batched ///< One text up to the prepare, with the values pasted in.
+        usual,   ///< One call for each statement, with parameters.
+        batched, ///< One text up to the prepare, with the values pasted in.
+        /// One pipeline, with parameters, timeouts and a reset of the session. perdure promises these,
+        /// so this form is its limit.
+        guarded
     };
 
     plain_libpq(std::string const& a, std::string const& b, std::size_t threads,
@@ -82,14 +86,52 @@ private:
     static void wait(PGconn* c)
     {
         while (auto* const r = PQgetResult(c)) {
-            require(PQresultStatus(r) == PGRES_COMMAND_OK, PQresultErrorMessage(r));
+            auto const status = PQresultStatus(r);
+            require(status == PGRES_COMMAND_OK || status == PGRES_TUPLES_OK,
+                    PQresultErrorMessage(r));
             PQclear(r);
         }
+    }
+
+    static void send_change(PGconn* c, std::string const& cents, std::string const& row)
+    {
+        std::array const values{cents.c_str(), row.c_str()};
+        require(PQsendQueryParams(c, "UPDATE account SET cents = cents + $1 WHERE id = $2", 2,
+                                  nullptr, values.data(), nullptr, nullptr, 0) != 0,
+                "cannot send a change");
+    }
+    static void add_to_pipeline(PGconn* c, std::initializer_list<char const*> statements)
+    {
+        for (auto const* const s : statements)
+            require(PQsendQueryParams(c, s, 0, nullptr, nullptr, nullptr, nullptr, 0) != 0, s);
+    }
+
+    static void prepare_guarded(PGconn* c, std::string const& name, std::string const& cents,
+                                std::string const& row)
+    {
+        auto const before = {"BEGIN", "SET LOCAL lock_timeout = 5001",
+                             "SET LOCAL statement_timeout = 10001"};
+        auto const last = "PREPARE TRANSACTION " + name;
+        auto const after = {
+            "SET CONSTRAINTS ALL IMMEDIATE", "SET SESSION AUTHORIZATION DEFAULT", "RESET ALL",
+            "SELECT pg_advisory_unlock_all(), set_config('role', 'none', false), txid_current()",
+            last.c_str()};
+        PQenterPipelineMode(c);
+        add_to_pipeline(c, before);
+        send_change(c, cents, row);
+        add_to_pipeline(c, after);
+        PQpipelineSync(c);
+        for (auto left = before.size() + 1 + after.size(); left != 0; --left)
+            wait(c);
+        PQclear(PQgetResult(c));
+        require(PQexitPipelineMode(c) != 0, "results are left in the pipeline");
     }
 
     static void prepare(style how, PGconn* c, std::string const& name, std::string const& cents,
                         std::string const& row)
     {
+        if (how == style::guarded)
+            return prepare_guarded(c, name, cents, row);
         if (how == style::batched) {
             send(c, "BEGIN; UPDATE account SET cents = cents + " + cents + " WHERE id = " + row +
                         "; PREPARE TRANSACTION " + name);
@@ -97,10 +139,7 @@ private:
         }
         send(c, "BEGIN");
         wait(c);
-        std::array const values{cents.c_str(), row.c_str()};
-        require(PQsendQueryParams(c, "UPDATE account SET cents = cents + $1 WHERE id = $2", 2,
-                                  nullptr, values.data(), nullptr, nullptr, 0) != 0,
-                "cannot send a change");
+        send_change(c, cents, row);
         wait(c);
         send(c, "PREPARE TRANSACTION " + name);
         wait(c);

@@ -40,4 +40,4 @@ savings=$(sed -n 's/ cents in the savings.*//p' out)
 echo "$bank cents in the bank, $shop in the shop, $savings in the savings: $((bank + shop + savings)) of 2000"
 doubt=$(ask postgres "SELECT count(*) FROM pg_prepared_xacts")
 echo "$doubt transactions in doubt"
-[[ $((bank + shop + savings)) == 2000 && $doubt == 0 ]] && grep -q ' 0 changes in doubt' out
+[[ $((bank + shop + savings)) == 2000 && $killed != 0 && $doubt == 0 ]] && grep -q ' 0 changes in doubt' out

@@ -44,14 +44,13 @@ std::pair<error_code, std::string> outcome(bank& city, auto operation)
     return *end;
 }
 
-/// Writes its calls into a transcript, and votes when the test says so. Its server has three places.
-struct locking_database final : transaction_participant {
+/// Writes its calls into a transcript, and votes when the test says so.
+struct locking_database : transaction_participant {
     locking_database(asio::any_io_executor e, std::string n, std::string& t)
         : executor(std::move(e)), name(std::move(n)), transcript(t)
     {
     }
     bool prepares_in_order() const override { return true; }
-    detail::server_places places_of_server() const override { return {1, 3}; }
     void prepare(std::string const& key, std::vector<std::any>,
                  std::function<void(error_code, vote)> voted) override
     {
@@ -85,8 +84,12 @@ TEST_CASE("transaction: participants that lock prepare in order, once their plac
 {
     bank city;
     std::string transcript;
-    locking_database x(city.here->get_executor(), "x", transcript);
-    locking_database y(city.here->get_executor(), "y", transcript);
+    struct with_three_places final : locking_database {
+        using locking_database::locking_database;
+        detail::server_places places_of_server() const override { return {1, 3}; }
+    };
+    with_three_places x(city.here->get_executor(), "x", transcript);
+    with_three_places y(city.here->get_executor(), "y", transcript);
     basic_transactions<world> money(*city.here, {.directory = "other"});
     money.add("y", y);
     money.add("x", x);
