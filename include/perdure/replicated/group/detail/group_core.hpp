@@ -217,8 +217,8 @@ public:
             changes_.on_refused(byte_reader(body).u64(), next_);
         else if (what == kind::clock)
             clock_.on_reading(from, body, now);
-        else if (what == kind::results)
-            on_results(from, body);
+        else if (what == kind::results || what == kind::data_hash)
+            on_results(from, what, body);
         else if (what == kind::results_ask)
             results_.on_request(from, body, next_);
         else if (what == kind::announcement)
@@ -231,6 +231,7 @@ public:
     {
         announce(peer);
         clock_.on_connected(peer);
+        results_.hashes().report_again();
         refresh(now);
         quiescence_.on_connected(peer);
         if (!beginning_.begun())
@@ -448,8 +449,8 @@ public:
         if (auto const as_of = quiescence_.as_of(now); takes_part() && as_of > replica_.as_of())
             s.age = now - as_of;
         for (auto& m : s.members) {
-            if (auto const d = results_.differing().find(m.id); d != results_.differing().end())
-                m.differs = d->second;
+            if (auto const at = results_.differs(m.id); at != 0)
+                m.differs = at;
             m.reachable = m.reachable && !voters_.is_outdated(m.id);
             m.older = m.id != options_.self && settings_.is_older(m.id);
             m.caught_up = s.leader != 0 && !voters_.fault_of(m.id, now);
@@ -603,10 +604,11 @@ private:
             next_.control.push_back({from, group_message::encode_refusal(c->number)});
     }
 
-    void on_results(member_id from, bytes body)
+    void on_results(member_id from, kind what, bytes body)
     {
-        if (results_.on_results(from, body, next_) && options_.stops_when_different &&
-            results_.is_outvoted())
+        bool const is_new = what == kind::results ? results_.on_results(from, body, next_)
+                                                  : results_.on_hash(from, body, next_);
+        if (is_new && options_.stops_when_different && results_.is_outvoted())
             fail({errc::wrong_type, "the results of this member differ from those of a majority",
                   true});
     }

@@ -43,6 +43,7 @@ struct group_effects {
     struct difference {
         log_index at = 0;
         member_id member = 0;
+        std::string text{}; ///< It follows the member's name.
     };
     struct failure {
         error_code ec{};

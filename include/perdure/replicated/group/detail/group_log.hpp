@@ -179,6 +179,13 @@ public:
         core_.results().applied(at, result, state);
     }
     void arrived(position at, std::uint64_t state) override { core_.results().begin(at, state); }
+    void hashed(position at, std::uint64_t hash, bool is_first) override
+    {
+        auto& hashes = core_.results().hashes();
+        if (!hashes.has_news() && core_.takes_part()) // An idle member has no next step.
+            runner_->run_later();
+        hashes.add(at, hash, is_first);
+    }
 
     // -- snapshots
 

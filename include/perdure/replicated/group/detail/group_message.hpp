@@ -40,6 +40,7 @@
  *   16 checked_part  8 digest of the sender's file, 4 CRC-32C of the bytes, and the fields of a snapshot_part
  *   17 snapshot_turn 1 request, wait or grant, 8 index at which my snapshot became due: see snapshot_turns
  *   20 clock         8 my wall time: see group_clock.hpp
+ *   25 data_hash     the fields of a hash_report: see hash_comparison.hpp
  *
  * A reader skips unknown kinds, and bytes that a newer version appends to kinds 2, 4 to 8 and 17.
  */
@@ -63,7 +64,8 @@ enum class kind : std::uint8_t {
     admin_answer,
     checked_part,
     snapshot_turn,
-    clock = 20
+    clock = 20,
+    data_hash = 25
 };
 
 /// Snapshots and entries have their own channels, so that they do not delay heartbeats.

@@ -207,10 +207,8 @@ private:
             exchange_->fetch(todo.fetch_from, todo.fetch);
         operations_.complete(todo, now);
         health_.step(now);
-        for (auto const& [at, member] : todo.differences)
-            parts_.owner->differs(at,
-                                  "member " + std::to_string(member) +
-                                      " came to another result; do both have the same program?");
+        for (auto const& [at, member, text] : todo.differences)
+            parts_.owner->differs(at, "member " + std::to_string(member) + text);
         if (todo.failed)
             stop(*todo.failed);
         if (todo.closes)
