@@ -103,9 +103,19 @@ private:
             rest = rest.subspan(write_to(listing_->files[next_], rest));
         bytes_.erase(bytes_.begin(), bytes_.end() - std::ssize(rest));
         if (is_last && listing_ && !bytes_.empty())
-            loading_->files->add_receipt(copy_, listing_->commands);
+            accept();
         else if (is_last)
             throw_if(errc::truncated, "an offer");
+    }
+
+    /// The sender does not check an offer, because its receiver would time out meanwhile.
+    void accept()
+    {
+        if (loading_->check)
+            for (auto const& name : copy_.names)
+                loading_->check(loading_->files->path_in(copy_, name),
+                                [this] { return loading_->has_ended.load(); });
+        loading_->files->add_receipt(copy_, listing_->commands);
     }
 
     /// Returns the number of bytes that belong to this file.
