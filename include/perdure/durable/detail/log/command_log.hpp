@@ -154,6 +154,8 @@ public:
     virtual void applied(position, std::uint64_t /*result*/, std::uint64_t /*state*/) {}
     /// The state has reached a position by a snapshot, or while it was not whole.
     virtual void arrived(position, std::uint64_t /*state*/) {}
+    /// See embedded_database::data_hash. The first is that of an opened or replaced database.
+    virtual void hashed(position, std::uint64_t /*hash*/, bool /*is_first*/) {}
 
     // -- snapshots
 
