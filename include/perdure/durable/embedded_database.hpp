@@ -94,6 +94,28 @@ public:
      *  copy. An exception of freeze() or of a read fails only the copy.
      */
     virtual frozen_copy freeze() = 0;
+
+    /// Checks one file of a copy, and throws if it is damaged. The path ends with the file's name.
+    /// A long check should throw once `is_cancelled` returns true.
+    using file_check =
+        std::function<void(std::string const& path, std::function<bool()> const& is_cancelled)>;
+    /// The database's own check, which a copy must pass before it is stored, or accepted from
+    /// another member. Empty: there is none. perdure asks once, before open(). The result runs on
+    /// any threads, concurrently with all other calls, and may outlive this object.
+    virtual file_check copy_check() const { return {}; }
+
+    /// A hash of the present data without the notes, or 0 if the database keeps none. Equal data
+    /// must give equal hashes on all machines, because members compare them. perdure asks after
+    /// open(), and after each command.
+    virtual std::uint64_t data_hash() const noexcept { return 0; }
+
+    /// Asks the running query to end, because its caller has given up. **Another thread calls it**,
+    /// perhaps repeatedly, and only during the `query` of run_query(). It must not affect later calls.
+    virtual void interrupt_query() noexcept {}
+
+    /// A function of a transaction has thrown. If that was only an interruption, removes its cause,
+    /// undoes any open transaction, and returns true. perdure then repeats the uncommitted commands.
+    virtual bool recover_from_interruption() { return false; }
 };
 
 } // namespace perdure

@@ -10,6 +10,7 @@
 #include <perdure/durable/detail/database/database_files.hpp>
 #include <perdure/durable/detail/database/database_image.hpp>
 #include <perdure/durable/detail/database/database_notes.hpp>
+#include <perdure/durable/detail/database/query_switch.hpp>
 #include <perdure/durable/detail/log/decided_command.hpp>
 #include <perdure/durable/embedded_database.hpp>
 
@@ -23,6 +24,7 @@
 #include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 namespace perdure::detail {
 
@@ -64,6 +66,13 @@ public:
         bool is_refused = false;             ///< See refused_clients.
     };
 
+    /// See command_log::hashed.
+    struct hashed {
+        position at = 0;
+        std::uint64_t hash = 0;
+        bool is_first = false;
+    };
+
     applied_database(durable_types const& types, database_types const& own,
                      session_options const& limits)
         : types_(types), state_(types, limits), database_(own.database_of(state_.value()))
@@ -84,10 +93,15 @@ public:
         return commands_ >= commands_max || bytes_ + command_.results().size() >= bytes_max;
     }
 
+    embedded_database::file_check const& copy_check() const noexcept { return copy_check_; }
+    /// Those since the last call.
+    std::vector<hashed> take_hashes() noexcept { return std::exchange(hashes_, {}); }
+
     /// Returns nothing if perdure has never used the database.
     std::optional<database_header> open(database_files& disk, bool is_new = false)
     {
         is_open_ = true;
+        directory_ = disk.directory();
         database_.open(disk.files(), disk.directory(), is_new);
         notes_ = database_.notes();
         auto const stored = notes_.extract(database_header::key);
@@ -143,6 +157,7 @@ public:
         results_end_ = 0;
         notes_.erase(notes_.begin(), notes_.upper_bound(from.last));
         state_.load({.sessions = std::move(sessions)}, from.last + 1);
+        note_hash(true);
     }
 
     /// Leaves a transaction open.
@@ -181,21 +196,25 @@ public:
             notes_.clear();
         }
         describe_sessions(c, out);
+        note_hash(!out.is_new);
         return out;
     }
 
     /// Returns the code of the exception of `read`.
-    error_code query(shared_function<void(any_state const&)> const& read)
+    error_code query(shared_function<void(any_state const&)> const& read, query_switch& stop)
     {
         if (is_ahead()) // Its history is not proven.
             return errc::unavailable;
         error_code thrown;
         database_.run_query([&] {
+            if (!stop.begin(database_))
+                return;
             try {
                 read(state_.value());
             } catch (...) {
                 thrown = code_of(std::current_exception(), errc::query_threw);
             }
+            stop.end();
         });
         return thrown;
     }
@@ -234,7 +253,8 @@ public:
     /// Directly after release_copy() and sync(). Its exception leaves this object usable.
     std::shared_ptr<frozen_database> freeze()
     {
-        return frozen_ = std::make_shared<frozen_database>(database_.freeze());
+        return frozen_ =
+                   std::make_shared<frozen_database>(database_.freeze(), copy_check_, directory_);
     }
     void release_copy() noexcept
     {
@@ -253,6 +273,12 @@ private:
         database_.put_note(database_header::key, as_text(header_.encode()));
         database_.commit();
         database_.sync();
+    }
+
+    void note_hash(bool is_first)
+    {
+        if (auto const hash = database_.data_hash(); hash != 0 && !is_ahead())
+            hashes_.push_back({chain_.last, hash, is_first});
     }
 
     noted_result result_at(position at)
@@ -299,6 +325,9 @@ private:
     durable_types types_;
     applied_state<durable_types> state_;
     embedded_database& database_;
+    embedded_database::file_check copy_check_ = database_.copy_check();
+    std::string directory_;
+    std::vector<hashed> hashes_;
     bool is_open_ = false;
     std::shared_ptr<frozen_database> frozen_;
 

@@ -79,6 +79,10 @@ public:
         std::lock_guard const lock(mutex_);
         return {std::to_string(next_id_++), {}, in_use_};
     }
+    std::string path_in(unpacked const& copy, std::string const& name) const
+    {
+        return path_of(incoming(), copy.id + '-' + name);
+    }
     /// Adds an empty file to a copy. Safe on any thread.
     any_files::file add_file(unpacked& copy, std::string const& name)
     {
@@ -205,10 +209,6 @@ private:
     }
     std::string mark_path() const { return path_of(directory(), mark); }
     std::string incoming() const { return directory() + "/incoming"; }
-    std::string path_in(unpacked const& copy, std::string const& name) const
-    {
-        return path_of(incoming(), copy.id + '-' + name);
-    }
     /// The number of files follows, so that a half-removed copy does not count.
     static std::string receipt_of(std::string const& id, command_chain const& commands)
     {

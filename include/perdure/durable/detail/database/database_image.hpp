@@ -47,7 +47,10 @@ struct copied_file {
 /// The result of embedded_database::freeze, shared by the database's thread and those that read it.
 class frozen_database {
 public:
-    explicit frozen_database(embedded_database::frozen_copy copy) : copy_(std::move(copy))
+    explicit frozen_database(embedded_database::frozen_copy copy,
+                             embedded_database::file_check own_check = {},
+                             std::string directory = {})
+        : copy_(std::move(copy)), check_(std::move(own_check)), directory_(std::move(directory))
     {
         for (auto const& file : copy_) {
             copied_file::check_name(file.name);
@@ -65,6 +68,13 @@ public:
             throw_if(make_error_code(boost::system::errc::operation_canceled), "the copy");
         copy_[file].read(offset, out);
     }
+    /// Throws if the database finds damage in the file.
+    void check(std::size_t file)
+    {
+        std::lock_guard const lock(mutex_);
+        if (check_ && !is_released_)
+            check_(directory_ + '/' + files_[file].name, [this] { return is_released_.load(); });
+    }
     /// Waits for a read, and fails all later ones.
     void release() noexcept
     {
@@ -78,6 +88,8 @@ private:
     std::atomic<bool> is_released_ = false;
     std::mutex mutex_;
     embedded_database::frozen_copy copy_;
+    embedded_database::file_check check_;
+    std::string directory_;
 };
 
 /// Decides what the load of a snapshot does. Only an opening changes it, between its loads.
@@ -90,6 +102,7 @@ struct database_loading {
     std::exception_ptr failure; ///< This disk could not take a copy.
     std::atomic<bool> has_ended = false;
     std::atomic<bool> has_outgrown_offer = false; ///< So the next member gets a stored copy.
+    embedded_database::file_check check{};
 };
 
 /* A database in a snapshot: docs/formats/durable.md#databases.
@@ -172,6 +185,7 @@ private:
     void save_file(portable_oarchive& ar, std::size_t index) const
     {
         auto const& file = frozen->files()[index];
+        frozen->check(index);
         std::vector<std::byte> bytes;
         std::uint64_t offset = 0;
         do {

@@ -12,6 +12,7 @@
 #include <boost/system/system_error.hpp>
 
 #include <algorithm>
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -20,6 +21,7 @@
 #include <optional>
 #include <rocksdb/db.h>
 #include <rocksdb/merge_operator.h>
+#include <rocksdb/sst_file_reader.h>
 #include <rocksdb/utilities/write_batch_with_index.h>
 #include <rocksdb/version.h>
 #include <span>
@@ -66,6 +68,7 @@ public:
     {
         require_use(db_ && !is_in_command_,
                     "db() is for queries; apply has get(), range() and batch()");
+        end_if_interrupted();
         return *db_;
     }
 
@@ -109,6 +112,7 @@ public:
 
     std::optional<std::string> get(family_handle f, std::string_view key)
     {
+        end_if_interrupted();
         std::string value;
         auto const status = batch_.GetFromBatchAndDB(db_.get(), {}, f, key, &value);
         if (status.IsNotFound())
@@ -121,15 +125,21 @@ public:
     {
         rocksdb::ReadOptions read;
         read.total_order_seek = true; // A prefix seek would depend on this member's files.
+        rocksdb::Slice const end(to);
+        if (!to.empty()) // Otherwise the last step passes all deleted keys after the range.
+            read.iterate_upper_bound = &end;
         std::unique_ptr<rocksdb::Iterator> const at(
-            batch_.NewIteratorWithBase(f, db_->NewIterator(read, f)));
+            batch_.NewIteratorWithBase(f, db_->NewIterator(read, f), &read));
         pairs found;
-        for (from.empty() ? at->SeekToFirst() : at->Seek(from);
-             at->Valid() && found.size() != limit; at->Next()) {
+        for (from.empty() ? at->SeekToFirst() : at->Seek(from); at->Valid() && limit != 0;
+             at->Next()) {
             if (!to.empty() && f->GetComparator()->Compare(at->key(), to) >= 0)
                 break;
+            end_if_interrupted();
             found.emplace_back(at->key().ToString(), at->value().ToString());
             check_read(at->status());
+            if (found.size() == limit) // The next key may follow many deleted ones.
+                break;
         }
         check_read(at->status());
         return found;
@@ -226,8 +236,11 @@ public:
     {
         fault_ = {};
         query();
+        is_interrupted_ = false;
         check(fault_);
     }
+
+    void interrupt_query() noexcept override { is_interrupted_ = true; }
 
     void sync() override
     {
@@ -259,6 +272,30 @@ public:
         return copy;
     }
 
+    /// A table file does not name its column family, so the options of any family may fit it.
+    file_check copy_check() const override
+    {
+        std::vector<rocksdb::Options> all{options_, {options_, {}}};
+        for (auto const& f : declared_)
+            all.emplace_back(options_, f.options);
+        return [all](std::string const& path, std::function<bool()> const&) {
+            if (!path.ends_with(".sst"))
+                return;
+            rocksdb::Status first;
+            for (auto const& o : all) {
+                rocksdb::SstFileReader file(o);
+                auto status = file.Open(path);
+                if (status.ok())
+                    status = file.VerifyChecksum();
+                if (status.ok() || status.IsNotSupported()) // A plain table has no checksums.
+                    return;
+                if (first.ok())
+                    first = status;
+            }
+            check(first);
+        };
+    }
+
 private:
     static constexpr char const* notes_name = "perdure_notes";
 
@@ -281,6 +318,12 @@ private:
             fail(s.IsInvalidArgument() ? boost::system::errc::invalid_argument
                                        : boost::system::errc::io_error,
                  s.ToString());
+    }
+
+    void end_if_interrupted() const
+    {
+        if (is_interrupted_)
+            fail(boost::system::errc::operation_canceled, "the query's caller has given up");
     }
 
     void check_read(rocksdb::Status const& s)
@@ -331,6 +374,7 @@ private:
     rocksdb::Logger* logger_ = nullptr;
     rocksdb::Status fault_;
     bool is_in_command_ = false;
+    std::atomic<bool> is_interrupted_ = false;
 };
 
 } // namespace perdure::detail

@@ -57,7 +57,7 @@ constexpr bool is_local(int result) noexcept
  *  the connection. Only SQLite's error log sees them all, and a process has one such log.
  */
 struct BOOST_SYMBOL_VISIBLE thread_errors {
-    /// Another fault replaces SQLITE_FULL, which may turn out to be none.
+    /// Another fault replaces SQLITE_FULL and SQLITE_INTERRUPT, which may turn out to be none.
     static inline thread_local int first_local = SQLITE_OK;
     static inline thread_local int last = SQLITE_OK;
     /// A virtual table has reported damage, which may also be a mistake of the commands.
@@ -68,7 +68,9 @@ struct BOOST_SYMBOL_VISIBLE thread_errors {
         last = result;
         if (result == SQLITE_CORRUPT_VTAB)
             suspects_index = true;
-        else if ((first_local == SQLITE_OK || first_local == SQLITE_FULL) && is_local(result))
+        else if ((first_local == SQLITE_OK || first_local == SQLITE_FULL ||
+                  first_local == SQLITE_INTERRUPT) &&
+                 is_local(result))
             first_local = result;
     }
     static void from_log(void*, int result, char const*) noexcept { note(result); }
