@@ -57,6 +57,7 @@ struct hello {
     position last = 0;        ///< Of its log.
     epoch_history epochs{};
     bool reads_tombstones = false; ///< See session_options::tombstones. False before version 1.2.
+    bool reads_stamps = false;     ///< See command_stamp. False before 1.3, and without a database.
     static void fields(auto& io, auto& m) { io(m.session, m.log.high, m.log.low, m.last); }
 };
 
@@ -172,9 +173,12 @@ std::vector<std::byte> encode(Message const& m)
     perdure::detail::put_fields(w, m);
     if constexpr (requires { m.epochs; })
         m.epochs.encode(out);
-    if constexpr (requires { m.reads_tombstones; })
-        if (m.reads_tombstones)
+    if constexpr (requires { m.reads_tombstones; }) {
+        if (m.reads_tombstones || m.reads_stamps)
+            w.u8(m.reads_tombstones ? 1 : 0);
+        if (m.reads_stamps)
             w.u8(1);
+    }
     if constexpr (requires { m.manifest; })
         w.bytes(m.manifest);
     if constexpr (requires { m.bytes; })
@@ -198,8 +202,10 @@ Message decode(std::span<std::byte const> message, error_code& ec)
     m = perdure::detail::get_fields<Message>(r);
     if constexpr (requires { m.epochs; })
         m.epochs = epoch_history::decode(r);
-    if constexpr (requires { m.reads_tombstones; })
+    if constexpr (requires { m.reads_tombstones; }) {
         m.reads_tombstones = r.remaining() != 0 && r.u8() == 1;
+        m.reads_stamps = r.remaining() != 0 && r.u8() == 1;
+    }
     if constexpr (requires { m.manifest; })
         if (auto const rest = r.bytes(r.remaining()); !rest.empty())
             m.manifest.assign(rest.begin(), rest.end());

@@ -119,6 +119,16 @@ public:
     /// Whether new records may have tombstones. The owner saves each change in the manifest.
     bool allows_tombstones() const noexcept { return guards_.standbys_read_tombstones; }
 
+    /// Whether records may begin to have stamps. A log's first primary does not wait for silent
+    /// standbys, because none has a copy yet.
+    bool allows_stamps() const noexcept
+    {
+        auto const has_spoken = [this](member_id id) { return reads_stamps_.contains(id); };
+        bool const is_first = epochs_.all().size() == 1 && epochs_.newest().number == 1;
+        return (is_first || std::ranges::all_of(settings_.members, has_spoken)) &&
+               std::ranges::all_of(reads_stamps_, [](auto const& s) { return s.second; });
+    }
+
     /// Why commands are refused. `now` matters only with settings::refuse_after.
     error_code refusal(time_point now, bool has_lease) const
     {
@@ -426,6 +436,7 @@ private:
             return fail(errc::deposed);
         standbys_[from] = {.session = m.session, .heard = now};
         reads_tombstones_[from] = m.reads_tombstones;
+        reads_stamps_[from] = m.reads_stamps;
         negotiate_tombstones();
         position const common = m.log == log_id_ ? epochs_.common(last_, m.epochs, m.last) : 0;
         send({from, m.session}, traffic::welcome,
@@ -577,6 +588,7 @@ private:
     epoch_history epochs_;
     manifest guards_;
     std::map<member_id, bool> reads_tombstones_; ///< From the last hello of each standby.
+    std::map<member_id, bool> reads_stamps_;     ///< The same.
     position first_ = 1;                         ///< The first record that can be sent.
     position last_ = 0;                          ///< The last record on the own disk.
     position committed_ = 0;

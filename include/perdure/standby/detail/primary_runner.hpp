@@ -42,6 +42,7 @@ namespace perdure::detail {
 class vacant_copier final : public log_copier {
 public:
     error_code refusal() const override { return errc::closed; }
+    bool allows_stamps() const noexcept override { return core_.allows_stamps(); }
     void proposed(std::span<std::byte const>) override { BOOST_ASSERT(false); }
     void logged(error_code, position, std::size_t) override { BOOST_ASSERT(false); }
     void log_ended() override {}

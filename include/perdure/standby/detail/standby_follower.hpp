@@ -51,6 +51,7 @@ public:
         std::size_t group_bytes;              ///< The most bytes of one append.
         manifest program{};                   ///< The type and the commands of this program.
         bool reads_tombstones = false;        ///< See standby_format::hello.
+        bool reads_stamps = false;
     };
 
     explicit standby_follower(settings s) : settings_(std::move(s)), session_(settings_.silence_max)
@@ -435,8 +436,9 @@ private:
         if (appends_ != 0 || std::exchange(is_hello_queued_, true))
             return;
         auto const end = is_state_open_ || damage_ != damage::none ? *state_ : state_end();
-        standby_format::hello const hello{session_.id(), end.log, end.last, epochs_,
-                                          settings_.reads_tombstones};
+        standby_format::hello const hello{
+            session_.id(),         end.log, end.last, epochs_, settings_.reads_tombstones,
+            settings_.reads_stamps};
         effects_.emplace_back(standby_effect::send{standby_format::encode(hello), session_.id()});
     }
 

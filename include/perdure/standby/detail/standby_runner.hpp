@@ -57,7 +57,8 @@ public:
                  {options_.silence_max,
                   std::min<std::size_t>(1 << 20, options_.storage.log.waiting_bytes_max),
                   {.type = options_.storage.log.type, .commands = listed_commands(types_)},
-                  options_.storage.sessions.tombstones}}),
+                  options_.storage.sessions.tombstones,
+                  types_.database != nullptr}}),
           repair_pause_(world_)
     {
         renew_state();
