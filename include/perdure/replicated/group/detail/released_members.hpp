@@ -140,7 +140,7 @@ private:
     static command_forms oldest(command_forms f)
     {
         f.apply = 1;
-        f.keys = f.fingerprints = false;
+        f.keys = f.fingerprints = f.stamps = false;
         f.beside.clear();
         return f;
     }
