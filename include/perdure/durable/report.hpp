@@ -11,6 +11,7 @@
 #include <cstdint>
 #include <ostream>
 #include <string>
+#include <vector>
 
 namespace perdure {
 
@@ -29,6 +30,9 @@ struct durable_report {
     std::string detail{}; ///< For people: where an error of the system came from; mostly empty.
     std::uint64_t commands_skipped = 0; ///< As durable_options::skip_commands says.
     position refused = 0; ///< The record that cannot be applied and ended the opening; 0 if none did.
+    /// For people: the parts of a SQLite schema for which commands would be refused. Only the opening
+    /// that adopts an existing database lists them.
+    std::vector<std::string> warnings{};
 
     friend bool operator==(durable_report const&, durable_report const&) = default;
 };
@@ -49,6 +53,8 @@ PERDURE_DECL std::ostream& operator<<(std::ostream& out, durable_report const& r
                 : "")
         << (r.commands_skipped != 0 ? ", skipped " + std::to_string(r.commands_skipped) : "")
         << "; log: " << r.log << "; snapshots: " << r.snapshots;
+    for (auto const& warning : r.warnings)
+        out << "; " << warning;
     return r.detail.empty() ? out : out << "; " << r.detail;
 }
 #endif

@@ -46,6 +46,8 @@ public:
     virtual error_code refusal() const = 0;
     /// Whether the other machines can read records with tombstones.
     virtual bool allows_tombstones() const noexcept { return false; }
+    /// The same for a command_stamp.
+    virtual bool allows_stamps() const noexcept { return false; }
     /// A command is on its way to the disk.
     virtual void proposed(std::span<std::byte const> record) = 0;
     /// The next `count` commands are on disk, or have failed. disk_log::settle() commits them.
@@ -189,6 +191,10 @@ public:
 
     // -- commands
 
+    std::optional<bool> allows_stamps() const override
+    {
+        return copier_ ? std::optional(copier_->allows_stamps()) : std::nullopt;
+    }
     session_options sessions(session_options const& own) const override
     {
         auto limits = own;
