@@ -25,6 +25,10 @@ struct sqlite_options {
     /// Called before that connection closes, to finalize the statements that you have kept. They
     /// are invalid afterwards in any case. It must not throw.
     std::function<void()> on_close{};
+    /// The newest format of commands to write: 1 or 2. Only format 2 allows the clock, random values,
+    /// `BEGIN` and temporary tables. It begins once all members or standbys read it. perdure 0.5
+    /// does not, so set 1 as long as you may go back.
+    int format = 2;
 };
 
 } // namespace perdure

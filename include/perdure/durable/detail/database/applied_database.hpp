@@ -74,6 +74,7 @@ public:
     ~applied_database() { close(); }
 
     client_sessions const& sessions() const noexcept { return state_.sessions(); }
+    stamped_database const* stamped() const noexcept { return command_.stamped(); }
     /// Whether it has commands that the log has not given yet.
     bool is_ahead() const noexcept { return chain_.last < header_.applied.last; }
     /// The commands that the log has given, and those that the database has.
@@ -81,7 +82,8 @@ public:
     command_chain const& committed() const noexcept { return header_.applied; }
     bool is_transaction_full() const noexcept
     {
-        return commands_ >= commands_max || bytes_ + command_.results().size() >= bytes_max;
+        return commands_ >= commands_max || bytes_ + command_.results().size() >= bytes_max ||
+               (commands_ != 0 && stamped() && stamped()->must_commit());
     }
 
     /// Returns nothing if perdure has never used the database.
@@ -164,7 +166,7 @@ public:
             if (commands_++ == 0)
                 database_.begin();
             bytes_ += c.record.size();
-            command_.run(command);
+            command_.run(command, stamp_of(c.record));
         } else {
             auto const result = result_at(c.at);
             out.noted_bytes = result.bytes.size();
