@@ -5,6 +5,7 @@
 #define PERDURE_DURABLE_RECORD_HPP
 
 #include <perdure/bytes/codec.hpp>
+#include <perdure/durable/detail/commands/command_stamp.hpp>
 
 #include <cstddef>
 #include <cstdint>
@@ -138,9 +139,11 @@ inline std::vector<std::byte> encode_durable_record(durable_record const& r)
     return bytes;
 }
 
-/// Nothing if the bytes are none.
+/// Nothing if the bytes are none. It skips the time and the seed that a database's record may have.
 inline std::optional<durable_record> decode_durable_record(std::span<std::byte const> bytes)
 {
+    if (detail::stamp_of(bytes))
+        bytes = bytes.subspan(detail::command_stamp::size);
     if (bytes.size() < 4)
         return std::nullopt;
     byte_reader r(bytes);

@@ -11,6 +11,7 @@
 #include <cstdint>
 #include <optional>
 #include <sqlite3.h>
+#include <string>
 #include <string_view>
 #include <tuple>
 #include <utility>
@@ -48,10 +49,12 @@ public:
     /// A new database has no tables.
     sqlite_state() : database_(sqlite_options()) {}
     /// Touches no file.
+    /// @throws std::invalid_argument for an unknown sqlite_options::format.
     explicit sqlite_state(sqlite_options options) : database_(std::move(options)) {}
 
     /// The connection, for SQLite's own functions. It changes when a member installs a copy. Leave
     /// its authorizer and its commit, update and WAL hooks alone, and close your blob handles.
+    /// perdure also takes the trace hook once a command uses `BEGIN`, a savepoint or a key pragma.
     sqlite3* db() const { return database_.handle(); }
 
     /// Runs a statement. For INSERT, UPDATE and DELETE, it returns the number of changed rows.
@@ -61,6 +64,10 @@ public:
         rows<>(sql, arguments...);
         return sqlite3_changes64(db());
     }
+
+    /// Runs all statements of a text, such as a migration file, and throws at the first error. It
+    /// ignores their rows, and skips `VACUUM`, which cannot run in a transaction.
+    void execute_script(std::string const& sql) { database_.run_script(sql); }
 
     /// The only column of the first row. Empty if that is NULL, or there is no row.
     template <class T, class... Arguments>

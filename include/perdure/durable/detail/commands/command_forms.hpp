@@ -40,6 +40,8 @@ struct command_forms {
     /// Commands may come with a client's number. Members conclude it from `keys`, and do not send it.
     bool numbers = true;
     bool fingerprints = false; ///< Only with `keys`: they may come with a fingerprint.
+    bool stamps =
+        false; ///< See command_stamp. Unlike the others, it ends once one member lacks it.
 
     friend bool operator==(command_forms const&, command_forms const&) = default;
 };
@@ -78,6 +80,7 @@ inline void restrict_to(command_forms& common, command_forms const& other)
     common.apply = (std::min)(common.apply, other.apply);
     common.keys = common.keys && other.keys;
     common.fingerprints = common.fingerprints && other.fingerprints;
+    common.stamps = common.stamps && other.stamps;
     if (other.version < common.version) {
         common.version = other.version;
         common.alternatives = other.alternatives;
@@ -148,7 +151,7 @@ inline void raise_to(command_forms& forms, command_forms const& other)
 /* Its bytes: 1 apply, 2 version, 4 alternatives, 4 number of names, and these, 4 number of
  *  classes, and of each its name and 4 version. Then, unless all of it would be 0: for the forms
  *  beside it and for those inside it 4 their number, and of each its name, 4 size of its forms, and
- *  these; a byte 1 if it reads keys; and then a byte 1 if it compares commands. A name is 4 size and
+ *  these; a byte each for keys, fingerprints and stamps, without the last zeros. A name is 4 size and
  *  as many bytes. Bytes that a newer program appends are skipped.
  */
 inline std::vector<std::byte> encode(command_forms const& f)
@@ -166,7 +169,7 @@ inline std::vector<std::byte> encode(command_forms const& f)
         out.sized_text(c.name);
         out.u32(c.version);
     }
-    if (f.beside.empty() && f.inside.empty() && !f.keys)
+    if (f.beside.empty() && f.inside.empty() && !f.keys && !f.stamps)
         return bytes;
     for (auto const* const some : {&f.beside, &f.inside}) {
         out.u32(static_cast<std::uint32_t>(some->size()));
@@ -175,9 +178,12 @@ inline std::vector<std::byte> encode(command_forms const& f)
             out.sized_bytes(encode(b));
         }
     }
-    if (f.keys)
-        out.u8(1);
-    if (f.keys && f.fingerprints)
+    bool const compares = f.keys && f.fingerprints;
+    if (f.keys || f.stamps)
+        out.u8(f.keys ? 1 : 0);
+    if (compares || f.stamps)
+        out.u8(compares ? 1 : 0);
+    if (f.stamps)
         out.u8(1);
     return bytes;
 }
@@ -208,7 +214,8 @@ inline std::optional<command_forms> decode_command_forms(std::span<std::byte con
                 some->emplace_back(std::move(*forms)).name = std::move(name);
             }
         f.keys = in.remaining() != 0 && in.u8() != 0;
-        f.fingerprints = f.keys && in.remaining() != 0 && in.u8() != 0;
+        f.fingerprints = in.remaining() != 0 && in.u8() != 0 && f.keys;
+        f.stamps = in.remaining() != 0 && in.u8() == 1;
     }
     return in.ok() && f.apply != 0 && f.version != 0 ? std::optional(std::move(f)) : std::nullopt;
 }

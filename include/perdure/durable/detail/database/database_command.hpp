@@ -4,6 +4,7 @@
 #ifndef PERDURE_DURABLE_DETAIL_DATABASE_DATABASE_COMMAND_HPP
 #define PERDURE_DURABLE_DETAIL_DATABASE_DATABASE_COMMAND_HPP
 
+#include <perdure/durable/detail/commands/command_stamp.hpp>
 #include <perdure/durable/detail/commands/stored_errors.hpp>
 #include <perdure/durable/detail/database/database_notes.hpp>
 #include <perdure/durable/detail/durable_types.hpp>
@@ -17,6 +18,7 @@
 #include <exception>
 #include <memory>
 #include <new>
+#include <optional>
 #include <span>
 #include <stdexcept>
 #include <vector>
@@ -36,8 +38,15 @@ public:
     {
     }
 
+    /// Null unless the database takes stamps.
+    stamped_database* stamped() const noexcept { return stamped_; }
+
     /// Prepares for the next record.
-    void run(any_command& command) noexcept { command_ = &command; }
+    void run(any_command& command, std::optional<command_stamp> const& stamp) noexcept
+    {
+        command_ = &command;
+        stamp_ = stamp;
+    }
     void repeat(noted_result const& result) noexcept
     {
         command_ = nullptr;
@@ -113,6 +122,7 @@ private:
         apply_info info;
         std::uint16_t version;
         std::size_t offset, size; ///< In kept_bytes_.
+        std::optional<command_stamp> stamp{};
     };
 
     static void write(std::span<std::byte const> bytes, byte_sink& sink)
@@ -129,7 +139,7 @@ private:
     std::exception_ptr apply_or_undo(any_state& value, apply_info const& info)
     {
         std::exception_ptr rejected;
-        database_.begin_command();
+        begin(stamp_);
         try {
             command_->apply(value, info);
             database_.check_command();
@@ -140,7 +150,7 @@ private:
         }
         if (!rejected) {
             keep();
-            kept_.push_back({info, version_, kept_bytes_.size(), bytes_.size()});
+            kept_.push_back({info, version_, kept_bytes_.size(), bytes_.size(), stamp_});
             kept_bytes_.insert(kept_bytes_.end(), bytes_.begin(), bytes_.end());
             return nullptr;
         }
@@ -149,6 +159,13 @@ private:
         auto const error = errors_.encode(code_of(rejected, errc::apply_threw));
         noted_result{true, error}.append_to(results_, info.at);
         return rejected;
+    }
+
+    void begin(std::optional<command_stamp> const& stamp)
+    {
+        if (stamped_)
+            stamped_->set_stamp(stamp);
+        database_.begin_command();
     }
 
     void keep()
@@ -164,20 +181,24 @@ private:
         for (auto const& k : kept_) {
             if (!again->decode(std::span(kept_bytes_).subspan(k.offset, k.size), k.version))
                 throw std::runtime_error("a command could not be decoded a second time");
-            database_.begin_command();
+            begin(k.stamp);
             again->apply(value, k.info);
             database_.check_command();
             keep();
         }
+        if (stamped_) // The rejected command is still the last one.
+            stamped_->set_stamp(stamp_);
     }
 
     embedded_database& database_;
+    stamped_database* stamped_ = dynamic_cast<stamped_database*>(&database_);
     any_command* (*make_)();
     stored_errors errors_;
     mutable std::exception_ptr fault_;
 
     any_command* command_ = nullptr; ///< Null: noted_ has its result.
     noted_result noted_;
+    std::optional<command_stamp> stamp_;
     std::span<std::byte const> bytes_;
     std::uint16_t version_ = 0;
 

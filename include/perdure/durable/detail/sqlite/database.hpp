@@ -4,14 +4,19 @@
 #ifndef PERDURE_DURABLE_DETAIL_SQLITE_DATABASE_HPP
 #define PERDURE_DURABLE_DETAIL_SQLITE_DATABASE_HPP
 
+#include <perdure/detail/bad_value.hpp>
+#include <perdure/durable/detail/commands/command_stamp.hpp>
+#include <perdure/durable/detail/sqlite/command_scope.hpp>
 #include <perdure/durable/detail/sqlite/disk_watch.hpp>
 #include <perdure/durable/detail/sqlite/errors.hpp>
 #include <perdure/durable/detail/sqlite/guard.hpp>
+#include <perdure/durable/detail/sqlite/schema_text.hpp>
 #include <perdure/durable/detail/sqlite/statements.hpp>
 #include <perdure/durable/embedded_database.hpp>
 #include <perdure/durable/sqlite_options.hpp>
 
 #include <algorithm>
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <filesystem>
@@ -39,9 +44,14 @@ namespace perdure::detail::sqlite {
  *  - The connection holds an exclusive lock, so no other one writes, or delays a checkpoint.
  *  - A command sees nothing of its batch, because members form different batches.
  */
-class database final : public embedded_database {
+class database final : public embedded_database, public stamped_database {
 public:
-    explicit database(sqlite_options options) : options_(std::move(options)) {}
+    explicit database(sqlite_options options) : options_(std::move(options))
+    {
+        if (options_.format != 1 && options_.format != 2)
+            throw_bad_value("sqlite_options::format", std::to_string(options_.format),
+                            "it must be 1 or 2");
+    }
     database(database const&) = delete;
     database& operator=(database const&) = delete;
     ~database() override { release(); } // The state that on_close refers to is gone.
@@ -69,6 +79,41 @@ public:
             throw;
         }
     }
+
+    /// Runs several statements.
+    void run_script(std::string const& sql)
+    {
+        if (guard_.running != author::command)
+            guard_.forget();
+        if (sql.find('\0') != std::string::npos)
+            fail(SQLITE_MISUSE, "the script has a zero byte; it must be text in UTF-8");
+        for (char const* rest = sql.c_str(); *rest != '\0';) {
+            sqlite3_stmt* next = nullptr;
+            int result = sqlite3_prepare_v2(handle(), rest, -1, &next, &rest);
+            statement const owned(next);
+            if (next && !is_plain_vacuum(words(sqlite3_sql(next))))
+                do
+                    result = sqlite3_step(next);
+                while (result == SQLITE_ROW);
+            guard_.throw_if_refused();
+            if (guard_.running == author::command)
+                refuse_missing_id();
+            check(db_.get(), result == SQLITE_DONE ? SQLITE_OK : result);
+        }
+    }
+
+    std::optional<command_stamp> new_stamp() const override
+    {
+        return options_.format == 1 ? std::nullopt : std::optional(command_stamp());
+    }
+    void set_stamp(std::optional<command_stamp> const& stamp) override
+    {
+        stamp_ = stamp;
+        has_stamps_.store(stamp.has_value(), std::memory_order_relaxed);
+    }
+    bool has_stamps() const noexcept override { return has_stamps_; }
+    bool must_commit() const noexcept override { return must_commit_; }
+    std::vector<std::string> warnings() const override { return warnings_; }
 
     void open(any_files const&, std::string const& directory, bool is_new) override
     {
@@ -99,6 +144,9 @@ public:
                "checkpoint_fullfsync = ON; BEGIN EXCLUSIVE; ROLLBACK");
         sqlite3_wal_hook(db_.get(), &on_wal, &wal_pages_); // It replaces automatic checkpoints.
         refuse_page_limit();
+        scope_.open(db_.get());
+        has_stamps_ = has_noted_stamps_ =
+            has_notes() && !own<int>("SELECT 1 FROM perdure_notes WHERE key = -2").empty();
         if (is_new)
             return create_schema();
         guard_.may_have_virtual_tables =
@@ -106,10 +154,12 @@ public:
         guard_.may_have_sequences = has_sequences();
         if (has_notes())
             return refuse_other_settings();
+        refuse_damage();
         refuse_largest_rowids();
         refuse_used_up_sequences();
         refuse_orphans();
         refuse_external_fts4();
+        list_refused_calls();
     }
 
     void close() noexcept override
@@ -134,6 +184,7 @@ public:
         reset_statements();
         adopt();
         disk_->forget();
+        must_commit_ = false;
         own("BEGIN IMMEDIATE");
     }
 
@@ -148,8 +199,10 @@ public:
             run_kept(no_change_, "DELETE FROM perdure_notes WHERE 0");
         thread_errors::first_local = SQLITE_OK;
         thread_errors::suspects_index = false;
-        guard_.forget();
-        guard_.running = author::command;
+        guard_.begin_command(!stamp_               ? rules::unstamped
+                             : stamp_->is_in_group ? rules::group
+                                                   : rules::alone,
+                             stamp_);
     }
 
     void check_command() override
@@ -161,6 +214,10 @@ public:
             fail(SQLITE_CORRUPT_VTAB, "a full-text index differs from its content; rebuild it");
         if (!is_in_transaction())
             fail(SQLITE_ABORT_ROLLBACK, "the command has met OR ROLLBACK or RAISE(ROLLBACK)");
+        scope_.finish();
+        if (scope_.has_changed_keys())
+            refuse_orphans();
+        refuse_stored_clock();
         if (guard_.creates_virtual_table)
             refuse_external_fts4();
         refuse_used_up_sequences();
@@ -178,6 +235,10 @@ public:
         if (thread_errors::first_local != SQLITE_OK)
             fail_locally(thread_errors::first_local);
         savepoints_left_ = keep ? (std::max)(savepoints_left_ - 1, 0) : savepoints_after_failure;
+        must_commit_ = keep && scope_.has_changed_keys();
+        scope_.end();
+        if (!keep) // Another schema may get the same version.
+            stored_calls_version_.reset();
         if (!keep && is_in_transaction())
             undo_command();
         if (thread_errors::suspects_index && !are_indexes_sound())
@@ -201,6 +262,11 @@ public:
 
     void commit() override
     {
+        if (has_noted_stamps_ != has_stamps_) {
+            has_noted_stamps_ = has_stamps_;
+            own(has_noted_stamps_ ? "REPLACE INTO perdure_notes VALUES (-2, '')"
+                                  : "DELETE FROM perdure_notes WHERE key = -2");
+        }
         own("COMMIT");
         if (wal_pages_ >= wal_pages_max && copy_.expired())
             sync();
@@ -252,18 +318,6 @@ private:
     /// No transaction has more commands, so none is repeated twice for the lack of a savepoint.
     static constexpr int savepoints_after_failure = 4096;
 
-    class running_as {
-    public:
-        running_as(guard& g, author a) : guard_(g), before_(std::exchange(g.running, a)) {}
-        running_as(running_as const&) = delete;
-        running_as& operator=(running_as const&) = delete;
-        ~running_as() { guard_.running = before_; }
-
-    private:
-        guard& guard_;
-        author before_;
-    };
-
     template <class... Columns>
     std::vector<std::tuple<Columns...>> own(std::string_view sql, auto const&... arguments)
     {
@@ -293,10 +347,14 @@ private:
         check(db_.get(), result);
     }
 
+    static bool is_plain_vacuum(words w) noexcept { return w.skip("vacuum") && w.empty(); }
+
     void create_schema()
     {
         begin();
         begin_command();
+        // Each member runs the schema by itself, so it has no time and no seed.
+        guard_.begin_command(options_.format == 1 ? rules::unstamped : rules::alone, std::nullopt);
         script(options_.schema.c_str());
         check_command();
         end_command(true);
@@ -341,6 +399,67 @@ private:
             fail(SQLITE_AUTH, "the FTS4 table " + std::get<0>(tables.front()) +
                                   " with content= is refused, because a stale index looks like "
                                   "damage, and would stop all members; use FTS5");
+    }
+
+    /// Copies would carry the damage, and one command would then stop all members.
+    void refuse_damage()
+    {
+        bool const checks = number("PRAGMA ignore_check_constraints") == 0;
+        script("PRAGMA ignore_check_constraints = ON"); // Such rows stop no member.
+        auto const found = std::get<0>(own<std::string>("PRAGMA main.integrity_check(1)").at(0));
+        if (checks)
+            script("PRAGMA ignore_check_constraints = OFF");
+        if (found != "ok")
+            fail(SQLITE_CORRUPT, path_ + " fails PRAGMA integrity_check: " + found +
+                                     "; repair it with REINDEX or .recover");
+    }
+
+    /// Each object of the schema, as in "the index by_day".
+    std::vector<std::pair<std::string, schema_calls>> calls_in_schema()
+    {
+        std::vector<std::pair<std::string, schema_calls>> all;
+        for (auto const& [type, name, sql] : own<std::string, std::string, std::string>(
+                 "SELECT type, name, sql FROM sqlite_schema WHERE sql IS NOT NULL"))
+            all.emplace_back("the " + type + ' ' + name, schema_calls(type, sql));
+        return all;
+    }
+
+    /// These are no reason to refuse the database, because commands may never reach them.
+    void list_refused_calls()
+    {
+        for (auto& [object, calls] : calls_in_schema()) {
+            if (options_.format == 1)
+                calls.local.merge(calls.stamped);
+            for (auto const& call : calls.local)
+                warnings_.push_back(object + " uses " + call + ", which is refused in commands");
+            for (auto const& name : calls.stored)
+                warnings_.push_back(stored_clock_refusal(object, name));
+        }
+    }
+
+    static std::string stored_clock_refusal(std::string const& object, std::string const& function)
+    {
+        return function + "() of 'now' is refused in commands, because " + object +
+               " stores that function's values; write CURRENT_TIMESTAMP for 'now'";
+    }
+
+    /// A row with the text 'now' would damage an index on date(column). SQLite's own functions
+    /// refuse that, but those of the guard cannot tell who calls them.
+    void refuse_stored_clock()
+    {
+        if (guard_.clock_readers.empty())
+            return;
+        if (auto const version = number("PRAGMA schema_version");
+            stored_calls_version_ != version) {
+            stored_calls_.clear();
+            for (auto const& [object, calls] : calls_in_schema())
+                for (auto const& name : calls.stored)
+                    stored_calls_.emplace(name, object);
+            stored_calls_version_ = version;
+        }
+        for (auto const& [name, object] : stored_calls_)
+            if (guard_.clock_readers.contains(name))
+                fail(SQLITE_AUTH, stored_clock_refusal(object, name));
     }
 
     /// The guard sees only the rows that commands write.
@@ -494,6 +613,10 @@ private:
     {
         users_.clear();
         own_.clear();
+        scope_.close();
+        stamp_.reset();
+        stored_calls_version_.reset();
+        warnings_.clear();
         savepoint_.reset();
         no_change_.reset();
         release_.reset();
@@ -546,6 +669,15 @@ private:
     connection db_;
     statement_cache users_;
     statement_cache own_; ///< Apart, because the guard checks a statement only when it is prepared.
+    command_scope scope_{guard_};
+    std::optional<command_stamp> stamp_;
+    std::atomic<bool> has_stamps_ = false;
+    bool has_noted_stamps_ = false;
+    bool must_commit_ = false;
+    std::map<std::string, std::string>
+        stored_calls_; ///< For each function, an object that stores it.
+    std::optional<std::int64_t> stored_calls_version_;
+    std::vector<std::string> warnings_;
     statement savepoint_, no_change_, release_;
     std::weak_ptr<sqlite3> copy_;
     int wal_pages_ = 0;

@@ -41,7 +41,7 @@ namespace perdure::detail {
  * Invariants:
  * 1. Versions rise, and limits relax, only while every member is connected and has announced so.
  * 2. While the settings in the log count, announcements do not change how this member writes,
- *    except that they can turn tombstones off.
+ *    except that they can turn tombstones and stamps off.
  * 3. Once commands may be encoded, that stays so.
  */
 class settings_negotiation {
@@ -251,6 +251,10 @@ private:
             use_recorded_versions();
         else
             use_released_versions(all);
+        // A leader of perdure 0.5 skips this setting, and so would never remove it.
+        for (auto const id : members_)
+            if (auto const p = peers_.find(id); p != peers_.end() && p->second.last)
+                writable_->stamps = writable_->stamps && p->second.last->reads.stamps;
         if (writable_ == own_.versions)
             writable_.reset();
     }

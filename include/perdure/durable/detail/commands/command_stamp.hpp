@@ -1,0 +1,77 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_DURABLE_DETAIL_COMMANDS_COMMAND_STAMP_HPP
+#define PERDURE_DURABLE_DETAIL_COMMANDS_COMMAND_STAMP_HPP
+
+#include <perdure/bytes/codec.hpp>
+
+#include <algorithm>
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <string>
+#include <vector>
+
+namespace perdure::detail {
+
+using random_seed = std::array<std::byte, 16>;
+
+/// The inputs that all copies of a database share for one command. They precede its record:
+/// docs/formats/durable.md#stamps. A record without a stamp follows the rules of perdure 0.5.
+struct command_stamp {
+    static constexpr std::uint8_t kind = 15;
+    static constexpr std::size_t size = 28;
+
+    std::uint64_t time = 0; ///< In milliseconds since 1970.
+    random_seed seed{};
+    bool is_in_group = false;
+    bool is_hashed = false;
+
+    void prepend_to(std::vector<std::byte>& record) const
+    {
+        record.insert(record.begin(), size, std::byte());
+        span_writer out(record);
+        out.u16(kind);
+        out.u16(static_cast<std::uint16_t>((is_in_group ? 1 : 0) | (is_hashed ? 2 : 0)));
+        out.u64(time);
+        out.bytes(seed);
+    }
+};
+
+/// Empty unless the record begins with a stamp whose flags this program knows.
+inline std::optional<command_stamp> stamp_of(std::span<std::byte const> record)
+{
+    byte_reader in(record);
+    if (record.size() < command_stamp::size || in.u16() != command_stamp::kind)
+        return std::nullopt;
+    auto const flags = in.u16();
+    command_stamp stamp{
+        .time = in.u64(), .is_in_group = (flags & 1) != 0, .is_hashed = (flags & 2) != 0};
+    std::ranges::copy(in.bytes(stamp.seed.size()), stamp.seed.begin());
+    return flags <= 3 ? std::optional(stamp) : std::nullopt;
+}
+
+/// A second base of an embedded_database whose commands take stamps.
+class stamped_database {
+public:
+    /// The flags that the options ask for. Empty: new records get no stamps. Any thread may call it.
+    virtual std::optional<command_stamp> new_stamp() const = 0;
+    /// Comes before each begin_command().
+    virtual void set_stamp(std::optional<command_stamp> const&) = 0;
+    /// Whether the last command had a stamp, even before a restart. Any thread may call it.
+    virtual bool has_stamps() const noexcept { return false; }
+    /// Whether the last command has left something that only the end of the transaction clears.
+    virtual bool must_commit() const noexcept { return false; }
+    /// See durable_report::warnings. It follows open().
+    virtual std::vector<std::string> warnings() const { return {}; }
+
+protected:
+    ~stamped_database() = default;
+};
+
+} // namespace perdure::detail
+
+#endif
