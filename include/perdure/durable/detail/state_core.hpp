@@ -36,7 +36,7 @@ struct state_request {
     std::uint64_t number = 0;
 };
 
-/// The next thing that the runner of a state_core must do. The runner keeps the callers, images and
+/// The next thing that the runner of a state_core must do. The runner keeps the callers and
 /// functions in queues, and an effect always means the oldest one.
 struct state_effect {
     enum class kind : std::uint8_t {
@@ -47,7 +47,6 @@ struct state_effect {
         complete, ///< Complete `request`, which was refused.
         read,     ///< Run a read, or fail it with `ec`.
         flushed,  ///< All requests before a flush have completed.
-        install,  ///< Replace the state, and call on_progress().
         barrier,  ///< All inputs before a barrier are done. `ec` is halted().
         changed,  ///< The state has changed.
         may_save, ///< A batch has ended, and a snapshot may begin. `moved`: it changed the state.
@@ -160,7 +159,6 @@ public:
         if (!batch.empty())
             inbox_.emplace_back(input::kind::batch).batch = batch;
     }
-    void on_install() { inbox_.emplace_back(input::kind::install); }
     /// Later inputs wait for one on_release(). From now on, snapshots and the close do not wait for
     /// the inbox, which may never be empty: the database puts them in order.
     void on_hold()
@@ -316,7 +314,7 @@ private:
     };
 
     struct input {
-        enum class kind : std::uint8_t { batch, install, barrier, read_index, hold };
+        enum class kind : std::uint8_t { batch, barrier, read_index, hold };
         explicit input(kind k) noexcept : what(k) {}
 
         /// Returns the memory of the copy.
@@ -386,9 +384,6 @@ private:
             // A backlog must not keep the loop from its other work.
             yielded_ = in.kept && inbox_.size() > 1;
             e.what = yielded_ ? kind::yield : kind::none;
-            break;
-        case input::kind::install:
-            e.what = kind::install;
             break;
         case input::kind::barrier:
             e = {kind::barrier, false, halted_};

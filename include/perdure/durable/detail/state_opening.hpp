@@ -12,7 +12,6 @@
 #include <perdure/durable/detail/directory/state_directory.hpp>
 #include <perdure/durable/detail/log/command_log.hpp>
 #include <perdure/durable/detail/state_parts.hpp>
-#include <perdure/durable/detail/state_recovery.hpp>
 #include <perdure/durable/options.hpp>
 #include <perdure/durable/report.hpp>
 #include <perdure/error.hpp>
@@ -38,15 +37,11 @@
 
 namespace perdure::detail {
 
-/* Recovers a state. It decides first, and changes files afterwards:
- *
- *     read:   lock and scan the log -> read the manifest -> load a snapshot -> replay
- *     write:  repair the log -> write the manifest -> put damaged snapshots aside -> start the log
- *
- * So an opening that refuses the data has changed none of it.
+/* Recovers a state by the steps that advance() lists. It decides first, and changes files
+ * afterwards, so an opening that refuses the data has changed none of it.
  *
  * This object is a member of its runner. The program's code may destroy the runner's owner, which
- * takes the log from the parts. Each step checks for that, and keeps the runner alive.
+ * takes the log from the parts. No step begins after that.
  */
 template <class World>
 class state_opening {
@@ -80,9 +75,7 @@ public:
         parts_.options.directory = absolute_path(places, parts_.options.directory);
         if (auto const& second = parts_.options.log.second_directory; !second.empty())
             parts_.manifest.second_directory = absolute_path(places, second);
-        if (parts_.database)
-            return parts_.database->prepare(report_, follows, then(&state_opening::open_log));
-        open_log();
+        advance();
     }
 
     /// Returns false if the program has destroyed the state.
@@ -99,7 +92,7 @@ public:
     {
         error_code ec;
         for (auto c = batch.begin(); c != batch.end() && !ec && parts_.log; ++c)
-            replay(*c, ec);
+            ec = replay(*c);
         return ec;
     }
 
@@ -109,8 +102,7 @@ public:
         auto const& state = parts_.state;
         if (!parts_.log || state.broken())
             return {};
-        error_code refused;
-        replay(c, refused);
+        auto const refused = replay(c);
         if (refused && !state.broken())
             return refused;
         if (state.thrown())
@@ -159,16 +151,62 @@ public:
     /// Calls `done(error_code)` on the loop.
     void save_manifest(done_function done)
     {
-        world_.file_job(manifest_job(),
-                        [this, runner = runner_.lock(), done = std::move(done)](error_code ec) {
+        world_.file_job(manifest_job(), while_alive([this, done = std::move(done)](error_code ec) {
                             manifest_is_unsaved_ = ec.failed();
-                            if (parts_.log)
-                                done(ec);
-                        });
+                            done(ec);
+                        }));
         manifest_is_unsaved_ = false;
     }
 
 private:
+    struct step {
+        void (state_opening::*run)() = nullptr;
+        char const* in = nullptr; ///< See conclude().
+        bool writes = false;
+    };
+
+    /// Ends the present step, and begins the next one. An error ends the opening.
+    void advance(error_code ec = {})
+    {
+        static constexpr step steps[] = {
+            {&state_opening::prepare_storage},
+            {&state_opening::open_log, "/log"},
+            {&state_opening::read_manifest, "/manifest"},
+            {&state_opening::check_commands},
+            {&state_opening::inspect_storage},
+            {&state_opening::load_snapshot, "/snapshots"},
+            {&state_opening::resume_storage},
+            {&state_opening::replay_log, "/log"},
+            {&state_opening::identify},
+            {&state_opening::repair_log, "/log", true},
+            {&state_opening::write_manifest, "/manifest", true},
+            {&state_opening::settle_snapshots, "/snapshots", true},
+            {&state_opening::start_log, "/log"},
+        };
+        if (ec || steps_begun_ == std::size(steps)) {
+            conclude(ec, steps[steps_begun_ - 1].in);
+            return std::exchange(done_, nullptr)(ec);
+        }
+        auto const& next = steps[steps_begun_++];
+        if (next.writes && parts_.options.log.read_only)
+            return advance();
+        (this->*next.run)();
+    }
+
+    /// A handler that keeps the runner alive, and does nothing once its owner is gone.
+    template <class F>
+    auto while_alive(F f)
+    {
+        return [this, runner = runner_.lock(), f = std::move(f)]<class... T>(T&&... results) {
+            if (parts_.log)
+                f(std::forward<T>(results)...);
+        };
+    }
+    done_function next_step()
+    {
+        return while_alive([this](error_code ec) { advance(ec); });
+    }
+
     state_directory directory() const { return state_directory(parts_.options.directory); }
 
     history_witness::save_function manifest_job() const
@@ -196,36 +234,14 @@ private:
         };
     }
 
-    /// A handler that continues with `next()`, or ends the opening with its error.
-    template <class F>
-    done_function then(char const* in, F next)
-    {
-        return [this, runner = runner_.lock(), in, next](error_code ec) {
-            if (!parts_.log)
-                return;
-            if (ec)
-                return end(ec, in);
-            next();
-        };
-    }
-
-    done_function then(void (state_opening::*next)())
-    {
-        return then(nullptr, [this, next] { (this->*next)(); });
-    }
-
-    void end(error_code ec, char const* in = nullptr)
-    {
-        conclude(ec, in);
-        std::exchange(done_, nullptr)(ec);
-    }
-
     // -- reading
+
+    void prepare_storage() { parts_.storage->prepare(follows_, next_step()); }
 
     void open_log()
     {
         if (progress(durable_progress::stage::opening_log, 0, 0))
-            parts_.log->open(report_, then("/log", [this] { read_manifest(); }));
+            parts_.log->open(report_, next_step());
     }
 
     void read_manifest()
@@ -234,29 +250,27 @@ private:
             [directory = directory()](auto& files, error_code& ec) {
                 return directory.read_identity(files, ec);
             },
-            [this, next = then("/manifest", [this] { check_commands(); })](
-                error_code ec, state_directory::identity found) {
+            while_alive([this](error_code ec, state_directory::identity found) {
                 stored_ = std::move(found);
                 if (ec == errc::unsupported_version)
                     report_.detail = "a newer program has written the manifest";
-                next(ec);
-            });
+                advance(ec);
+            }));
     }
 
     void check_commands()
     {
         auto& commands = parts_.manifest.commands = stored_.commands;
-        if (auto const ec = recovery_.check_commands(commands))
-            return end(ec);
+        if (auto const ec = parts_.recovery.check_commands(commands))
+            return advance(ec);
         commands_changed_ = !stored_.has_commands_file || commands != stored_.commands;
-        if (auto file = recovery_.choose_skipped(stored_.manifest, stored_.skipped);
+        if (auto file = parts_.recovery.choose_skipped(stored_.manifest, stored_.skipped);
             file != stored_.skipped && !file.empty())
             skipped_ = std::move(file);
-        if (parts_.database)
-            return parts_.database->inspect(stored_.manifest.has_value(),
-                                            then(&state_opening::load_snapshot));
-        load_snapshot();
+        advance();
     }
+
+    void inspect_storage() { parts_.storage->inspect(stored_.manifest.has_value(), next_step()); }
 
     void load_snapshot()
     {
@@ -271,20 +285,21 @@ private:
     void choose_snapshot(std::uint64_t log_start)
     {
         parts_.snapshots->log_starts_at(log_start);
-        parts_.snapshots->load([this, runner = runner_.lock(),
-                                log_start](error_code ec, durable_image* image,
-                                           snapshot_info const& info, snapshot_report found) {
-            if (!parts_.log)
-                return;
-            report_.snapshots = std::move(found);
-            // Without a good snapshot, the log may still reach back to the beginning.
-            if (ec && ec != errc::no_good_snapshot && ec != errc::no_snapshot)
-                return refuse_snapshots(ec, info.detail);
-            // A standby gets lost commands from its primary.
-            if (image && !follows_ && info.position >= log_start && has_passed_suspect())
-                return confirm_fallback(new_shared<durable_image>(std::move(*image)), info);
-            resume_from(image, info);
-        });
+        parts_.snapshots->load(
+            while_alive([this, log_start](error_code ec, durable_image* image,
+                                          snapshot_info const& info, snapshot_report found) {
+                report_.snapshots = std::move(found);
+                // Without a good snapshot, the log may still reach back to the beginning.
+                if (ec && ec != errc::no_good_snapshot && ec != errc::no_snapshot)
+                    return refuse_snapshots(ec, info.detail);
+                if (!image)
+                    return advance();
+                chosen_.emplace(std::move(*image), info);
+                // A standby gets lost commands from its primary.
+                if (!follows_ && info.position >= log_start && has_passed_suspect())
+                    return confirm_fallback(info.position);
+                advance();
+            }));
     }
 
     bool has_passed_suspect() const
@@ -296,17 +311,15 @@ private:
 
     /// Interrupted loads prove nothing against a snapshot. So an older one may only replace it if
     /// the log has all later commands, and the first scan has not read them.
-    void confirm_fallback(std::shared_ptr<durable_image> const& image, snapshot_info const& info)
+    void confirm_fallback(position at)
     {
-        parts_.log->find_gap(parts_.codec.next_position(info.position),
-                             [this, runner = runner_.lock(), image, info](bool has_gap) {
-                                 if (!parts_.log)
-                                     return;
-                                 if (!has_gap)
-                                     return resume_from(image.get(), info);
-                                 image->loaded = nullptr; // Two states may not fit into memory.
-                                 choose_snapshot(info.position + 1);
-                             });
+        auto const decide = [this, at](bool has_gap) {
+            if (!has_gap)
+                return advance();
+            chosen_.reset(); // Two states may not fit into memory.
+            choose_snapshot(at + 1);
+        };
+        parts_.log->find_gap(parts_.codec.next_position(at), while_alive(decide));
     }
 
     void refuse_snapshots(error_code ec, std::string const& why)
@@ -319,24 +332,19 @@ private:
             if (report_.log.outcome == recovery_outcome::created)
                 ec = errc::acknowledged_data_lost; // That log is gone.
         }
-        end(ec, "/snapshots");
+        advance(ec);
     }
 
-    void resume_from(durable_image* image, snapshot_info const& info)
+    void resume_storage()
     {
-        if (image) {
-            history_ = image->history;
-            resume_ = std::move(image->resume);
-            report_.loaded = info;
-            parts_.trials->loaded(info.raw_size);
-        }
-        if (parts_.database)
-            return parts_.database->resume(image,
-                                           image ? parts_.codec.next_position(info.position) : 1,
-                                           then(&state_opening::replay_log));
-        if (image)
-            recovery_.load(std::move(*image), info);
-        replay_log();
+        if (!chosen_)
+            return parts_.storage->resume(nullptr, 1, next_step());
+        auto [image, info] = *std::exchange(chosen_, std::nullopt);
+        history_ = image.history;
+        resume_ = std::move(image.resume);
+        report_.loaded = info;
+        parts_.trials->loaded(info.raw_size);
+        parts_.storage->resume(&image, parts_.codec.next_position(info.position), next_step());
     }
 
     void replay_log()
@@ -344,60 +352,47 @@ private:
         auto const next = parts_.state.reached() + 1;
         parts_.log->arrived(next - 1, parts_.state.digest());
         replay_since_ = world_.now();
-        parts_.log->replay(owner_, report_, next, resume_, then("/log", [this] { identify(); }));
+        parts_.log->replay(owner_, report_, next, resume_, next_step());
     }
 
-    void replay(decided_command const& c, error_code& ec)
+    error_code replay(decided_command const& c)
     {
-        if (recovery_.skip(c.at))
-            return;
-        if (parts_.database)
-            ec = parts_.database->replay(c);
-        else
-            apply(c, ec);
+        if (parts_.recovery.skip(c.at))
+            return {};
+        auto const ec = parts_.storage->replay(c);
         replayed_bytes_ += c.record.size();
         ++replayed_count_;
         if (!ec && replayed_count_ % 4096 == 0)
             progress(durable_progress::stage::replaying, c.at + 1, until_);
-    }
-
-    void apply(decided_command const& c, error_code& ec)
-    {
-        auto& command = parts_.command_for(c.record);
-        bool const was_whole = parts_.state.whole();
-        auto const result = recovery_.replay(command, c.at, c.record, ec);
-        if (!ec && parts_.log && !parts_.log->disk()) // Only a group compares results.
-            parts_.report_result(c.at, command, was_whole ? result : errc::result_forgotten, true);
+        return ec;
     }
 
     void identify()
     {
-        if (auto const ec = parts_.database ? parts_.database->end_replay() : error_code())
-            return end(ec);
+        if (auto const ec = parts_.storage->end_replay())
+            return advance(ec);
         replay_time_ = world_.now() - replay_since_;
         auto& m = parts_.manifest;
         m.type = parts_.options.log.type;
         if (m.type.empty() && stored_.manifest)
             m.type = stored_.manifest->type;
-        if (auto const ec = parts_.log->identify(stored_.manifest, m, report_))
-            return end(ec);
-        if (parts_.options.log.read_only)
-            return start();
-        parts_.log->begin_writing(report_, then("/log", [this] { write_manifest(); }));
+        advance(parts_.log->identify(stored_.manifest, m, report_));
     }
 
     // -- writing
+
+    void repair_log() { parts_.log->begin_writing(report_, next_step()); }
 
     /// The manifest follows the log, because a manifest without a log means that the log is lost.
     void write_manifest()
     {
         if (stored_.manifest == parts_.manifest &&
             (!commands_changed_ || parts_.manifest.commands.empty()))
-            return settle_snapshots();
-        save_manifest([next = then("/manifest", [this] { settle_snapshots(); })](error_code ec) {
+            return advance();
+        save_manifest([this](error_code ec) {
             // A state stays readable on a full disk. See set_witness().
             bool const full = ec == errc::no_space || ec == boost::system::errc::no_space_on_device;
-            next(full ? error_code() : ec);
+            advance(full ? error_code() : ec);
         });
     }
 
@@ -415,27 +410,24 @@ private:
     void settle_snapshots()
     {
         set_witness();
-        parts_.snapshots->settle([this, next = then("/snapshots", [this] { start(); })](
-                                     error_code ec, snapshot_report found) {
+        parts_.snapshots->settle(while_alive([this](error_code ec, snapshot_report found) {
             if (!ec)
                 report_.snapshots = std::move(found);
-            next(ec);
-        });
+            advance(ec);
+        }));
     }
 
-    void start()
-    {
-        parts_.log->start(report_, then("/log", [this] { end({}); }));
-    }
+    void start_log() { parts_.log->start(report_, next_step()); }
 
     World& world_;
     state_parts<durable_types>& parts_;
     log_owner& owner_;
     std::weak_ptr<void> runner_;
     done_function done_;
+    std::size_t steps_begun_ = 0;
 
-    state_recovery<durable_types> recovery_{parts_.options, parts_.codec, parts_.state};
-    durable_report& report_ = recovery_.report;
+    durable_report& report_ = parts_.recovery.report;
+    std::optional<std::pair<durable_image, snapshot_info>> chosen_; ///< Until the storage has it.
     state_directory::identity stored_;
     bool follows_ = false;
     std::optional<std::vector<std::byte>> skipped_; ///< That file, if it must be written.

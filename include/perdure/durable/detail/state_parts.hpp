@@ -19,6 +19,7 @@
 #include <perdure/durable/detail/snapshots/durable_snapshots.hpp>
 #include <perdure/durable/detail/snapshots/snapshot_trials.hpp>
 #include <perdure/durable/detail/state_core.hpp>
+#include <perdure/durable/detail/state_recovery.hpp>
 #include <perdure/durable/options.hpp>
 #include <perdure/world/detail/explained.hpp>
 
@@ -66,18 +67,6 @@ struct state_parts {
         return command;
     }
 
-    std::size_t clients() const noexcept
-    {
-        return database ? database->clients : state.sessions().size();
-    }
-    key_usage keys() const { return database ? database->keys : state.sessions().keys().usage(); }
-    /// See applied_state::awaits_session.
-    bool awaits_session(client_command const& c) const
-    {
-        return database ? c.sequence != 1 && database->refused.contains(c.client)
-                        : state.awaits_session(c);
-    }
-
     /// Decodes a record without applying it. Returns the reason for `ec`.
     char const* examine(std::span<std::byte const> record, error_code& ec)
     {
@@ -116,7 +105,7 @@ struct state_parts {
         durable_record header;
         if (from) {
             header.from = from;
-            header.opens_session = request.opens_session = awaits_session(*from);
+            header.opens_session = request.opens_session = storage->awaits_session(*from);
             limit_clients(header, command.key, in_flight);
         }
         auto const* const readers = log->readers();
@@ -136,8 +125,8 @@ struct state_parts {
         else if (readers && ec == errc::unsupported_version && !ec.has_location()) // Unexplained.
             ec = explained(ec, "a member of the group that may have an older program, which "
                                "cannot read this command; upgrade and start all members");
-        if (database && !ec)
-            database->proposed(buffer);
+        if (!ec)
+            storage->proposed(buffer);
         if (buffer.capacity() > buffer_bytes_max)
             buffer = std::vector<std::byte>();
     }
@@ -152,7 +141,7 @@ struct state_parts {
         if (!limits.tombstones)
             return;
         bool const is_first = header.from->sequence == 1 || header.opens_session;
-        if (clients() + (is_first ? in_flight + 1 : 0) > limits.clients)
+        if (storage->clients() + (is_first ? in_flight + 1 : 0) > limits.clients)
             key = stamped({}, true);
         else if (!has_own_disk) // Other members may open sessions first. A later record evicts.
             header.clients = (std::numeric_limits<std::uint32_t>::max)();
@@ -219,7 +208,8 @@ struct state_parts {
     std::shared_ptr<snapshot_trials> trials;
     std::unique_ptr<durable_snapshots> snapshots; ///< Null once the owner is gone.
     applied_state<Types> state;
-    std::shared_ptr<database_driver> database; ///< Null unless it is a database_state.
+    state_recovery<Types> recovery{options, codec, state};
+    std::shared_ptr<state_storage> storage;
     command_archives archives;
     other_commands<Types> spare_commands;
     static constexpr std::size_t buffer_bytes_max = 1 << 17;

@@ -13,9 +13,9 @@
 #include <perdure/detail/new_shared.hpp>
 #include <perdure/detail/shared_function.hpp>
 #include <perdure/durable/detail/command_callers.hpp>
-#include <perdure/durable/detail/command_record.hpp>
 #include <perdure/durable/detail/commands/command_times.hpp>
 #include <perdure/durable/detail/log/command_log.hpp>
+#include <perdure/durable/detail/memory_storage.hpp>
 #include <perdure/durable/detail/problem_list.hpp>
 #include <perdure/durable/detail/state_core.hpp>
 #include <perdure/durable/detail/state_engine.hpp>
@@ -48,7 +48,7 @@ namespace perdure::detail {
 
 /* Runs a state_core: passes the calls of the program and of the log to it, and performs its effects.
  *
- *     execute() -> log -> decided() -> core -> apply() -> the caller
+ *     execute() -> log -> decided() -> storage -> core -> apply() -> the caller
  */
 template <class World>
 class state_runner final : public state_engine,
@@ -62,13 +62,15 @@ class state_runner final : public state_engine,
 public:
     state_runner(World world, durable_options options, durable_codec codec,
                  std::shared_ptr<command_log> log, snapshot_factory make_snapshots,
-                 std::shared_ptr<snapshot_trials> trials, std::shared_ptr<database_driver> database)
+                 std::shared_ptr<snapshot_trials> trials, std::shared_ptr<state_storage> storage)
         : state_runner::runner(std::move(world)),
           parts_(std::move(options), std::move(codec), std::move(log), std::move(make_snapshots),
                  std::move(trials))
     {
         state_ = &parts_.state.value();
-        parts_.database = std::move(database);
+        parts_.storage = storage ? std::move(storage) : new_shared<memory_storage<durable_types>>();
+        parts_.storage->host = {&parts_, &core_, this, [this] { this->run(); },
+                                [this](durable_event e) { tell(std::move(e)); }};
     }
 
     asio::any_io_executor const& executor() const noexcept override { return executor_; }
@@ -79,7 +81,7 @@ public:
     detail::manifest const& manifest() const noexcept override { return parts_.manifest; }
     position applied() const noexcept override { return parts_.state.reached(); }
     std::size_t under_way() const noexcept override { return core_.requests(); }
-    std::size_t clients() const noexcept override { return parts_.clients(); }
+    std::size_t clients() const noexcept override { return parts_.storage->clients(); }
     error_code snapshot_error() const noexcept override { return saver_.error(); }
     wal_counters log_counters() const override
     {
@@ -142,8 +144,7 @@ public:
             return;
         auto const self = this->shared_from_this();
         saver_.attach(self);
-        if (parts_.database)
-            parts_.database->host = {self, &parts_, &core_, this, [this] { this->run(); }};
+        parts_.storage->host.lifetime = self;
         opening_.begin(self, following_, [this](error_code ec) { recovered(ec); });
     }
 
@@ -173,12 +174,10 @@ public:
     {
         core_.abandon();
         if (auto const l = std::exchange(parts_.log, nullptr)) {
-            if (parts_.database)
-                parts_.database->abandon();
+            parts_.storage->abandon();
             l->stop();
         }
         parts_.snapshots.reset();
-        images_.clear();
         barriers_.clear();
         for (auto const& f : reads_.take_all())
             f(asio::error::operation_aborted);
@@ -228,15 +227,13 @@ public:
             ec = explained(
                 asio::error::invalid_argument,
                 "client_command::sequence, which is 0; number a client's commands from 1");
-        if (parts_.database && !ec && parts_.database->is_overloaded())
+        if (!ec && parts_.storage->is_overloaded())
             ec = errc::overloaded;
         // A repeated command is logged again if others may lack the first one. A request in flight
         // may be the client's first command, so it forbids the shortcut too.
         bool const is_known = !ec && from && core_.requests() == 0 && !log()->waits_for_others() &&
-                              !parts_.database && !parts_.state.accepts(*from);
-        if (is_known)
-            parts_.state.apply(command, request.from, 0, ec);
-        else if (!ec)
+                              parts_.storage->recall(command, *from, ec);
+        if (!ec && !is_known)
             parts_.propose(request, core_.requests(), ec);
         request.refused = ec || is_known;
         if (request.refused) {
@@ -263,7 +260,7 @@ public:
                         callback const& done) override
     {
         when_current([this, read, done](error_code ec) {
-            ec ? done(ec) : parts_.database->query(read, done);
+            ec ? done(ec) : static_cast<database_driver&>(*parts_.storage).query(read, done);
         });
     }
 
@@ -300,17 +297,12 @@ public:
     void save_to(durable_snapshots& to, std::vector<std::byte> resume,
                  shared_function<void(error_code, snapshot_info)> done) override
     {
-        saver_.save_to(to, std::move(resume), types(), &to != parts_.snapshots.get(), done);
+        saver_.save_to(to, std::move(resume), true, done);
     }
 
 private:
     friend runner<state_runner, World>;
     friend state_saver<state_runner, World>;
-
-    struct fetched_image {
-        durable_image image;
-        position at;
-    };
 
     template <class... Results>
     void refuse(arriving<Results...>& who, error_code why, Results const&... results)
@@ -364,9 +356,9 @@ private:
                                        "remove the cause, and restart", core_.halted()));
         if (auto const ec = saver_.error(); ec && ec != asio::error::operation_aborted)
             all.push_back(snapshot_problem(ec));
-        if (auto stall = parts_.database ? parts_.database->stall() : std::nullopt)
+        if (auto stall = parts_.storage->stall())
             all.push_back(std::move(*stall));
-        auto const keys = parts_.keys();
+        auto const keys = parts_.storage->keys();
         checked_keys_ = keys.size;
         if (keys.size != 0) {
             auto const next = parts_.stamped({}, false);
@@ -383,7 +375,7 @@ private:
     }
     bool have_keys_changed() const
     {
-        auto const size = parts_.keys().size;
+        auto const size = parts_.storage->keys().size;
         auto const step = checked_keys_ / 64;
         return size > checked_keys_ + step || size + step < checked_keys_;
     }
@@ -414,8 +406,7 @@ private:
     {
         auto const& report = opening_.report();
         core_.on_opened(applied(), whole());
-        if (parts_.database)
-            parts_.database->opened();
+        parts_.storage->opened();
         openers_.complete_all({}, report);
         for (auto const& [at, thrown] : opening_.take_thrown())
             threw(at, thrown);
@@ -449,9 +440,7 @@ private:
     /// Closes all files, and then calls `done` with the log's result.
     void release(callback const& done)
     {
-        if (!parts_.database)
-            return close_log(done);
-        parts_.database->close([this, done](error_code) {
+        parts_.storage->close([this, done](error_code) {
             if (!has_ended())
                 close_log(done);
         });
@@ -493,21 +482,11 @@ private:
 
     error_code decided(std::span<decided_command const> batch) override
     {
-        if (batch.empty() && !parts_.database)
-            return core_.halted();
         auto const self = this->shared_from_this();
         auto const inside = this->enter();
         if (core_.life().is(phase::opening))
             return opening_.replay(batch);
-        if (parts_.database) {
-            parts_.database->decided(batch);
-            return core_.halted();
-        }
-        core_.on_decided(batch);
-        core_.on_turn(); // A backlog must shrink even if each turn of the loop brings a batch.
-        this->run();
-        if (!has_ended())
-            core_.keep_inbox();
+        parts_.storage->decided(batch);
         return core_.halted();
     }
     void then(callback f) override
@@ -527,13 +506,7 @@ private:
     {
         auto const self = this->shared_from_this();
         ++installations_;
-        if (parts_.database) {
-            saver_.state_replaced();
-            parts_.database->install(std::move(image), at);
-        } else {
-            images_.push_back({std::move(image), at});
-            core_.on_install();
-        }
+        parts_.storage->install(std::move(image), at, [this] { saver_.state_replaced(); });
         then([this](error_code) { --installations_; });
     }
     saving_status saving() const override
@@ -643,68 +616,18 @@ private:
 
     void apply(decided_command const& c, state_request const& request, waiting_list& completed)
     {
-        auto& state = parts_.state;
         auto* const who = callers_.take(request);
         if (!who && c.record.empty() && c.awaited)
             return core_.halt(asio::error::operation_aborted); // The loop has shut down.
-        error_code ec;
         saver_.logged((std::max)(who ? request.bytes : 0, c.record.size()));
-        if (parts_.database)
-            return take_result(c, request, who, completed);
-        bool const is_command = who || !c.record.empty();
-        if (who && c.record.empty())
-            state.apply(*request.command, request.from, c.at, ec, request.opens_session);
-        else
-            apply_record(c, who ? request.command : nullptr, ec);
-        core_.on_progress(state.reached(), state.whole());
-        if (who) {
-            request.command->conclude(ec);
-            completed.push_back(*who);
-        }
-        if (!is_command || core_.halted() || !state.thrown())
-            return;
-        post(completed);
-        threw(state.reached(), state.thrown());
-    }
-
-    void take_result(decided_command const& c, state_request const& request, waiting_operation* who,
-                     waiting_list& completed)
-    {
-        auto const thrown = parts_.database->take_result(c, who ? request.command : nullptr);
-        core_.on_progress(applied(), true);
+        auto const thrown = parts_.storage->apply(c, who ? request.command : nullptr);
+        core_.on_progress(applied(), whole());
         if (who)
             completed.push_back(*who);
         if (!thrown)
             return;
         post(completed);
         threw(c.at, thrown);
-    }
-
-    /// Applies a command from its bytes, as all other copies do.
-    void apply_record(decided_command const& c, any_command* own, error_code& ec)
-    {
-        auto& state = parts_.state;
-        bool const was_whole = state.whole();
-        if (c.record.empty()) {
-            state.skip(c.at);
-        } else {
-            auto& command = own ? *own : parts_.command_for(c.record);
-            char const* reason = "";
-            error_code refused;
-            state.apply_record(command, c.at, c.record, ec, reason, refused);
-            if (refused) {
-                core_.halt(ec = refused);
-                tell({durable_event_kind::stopped,
-                      c.at,
-                      refused,
-                      std::string("the command ") + reason,
-                      {}});
-            } else {
-                parts_.report_result(c.at, command, ec, was_whole);
-            }
-        }
-        if (!was_whole && log())
-            log()->arrived(state.reached(), state.digest());
     }
 
     void threw(position at, std::exception_ptr const& thrown)
@@ -735,8 +658,6 @@ private:
             return call_oldest(flushes_, e.ec);
         case kind::barrier:
             return call_oldest(barriers_, e.ec);
-        case kind::install:
-            return install_oldest();
         case kind::changed:
             forget_replaced();
             return tell_change({});
@@ -761,16 +682,6 @@ private:
         default:
             BOOST_ASSERT_MSG(false, "step() performs the other effects");
         }
-    }
-
-    void install_oldest()
-    {
-        auto [image, at] = std::move(images_.front());
-        images_.pop_front();
-        saver_.state_replaced();
-        parts_.state.load(std::move(image), at + 1);
-        log()->arrived(at, parts_.state.digest());
-        core_.on_progress(applied(), whole());
     }
 
     /// A large state is slow to destroy, so that happens beside the loop.
@@ -812,8 +723,7 @@ private:
 
     command_callers callers_{executor_, core_};
     fifo<callback> reads_, flushes_, barriers_;
-    fifo<fetched_image> images_;
-    std::size_t installations_ = 0; ///< Unfinished ones, including those of a database.
+    std::size_t installations_ = 0; ///< Unfinished ones.
     waiter_queue<void(error_code, durable_report)> openers_{executor_};
     waiter_queue<void(error_code)> closers_{executor_};
 };

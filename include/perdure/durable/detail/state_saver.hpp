@@ -8,7 +8,6 @@
 // Qt's macros are hidden until the end of this file.
 
 #include <perdure/detail/invariant.hpp>
-#include <perdure/detail/new_shared.hpp>
 #include <perdure/detail/shared_function.hpp>
 #include <perdure/durable/detail/directory/state_directory.hpp>
 #include <perdure/durable/detail/durable_image.hpp>
@@ -40,9 +39,7 @@
 
 namespace perdure::detail {
 
-/* Takes the snapshots of a state, in the way that its type offers: from a view, in slices while it
- * changes, or whole. A database saves checkpoints, and copies for others. This object is a member of `Runner`.
- */
+/// Begins the snapshots of a state, and reports their outcomes. This object is a member of `Runner`.
 template <class Runner, class World>
 class state_saver {
 public:
@@ -90,7 +87,7 @@ public:
             find_space();
         if (!schedule_.due(world_.now()))
             return;
-        if (parts_.has_own_disk || parts_.database || !is_large())
+        if (parts_.has_own_disk || takes(kind::checkpoint) || !is_large())
             return take(true);
         awaits_turn_ = true;
     }
@@ -123,10 +120,9 @@ public:
         // Commands arrive more slowly than a state is encoded, unless the encoding hangs.
         auto const backlog_max =
             (std::max)(snapshot_schedule::default_bytes, schedule_.next_bytes());
-        bool const is_overloaded =
-            parts_.database ? parts_.database->is_overloaded() : core_.backlog() > backlog_max;
+        bool const is_overloaded = parts_.storage->is_overloaded() || core_.backlog() > backlog_max;
         return {.is_due = (awaits_turn_ || (retry && world_.now() >= *retry)) && core_.may_save(),
-                .will_pause = !parts_.codec.types.new_slices && !parts_.database,
+                .will_pause = takes(kind::paused),
                 .will_retry = retry.has_value(),
                 .is_saving = core_.is_saving(),
                 .is_paused = core_.is_paused(),
@@ -159,12 +155,8 @@ public:
         core_.on_save_begun();
         awaits_turn_ = false;
         schedule_.begun(world_.now());
-        auto types = parts_.codec.types;
-        if (!may_be_ahead && !types.slices_own_a_view)
-            types.new_slices = nullptr;
-        bool const whole =
-            parts_.database ? !may_be_ahead : !types.new_slices || types.slices_own_a_view;
-        save_to(*parts_.snapshots, std::move(*resume), types, whole,
+        bool const whole = !may_be_ahead || takes(kind::paused) || takes(kind::view);
+        save_to(*parts_.snapshots, std::move(*resume), may_be_ahead,
                 [this, runner = runner_.lock(), whole, then = std::move(then)](error_code ec,
                                                                                snapshot_info info) {
                     if (runner->has_ended())
@@ -176,9 +168,8 @@ public:
                 });
     }
 
-    /// @param with_files  of a database
-    void save_to(durable_snapshots& to, std::vector<std::byte> resume, durable_types const& types,
-                 bool with_files, durable_snapshots::saved_function const& done)
+    void save_to(durable_snapshots& to, std::vector<std::byte> resume, bool may_be_ahead,
+                 durable_snapshots::saved_function const& done)
     {
         durable_image image;
         try {
@@ -187,15 +178,7 @@ public:
             image.saved = &parts_.state.value();
             image.sessions = client_sessions(parts_.state.sessions());
             image.complete = parts_.state.reached() + 1;
-            image.is_checkpoint = parts_.database && !with_files;
-            if (parts_.database)
-                parts_.database->save(to, std::move(image), done);
-            else if (types.new_slices)
-                save_in_slices(to, std::move(image), types, done);
-            else if (to.saves_apart() && is_large())
-                save_apart(to, image, done);
-            else
-                to.save(image, done);
+            parts_.storage->save(to, std::move(image), may_be_ahead, is_large(), done);
         } catch (...) { // From view() or slices(), so no save has begun.
             done(code_of(std::current_exception(), errc::cannot_encode), {});
         }
@@ -206,7 +189,7 @@ public:
     {
         cancel();
         schedule_.measured(large_bytes); // As far as is known.
-        if (parts_.database)
+        if (takes(kind::checkpoint))
             displace_copy({});
     }
     /// The snapshot in flight ends with operation_aborted, and is not published.
@@ -228,20 +211,22 @@ public:
     }
 
 private:
+    using kind = state_storage::snapshot_kind;
     static constexpr std::uint64_t large_bytes = 4 << 20;
     /// The time that others get to open a copy of a database.
     static constexpr std::chrono::seconds copy_time{60};
 
+    bool takes(kind k) const noexcept { return parts_.storage->usual_snapshot() == k; }
     bool is_large() const noexcept { return schedule_.next_bytes() >= large_bytes; }
 
     /// A snapshot was loaded or saved: see proven_snapshot.
     void note(snapshot_info const& s, position complete, bool is_scheduled,
               std::chrono::seconds pause)
     {
-        bool const is_checkpoint = parts_.database && s.codec_version == checkpoint_version;
+        bool const is_checkpoint = takes(kind::checkpoint) && s.codec_version == checkpoint_version;
         if (!is_checkpoint)
             proven_ = {s.id, s.position, complete, is_scheduled};
-        if (parts_.database && !is_checkpoint && s.id != 0)
+        if (takes(kind::checkpoint) && !is_checkpoint && s.id != 0)
             return displace_copy(pause);
         schedule_.measured(s.raw_size);
         if (keeps_copy() && --checkpoints_owed_ != 0)
@@ -273,41 +258,6 @@ private:
             });
     }
 
-    void save_in_slices(durable_snapshots& to, durable_image image, durable_types const& types,
-                        durable_snapshots::saved_function const& done)
-    {
-        auto const& options = parts_.options;
-        auto const next = image.complete;
-        std::unique_ptr<state_slices> slices(types.new_slices(parts_.state.value()));
-        durable_slices::end_function at_end;
-        if (!types.slices_own_a_view) // The generator refers to the state.
-            at_end = [&state = parts_.state, runner = runner_.lock()] {
-                return std::pair(state.reached() + 1, &state.sessions());
-            };
-        to.save(durable_slices(std::move(image), types, options.archive, std::move(slices),
-                               std::move(at_end)),
-                next, options.slices,
-                types.slices_own_a_view ? options.snapshot_executor : asio::any_io_executor(),
-                done);
-    }
-
-    /// A large state is encoded beside the loop. Commands pause meanwhile, but the loop does not.
-    void save_apart(durable_snapshots& to, durable_image const& image,
-                    durable_snapshots::saved_function const& done)
-    {
-        auto const resume = [this, runner = runner_.lock(), resumed = new_shared<bool>(false)] {
-            if (!std::exchange(*resumed, true)) {
-                core_.resume();
-                runner->run();
-            }
-        };
-        to.save_apart(image, resume, [resume, done](error_code ec, snapshot_info const& info) {
-            resume(); // The encoding never begins if the file cannot be made.
-            done(ec, info);
-        });
-        core_.pause();
-    }
-
     void taken(error_code ec, snapshot_info info, bool whole)
     {
         core_.on_save_ended();
@@ -327,9 +277,9 @@ private:
         if (ec && ec != asio::error::operation_aborted && core_.is_running()) {
             info.detail = "state " + boost::core::demangle(parts_.codec.types.state->name()) +
                           (info.detail.empty() ? "" : ": ") + info.detail;
-            auto const kind = ec == errc::cannot_decode ? durable_event_kind::snapshot_refused
+            auto const what = ec == errc::cannot_decode ? durable_event_kind::snapshot_refused
                                                         : durable_event_kind::snapshot_failed;
-            runner_.lock()->tell({kind, parts_.state.reached() + 1, ec, info.detail, {}});
+            runner_.lock()->tell({what, parts_.state.reached() + 1, ec, info.detail, {}});
         }
         if (auto why = parts_.trials->take_skipped(); !ec && !why.empty())
             runner_.lock()->tell({durable_event_kind::trial_skipped,

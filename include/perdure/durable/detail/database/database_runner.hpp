@@ -39,7 +39,7 @@ namespace perdure::detail {
 
 /* Runs an applied_database beside the loop, as one queue of tasks.
  *
- *     decided() -> task -> the database commits -> the core's hold ends -> take_result() -> the caller
+ *     decided() -> task -> the database commits -> the core's hold ends -> apply() -> the caller
  *
  * A snapshot is a task too. So it sees exactly the commands that the log has decided before it, however
  * many of them still wait. Only an opening's replay runs on the loop, as for all states.
@@ -75,9 +75,9 @@ public:
 
     // -- opening
 
-    void prepare(durable_report& report, bool follows, done_function done) override
+    void prepare(bool follows, done_function const& done) override
     {
-        report_ = &report;
+        report_ = &parts().recovery.report;
         has_others_ = follows || !parts().has_own_disk;
         auto const& o = parts().options;
         loading_->files.emplace(world_.blocking_files(), o.directory, world_.entropy());
@@ -86,10 +86,10 @@ public:
         wal_format::log_id const id{world_.entropy(), world_.entropy() | 1};
         add({.work = [this, in = state_directory(o.directory), log = o.log, id,
                       salt = world_.entropy()] { recovery_.prepare_founding(in, log, id, salt); },
-             .done = std::move(done)});
+             .done = done});
     }
 
-    void inspect(bool has_manifest, done_function done) override
+    void inspect(bool has_manifest, done_function const& done) override
     {
         log_id_ = parts().log->local_id();
         database_recovery::facts const f{.log = log_id_,
@@ -99,7 +99,7 @@ public:
                                          .is_unused =
                                              !has_manifest && report_->log.recovered.empty(),
                                          .random = world_.entropy()};
-        add({.work = [this, f] { recovery_.inspect(f); }, .done = std::move(done)});
+        add({.work = [this, f] { recovery_.inspect(f); }, .done = done});
     }
 
     void resume(durable_image* loaded, position next, done_function done) override
@@ -112,9 +112,9 @@ public:
                     acknowledged_data_lost; // So a member takes it for damaged, and fetches another.
             }
         if (loaded) {
-            clients = loaded->sessions.size();
-            keys = loaded->sessions.keys().usage();
-            refused = loaded->sessions.refused();
+            clients_ = loaded->sessions.size();
+            keys_ = loaded->sessions.keys().usage();
+            refused_ = loaded->sessions.refused();
         }
         auto const reached = std::make_shared<position>();
         add({.work =
@@ -179,6 +179,12 @@ public:
 
     // -- commands and queries
 
+    std::size_t clients() const noexcept override { return clients_; }
+    key_usage keys() const override { return keys_; }
+    bool awaits_session(client_command const& c) const override
+    {
+        return c.sequence != 1 && refused_.contains(c.client);
+    }
     bool is_overloaded() const override { return backlog_ > backlog_max; }
 
     void proposed(std::span<std::byte const> record) override
@@ -209,7 +215,7 @@ public:
         });
     }
 
-    std::exception_ptr take_result(decided_command const& c, any_command* own) override
+    std::exception_ptr apply(decided_command const& c, any_command* own) override
     {
         auto const& b = *batches_.front();
         if (b.outcomes.empty()) { // The database has closed.
@@ -239,8 +245,12 @@ public:
 
     // -- snapshots
 
-    void install(durable_image&& fetched, position at) override
+    snapshot_kind usual_snapshot() const noexcept override { return snapshot_kind::checkpoint; }
+
+    void install(durable_image&& fetched, position at,
+                 shared_function<void()> const& replacing) override
     {
+        replacing();
         ++installations_;
         last_decided_ = at;
         found_ = {};
@@ -257,14 +267,14 @@ public:
         host.owner->then([this, at, count](error_code halted) {
             if (halted || is_closing_)
                 return;
-            clients = count;
+            clients_ = count;
             changed(at);
             parts().log->arrived(at, 0);
             host.core->on_progress(at, true);
         });
     }
 
-    void save(durable_snapshots& to, durable_image image,
+    void save(durable_snapshots& to, durable_image image, bool may_be_ahead, bool /*is_large*/,
               durable_snapshots::saved_function done) override
     {
         auto const s = std::make_shared<saving>();
@@ -272,6 +282,7 @@ public:
         s->image.saved = &s->contents;
         s->image.complete = (std::max)(last_decided_, parts().state.reached()) + 1;
         s->is_own = &to == parts().snapshots.get();
+        s->image.is_checkpoint = may_be_ahead && s->is_own;
         s->done = std::move(done);
         noted_bytes_ = 0;
         if (is_copying_ && (is_offering_ || !s->image.is_checkpoint))
@@ -343,10 +354,10 @@ public:
 
     // -- the end
 
-    void close(done_function done) override
+    void close(done_function const& done) override
     {
         is_closing_ = true;
-        add({.done = std::move(done)});
+        add({.done = done});
     }
 
     void abandon() override
@@ -395,7 +406,6 @@ private:
         durable_snapshots::saved_function done;
     };
 
-    state_parts<durable_types>& parts() const noexcept { return *host.parts; }
     std::string name() const { return loading_->files->directory() + ": "; }
     static database_image const* image_in(durable_image const& image) noexcept
     {
@@ -463,12 +473,12 @@ private:
     {
         changed(at);
         noted_bytes_ += out.noted_bytes;
-        clients = out.clients;
-        keys = out.keys;
+        clients_ = out.clients;
+        keys_ = out.keys;
         if (out.client && out.is_refused)
-            refused.add(*out.client, at, parts().options.sessions.clients);
+            refused_.add(*out.client, at, parts().options.sessions.clients);
         else if (out.client)
-            refused.remove(*out.client);
+            refused_.remove(*out.client);
         parts().report_result(at, out.digest, out.is_new ? out.ec : errc::result_forgotten, true);
     }
 
@@ -687,6 +697,9 @@ private:
     fifo<std::shared_ptr<batch>> batches_;  ///< The core has borrowed them.
     std::size_t backlog_ = 0;               ///< Their memory.
     std::uint64_t noted_bytes_ = 0;         ///< Of the results since the last snapshot.
+    std::size_t clients_ = 0;
+    refused_clients refused_;
+    key_usage keys_;
     position last_decided_ = 0;
     command_chain found_;   ///< The commands that the database had at the opening.
     command_chain decided_; ///< It grows only while it is behind `found_`.
