@@ -56,7 +56,7 @@ public:
      *                                   boost::system::system_error, its code. apply_threw: the
      *                                   state may be half changed; see state_machine.
      *  @par Per-operation cancellation  terminal, partial, total: the wait ends; `f` may still be
-     *                                   called.
+     *                                   called. A query of a database is interrupted.
      */
     template <class F, class... Args>
         requires detail::query_with<F, State, Args...>

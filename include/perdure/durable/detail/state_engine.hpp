@@ -80,7 +80,8 @@ public:
     virtual void when_current(shared_function<void(error_code)> f) = 0;
     /// when_current() for a database_state: see database_driver::query.
     virtual void query_database(shared_function<void(any_state const&)> const& /*read*/,
-                                shared_function<void(error_code)> const& /*done*/)
+                                shared_function<void(error_code)> const& /*done*/,
+                                shared_function<bool()> const& /*is_wanted*/ = {})
     {
     }
     virtual void snapshot(arriving<snapshot_info>&) = 0;

@@ -61,7 +61,8 @@ void query_database(Engine& e, F f, Waiting const& who)
         },
         [result, who](error_code ec) {
             who->complete_all(ec, ec ? Result() : std::move(**result));
-        });
+        },
+        [who] { return !who->empty(); });
 }
 
 /// Calls `f(state_of(engine))` when the state is current, and completes with its result.

@@ -256,11 +256,12 @@ public:
         reads_.push_back(std::move(f));
     }
 
-    void query_database(shared_function<void(any_state const&)> const& read,
-                        callback const& done) override
+    void query_database(shared_function<void(any_state const&)> const& read, callback const& done,
+                        shared_function<bool()> const& is_wanted) override
     {
-        when_current([this, read, done](error_code ec) {
-            ec ? done(ec) : static_cast<database_driver&>(*parts_.storage).query(read, done);
+        when_current([this, read, done, is_wanted](error_code ec) {
+            ec ? done(ec)
+               : static_cast<database_driver&>(*parts_.storage).query(read, done, is_wanted);
         });
     }
 

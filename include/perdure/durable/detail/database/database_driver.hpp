@@ -25,7 +25,10 @@ struct served_snapshot {
 class database_driver : public state_storage {
 public:
     /// Calls `read` off the loop. `done` gets the code of its exception.
-    virtual void query(shared_function<void(any_state const&)> read, done_function done) = 0;
+    /// @param is_wanted  is polled on the loop, unless it is empty. Once it returns false, the query
+    ///                   is skipped or interrupted, and `done` gets operation_aborted.
+    virtual void query(shared_function<void(any_state const&)> read, done_function done,
+                       shared_function<bool()> is_wanted) = 0;
 
     // -- transfers between members
 
