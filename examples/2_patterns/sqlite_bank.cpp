@@ -37,7 +37,10 @@ struct accounts : perdure::sqlite_state {
                                 cents INTEGER CHECK (cents > 0));
         INSERT INTO accounts VALUES ('ann', 1000), ('bob', 1000))";
 
-    accounts() : sqlite_state({.schema = schema, .foreign_keys = true}) {}
+    accounts()
+        : sqlite_state({.schema = schema, .foreign_keys = true, .hash = perdure::sqlite_row_hash()})
+    {
+    }
 
     // One transaction: a violated constraint throws, which undoes all three statements.
     perdure::position apply(transfer const& t, perdure::apply_info info)

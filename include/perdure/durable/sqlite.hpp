@@ -25,6 +25,15 @@ inline error_code sqlite_error(int result) noexcept
     return detail::sqlite::code_of(result);
 }
 
+/// The value for sqlite_options::hash. A program that calls this needs a SQLite that was compiled
+/// with `SQLITE_ENABLE_PREUPDATE_HOOK`, and must leave that hook and SQLite's sessions alone.
+inline detail::sqlite::preupdate_calls const* sqlite_row_hash() noexcept
+{
+    static detail::sqlite::preupdate_calls const calls{
+        &sqlite3_preupdate_hook, &sqlite3_preupdate_old, &sqlite3_preupdate_new};
+    return &calls;
+}
+
 /** The base of a state whose data is a SQLite database: see docs/databases.md.
  *
  *      struct accounts : perdure::sqlite_state {

@@ -68,6 +68,35 @@ public:
         kept_bytes_.clear();
     }
 
+    /// Calls `step(false)`, and `step(true)` after an interruption, which undoes the transaction.
+    void despite_interruptions(auto step)
+    {
+        constexpr int repeats_max = 3; // Then the cause is not one that the database can remove.
+        for (int repeats = 0;; ++repeats)
+            try {
+                return step(repeats != 0);
+            } catch (...) {
+                if (repeats == repeats_max || !database_.recover_from_interruption())
+                    throw;
+            }
+    }
+
+    /// Begins the transaction again, with the commands that it had kept.
+    void repeat_transaction(any_state& value)
+    {
+        database_.begin();
+        std::unique_ptr<any_command> const again(make_());
+        for (auto const& k : kept_) {
+            decode_again(*again, std::span(kept_bytes_).subspan(k.offset, k.size), k.version);
+            begin(k.stamp);
+            again->apply(value, k.info);
+            database_.check_command();
+            keep();
+        }
+        if (stamped_) // The rejected command is still the last one.
+            stamped_->set_stamp(stamp_);
+    }
+
     bool decode(std::span<std::byte const> bytes, std::uint16_t version) override
     {
         bytes_ = bytes;
@@ -82,7 +111,13 @@ public:
             return;
         std::exception_ptr rejected;
         try {
-            rejected = apply_or_undo(value, info);
+            despite_interruptions([&](bool is_repeated) {
+                if (is_repeated) {
+                    repeat_transaction(value);
+                    decode_again(*command_, bytes_, version_); // `apply` may have moved from it.
+                }
+                rejected = apply_or_undo(value, info);
+            });
         } catch (...) {
             fault_ = std::current_exception();
             throw;
@@ -174,20 +209,11 @@ private:
             throw std::logic_error("a command has ended the transaction, but was not rejected");
     }
 
-    void repeat_transaction(any_state& value)
+    static void decode_again(any_command& to, std::span<std::byte const> bytes,
+                             std::uint16_t version)
     {
-        database_.begin();
-        std::unique_ptr<any_command> const again(make_());
-        for (auto const& k : kept_) {
-            if (!again->decode(std::span(kept_bytes_).subspan(k.offset, k.size), k.version))
-                throw std::runtime_error("a command could not be decoded a second time");
-            begin(k.stamp);
-            again->apply(value, k.info);
-            database_.check_command();
-            keep();
-        }
-        if (stamped_) // The rejected command is still the last one.
-            stamped_->set_stamp(stamp_);
+        if (!to.decode(bytes, version))
+            throw std::runtime_error("a command could not be decoded a second time");
     }
 
     embedded_database& database_;

@@ -36,6 +36,7 @@ public:
     void open(sqlite3* db)
     {
         db_ = db;
+        removed_handlers_ = 0;
         guard_.trace = {&on_statement, this};
         guard_.lasting_temporaries.clear();
         for (auto const& [type, name, quoted] : temporaries())
@@ -45,6 +46,14 @@ public:
     {
         statements_.clear();
         forget();
+    }
+
+    /// If it comes back, `apply` sets it. Then each statement of a command removes it.
+    void remove_progress_handler() noexcept
+    {
+        sqlite3_progress_handler(db_, 0, nullptr, nullptr);
+        if (++removed_handlers_ > 1)
+            sqlite3_trace_v2(db_, SQLITE_TRACE_STMT, &on_statement, this);
     }
 
     /// Whether SQLite's count of violations may be wrong for the rest of the transaction.
@@ -95,6 +104,8 @@ private:
     static int on_statement(unsigned, void* scope, void* running, void*) noexcept
     {
         auto& self = *static_cast<command_scope*>(scope);
+        if (self.removed_handlers_ > 1 && self.guard_.running != author::query)
+            sqlite3_progress_handler(self.db_, 0, nullptr, nullptr);
         auto const* const sql = sqlite3_sql(static_cast<sqlite3_stmt*>(running));
         if (self.guard_.running != author::command || self.error_ || !sql ||
             sqlite3_get_autocommit(self.db_) != 0)
@@ -254,6 +265,7 @@ private:
     std::vector<level> levels_;
     std::map<std::string, bool> before_; ///< The pragmas that the command has changed.
     std::exception_ptr error_;
+    std::size_t removed_handlers_ = 0;
 };
 
 } // namespace perdure::detail::sqlite

@@ -9,7 +9,9 @@
 #include <perdure/durable/detail/sqlite/command_scope.hpp>
 #include <perdure/durable/detail/sqlite/disk_watch.hpp>
 #include <perdure/durable/detail/sqlite/errors.hpp>
+#include <perdure/durable/detail/sqlite/file_check.hpp>
 #include <perdure/durable/detail/sqlite/guard.hpp>
+#include <perdure/durable/detail/sqlite/row_hash.hpp>
 #include <perdure/durable/detail/sqlite/schema_text.hpp>
 #include <perdure/durable/detail/sqlite/statements.hpp>
 #include <perdure/durable/embedded_database.hpp>
@@ -145,8 +147,9 @@ public:
         sqlite3_wal_hook(db_.get(), &on_wal, &wal_pages_); // It replaces automatic checkpoints.
         refuse_page_limit();
         scope_.open(db_.get());
-        has_stamps_ = has_noted_stamps_ =
-            has_notes() && !own<int>("SELECT 1 FROM perdure_notes WHERE key = -2").empty();
+        if (options_.hash)
+            guard_.hash = &hash_.emplace(db_.get(), *options_.hash);
+        read_own_notes();
         if (is_new)
             return create_schema();
         guard_.may_have_virtual_tables =
@@ -181,11 +184,13 @@ public:
 
     void begin() override
     {
+        thread_errors::first_local = SQLITE_OK;
         reset_statements();
         adopt();
         disk_->forget();
         must_commit_ = false;
         own("BEGIN IMMEDIATE");
+        with_hash(&row_hash::on_begin);
     }
 
     void begin_command() override
@@ -248,6 +253,7 @@ public:
             return false;
         if (has_savepoint_)
             run_kept(release_, "RELEASE command");
+        with_hash(&row_hash::settle);
         return true;
     }
 
@@ -267,6 +273,7 @@ public:
             own(has_noted_stamps_ ? "REPLACE INTO perdure_notes VALUES (-2, '')"
                                   : "DELETE FROM perdure_notes WHERE key = -2");
         }
+        with_hash(&row_hash::store);
         own("COMMIT");
         if (wal_pages_ >= wal_pages_max && copy_.expired())
             sync();
@@ -282,7 +289,37 @@ public:
             (primary(met) == SQLITE_IOERR && met != SQLITE_IOERR_NOMEM &&
              met != SQLITE_IOERR_GETTEMPPATH))
             fail_locally(met);
+        if (std::exchange(is_query_interrupted_, false)) {
+            // SQLite forgets an interruption only when a statement begins while no other is open.
+            reset_statements();
+            sqlite3_exec(db_.get(), "SELECT 1", nullptr, nullptr, nullptr);
+        }
     }
+
+    void interrupt_query() noexcept override
+    {
+        is_query_interrupted_ = true;
+        sqlite3_interrupt(db_.get());
+    }
+
+    /// A progress handler counts steps or time, which differ between members.
+    bool recover_from_interruption() override
+    {
+        if (thread_errors::first_local != SQLITE_INTERRUPT)
+            return false;
+        scope_.remove_progress_handler();
+        finish_command();
+        thread_errors::first_local = SQLITE_OK;
+        scope_.end();
+        stored_calls_version_.reset();
+        if (is_in_transaction())
+            own("ROLLBACK");
+        read_own_notes();
+        return true;
+    }
+
+    std::uint64_t data_hash() const noexcept override { return hash_ ? hash_->value() : 0; }
+    file_check copy_check() const override { return &check_pages; }
 
     void sync() override
     {
@@ -359,6 +396,22 @@ private:
         check_command();
         end_command(true);
         commit();
+    }
+
+    void with_hash(void (row_hash::*step)())
+    {
+        running_as const library(guard_, author::library);
+        if (hash_)
+            (*hash_.*step)();
+    }
+
+    void read_own_notes()
+    {
+        running_as const library(guard_, author::library);
+        has_stamps_ = has_noted_stamps_ =
+            has_notes() && !own<int>("SELECT 1 FROM perdure_notes WHERE key = -2").empty();
+        if (hash_)
+            hash_->load(has_notes());
     }
 
     bool has_notes()
@@ -611,6 +664,8 @@ private:
 
     void release() noexcept
     {
+        guard_.hash = nullptr;
+        hash_.reset();
         users_.clear();
         own_.clear();
         scope_.close();
@@ -670,6 +725,8 @@ private:
     statement_cache users_;
     statement_cache own_; ///< Apart, because the guard checks a statement only when it is prepared.
     command_scope scope_{guard_};
+    std::optional<row_hash> hash_;
+    bool is_query_interrupted_ = false;
     std::optional<command_stamp> stamp_;
     std::atomic<bool> has_stamps_ = false;
     bool has_noted_stamps_ = false;

@@ -7,6 +7,7 @@
 #include <perdure/durable/detail/commands/command_stamp.hpp>
 #include <perdure/durable/detail/commands/random_stream.hpp>
 #include <perdure/durable/detail/sqlite/errors.hpp>
+#include <perdure/durable/detail/sqlite/row_hash.hpp>
 #include <perdure/durable/detail/sqlite/schema_text.hpp>
 #include <perdure/durable/detail/sqlite/set_clock.hpp>
 #include <perdure/durable/detail/sqlite/statements.hpp>
@@ -45,6 +46,7 @@ enum class rules : std::uint8_t {
 class guard {
 public:
     author running = author::query;
+    row_hash* hash = nullptr;           ///< It must hear of changes of the schema.
     bool creates_virtual_table = false; ///< Since forget().
     bool may_have_virtual_tables = false;
     bool may_have_sequences = false; ///< A table may use AUTOINCREMENT.
@@ -170,6 +172,8 @@ private:
         auto& g = *static_cast<guard*>(self);
         if (g.running == author::library)
             return SQLITE_OK;
+        if (g.hash)
+            g.hash->on_prepare(action, first, second, schema);
         if (action == SQLITE_CREATE_VTABLE)
             g.creates_virtual_table = g.may_have_virtual_tables = true;
         if (action == SQLITE_CREATE_TABLE && is_among(first, {"sqlite_sequence"}))
