@@ -1,7 +1,7 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-/* One process for databases/measure.py: benchmark_databases perdure|dqlite|bare|floor SELF DIRECTORY PORT...
+/* One process for databases/measure.py: benchmark_databases perdure|hashed|dqlite|bare|floor SELF DIRECTORY PORT...
  *
  * It reads orders from its input, and answers each with a line:
  *
@@ -9,6 +9,9 @@
  *   fill AT_ONCE SECONDS MOST  the same with new rows of 16 000 bytes
  *   lead                       forms the group, and leads it
  *   add ADDRESS                adds member 4
+ *   report SECONDS             starts a query that keeps a core busy, and answers at once
+ *   sql TEXT                   executes the rest of the line; answers 1 if that succeeds
+ *   differences                SQLite's version, and for each member the command since which it differs
  *   status                     processor seconds, SQLite's commits, small transactions, large rows
  */
 
@@ -74,6 +77,9 @@ struct process {
     std::string address(unsigned id) const { return "127.0.0.1:" + ports.at(id - 1); }
 };
 
+/// The account of a change whose document is SQL.
+constexpr std::uint64_t as_sql = ~std::uint64_t(0);
+
 struct change {
     std::uint64_t account = 0;
     std::string document;
@@ -81,12 +87,26 @@ struct change {
 };
 
 struct accounts : perdure::sqlite_state {
-    accounts() : sqlite_state({.schema = schema}) {}
+    static inline bool is_hashed = false;
+    accounts()
+        : sqlite_state({.schema = schema, .hash = is_hashed ? perdure::sqlite_row_hash() : nullptr})
+    {
+    }
 
     std::int64_t apply(change const& c)
     {
+        if (c.account == as_sql)
+            return sqlite3_exec(db(), c.document.c_str(), nullptr, nullptr, nullptr);
         return c.document.empty() ? execute(deposit, c.account)
                                   : execute("INSERT INTO documents VALUES (?)", c.document);
+    }
+
+    bool report(double seconds) const
+    {
+        for (auto const end = load::clock::now() + std::chrono::duration<double>(seconds);
+             load::clock::now() < end;)
+            value<double>("SELECT avg(cents) FROM accounts");
+        return true;
     }
 
     std::string counts() const
@@ -115,6 +135,30 @@ void give(bank& group, load& commands, std::size_t bytes)
         commands.answer();
 }
 
+/// Returns false for another order.
+bool obey_special(bank& group, std::string const& order)
+{
+    if (double seconds = 0; order == "report" && std::cin >> seconds) {
+        group.async_query(&accounts::report, seconds)(
+            [](perdure::error_code ec, bool) { require(!ec, "the report"); });
+        std::cout << 0 << std::endl;
+    } else if (change c{as_sql, {}}; order == "sql" && std::getline(std::cin, c.document)) {
+        group.async_execute(c, [](perdure::error_code ec, std::int64_t result) {
+            std::cout << (!ec && result == SQLITE_OK) << std::endl;
+        });
+    } else if (order == "differences") {
+        boost::asio::post(group.get_executor(), [&group] {
+            std::cout << sqlite3_libversion_number();
+            for (auto const& m : group.status().members)
+                std::cout << ' ' << m.differs;
+            std::cout << std::endl;
+        });
+    } else {
+        return false;
+    }
+    return true;
+}
+
 void serve_perdure(process const& p)
 {
     perdure::replicated_options options{
@@ -133,6 +177,8 @@ void serve_perdure(process const& p)
                               });
             continue;
         }
+        if (obey_special(group, order))
+            continue;
         if (order == "add")
             group
                 .async_add_member(4, *std::istream_iterator<std::string>(std::cin),
@@ -246,7 +292,8 @@ int main(int argc, char** argv)
     std::cin.tie(nullptr); // Another thread writes answers.
     std::string const kind = argv[1];
     process const p{static_cast<unsigned>(std::stoul(argv[2])), argv[3], {argv + 4, argv + argc}};
-    if (kind == "perdure")
+    accounts::is_hashed = kind == "hashed";
+    if (kind == "perdure" || kind == "hashed")
         serve_perdure(p);
     else if (kind == "dqlite")
         serve_dqlite(p);

@@ -21,16 +21,19 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from statistics import median
 
-ROWS = ["throughput", "processor", "memory", "restart", "adding"]
+ROWS = ["throughput", "processor", "hash", "report", "versions", "memory", "restart", "adding"]
 parser = argparse.ArgumentParser(description=__doc__)
 parser.add_argument("program", type=Path, help="benchmark_databases; the data goes into a temporary directory beside it")
 parser.add_argument("--rows", nargs="+", choices=ROWS, default=ROWS)
 parser.add_argument("--megabytes", nargs=2, type=int, default=[300, 3000], help="a small and a large database; the disk needs 6 times the large one")
 parser.add_argument("--seconds", type=float, default=2, help="of each turn")
 parser.add_argument("--turns", type=int, default=5)
+parser.add_argument("--other-sqlite", type=Path, help="a directory with a libsqlite3.so.0 that rounds differently, such as 3.53 beside 3.40; for the row 'versions'")
 options = parser.parse_args()
 if min(*options.megabytes, options.seconds, options.turns) <= 0:
     parser.error("--megabytes, --seconds and --turns must be above 0")
+if options.other_sqlite and not (options.other_sqlite / "libsqlite3.so.0").exists():
+    parser.error(f"--other-sqlite: {options.other_sqlite} has no libsqlite3.so.0")
 
 
 class Process:
@@ -41,8 +44,8 @@ class Process:
         self.command = [str(options.program.resolve()), kind, str(number), str(self.directory), *ports]
         self.start()
 
-    def start(self) -> None:
-        self.process = subprocess.Popen(self.command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+    def start(self, **environment: str) -> None:
+        self.process = subprocess.Popen(self.command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, env=os.environ | environment)
 
     def kill(self) -> None:
         self.process.kill()
@@ -127,6 +130,64 @@ def processor() -> None:
         compare("the same", ours, "the floor", least, 1)
 
 
+def hash_cost() -> None:
+    with running("hashed") as hashed, running("perdure") as plain:
+        count, _ = plain[0].run(64)
+        for n, name in enumerate(("the leader", "a follower")):
+            ours, theirs = zip(*[[microseconds(group, n, 64, count) for group in (hashed, plain)] for _ in range(options.turns)], strict=True)
+            compare(f"processor µs for a write with the hash: {name}", ours, "without it", theirs, 1)
+
+
+def report() -> None:
+    seconds = 5 * options.seconds
+    with running("hashed") as members:
+
+        def slow_write(has_report: bool) -> float:
+            members[2].ask("status")
+            if has_report:
+                members[2].ask(f"report {seconds}")
+            return 1000 * members[0].ask(f"run 8 {seconds} {10**12}")[3]
+
+        usual, ours = zip(*[(slow_write(False), slow_write(True)) for _ in range(options.turns)], strict=True)
+    compare(f"99th percentile of writes in ms, 8 in flight, during a query of {seconds:g} s on a follower", ours, "without it", usual, 1)
+
+
+def versions() -> None:
+    """Member 3 gets the other SQLite. Fails for a false alarm, and for a difference that is not reported."""
+    script = (Path(__file__).resolve().parents[2] / "tests/data/equal_rows.sql").read_text()
+    commands = [line for line in script.splitlines() if line and not line.startswith("--")]
+    with running("hashed") as members:
+
+        def restart(n: int) -> None:
+            members[n].kill()
+            members[n].start(**({"LD_LIBRARY_PATH": str(options.other_sqlite)} if n == 2 else {}))
+
+        def expect(differs: bool, when: str) -> None:
+            for member in members:
+                member.ask("status")
+            time.sleep(3)  # Members compare once a second.
+            views = [[at != 0 for at in member.ask("differences")[1:]] for member in members]
+            if views != [[False, False, differs]] * 2 + [[differs, differs, False]]:
+                raise SystemExit(f"{when}, the members report these differences: {views}")
+
+        restart(2)
+        for command in commands:
+            if members[0].ask(f"sql {command}") != [not command.endswith("-- fails")]:
+                raise SystemExit(f"unexpected result of {command}")
+        expect(False, "with equal data")
+        members[0].ask("sql INSERT INTO documents SELECT round(id / 100.0 * 1.19, 2) FROM accounts")
+        expect(True, "after round()")
+        for n in range(3):
+            restart(n)
+        expect(True, "after restarts")
+        names = " and ".join(f"{members[n].ask('differences')[0]:.0f}" for n in (0, 2))
+        members[2].kill()
+        shutil.rmtree(members[2].directory)
+        members[2].start()
+        expect(False, "with a new copy")
+    print(f"\nSQLite {names}: no alarm after {len(commands)} commands. round() differs, also after restarts, until member 3 gets a new copy.")
+
+
 def fill(members: list[Process], megabytes: float) -> None:
     members[0].ask(f"fill 64 36000 {1 + megabytes * 1e6 / 16000:.0f}")
     for member in members:
@@ -188,5 +249,13 @@ if "throughput" in options.rows:
     throughput()
 if "processor" in options.rows:
     processor()
+if "hash" in options.rows:
+    hash_cost()
+if "report" in options.rows:
+    report()
 if {"memory", "restart", "adding"} & set(options.rows):
     large()
+if "versions" in options.rows and options.other_sqlite:
+    versions()
+elif "versions" in options.rows:
+    print("\nThe row 'versions' did not run, because it needs --other-sqlite.")

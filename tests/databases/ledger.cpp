@@ -13,6 +13,7 @@
 
 #include <array>
 #include <cstdint>
+#include <cstdlib>
 #include <exception>
 #include <future>
 #include <iostream>
@@ -48,7 +49,8 @@ struct books {
 struct sqlite_books final : books, perdure::sqlite_state {
     sqlite_books()
         : sqlite_state({.schema = "CREATE TABLE counts (lane PRIMARY KEY, n NOT NULL); CREATE "
-                                  "TABLE entries (lane, padding)"})
+                                  "TABLE entries (lane, padding)",
+                        .hash = perdure::sqlite_row_hash()})
     {
     }
 
@@ -239,6 +241,8 @@ std::string run_ledger(ledger_settings const& settings,
     storage.on_event = [](perdure::durable_event const& e) {
         if (e.kind != perdure::durable_event_kind::command_threw)
             std::cerr << e << '\n';
+        if (e.kind == perdure::durable_event_kind::differs)
+            std::abort();
     };
     if (settings.addresses.empty())
         return run_on<perdure::durable<ledger, entry>>(storage, settings, acknowledge);

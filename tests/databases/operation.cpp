@@ -14,6 +14,9 @@
 #include <perdure/wal/aes_gcm.hpp>
 #include <perdure/world/loop_thread.hpp>
 
+#include <boost/asio/bind_cancellation_slot.hpp>
+#include <boost/asio/cancellation_signal.hpp>
+#include <boost/asio/post.hpp>
 #include <boost/asio/use_future.hpp>
 
 #include <atomic>
@@ -46,6 +49,9 @@ struct text {
 
     std::string apply(std::string const& more)
     {
+        if (more == "limited")
+            sqlite3_progress_handler(
+                sql.db(), 1, [](void*) { return 1; }, nullptr);
         if (is_in_sqlite)
             sql.execute("UPDATE t SET v = v || ?", more);
         else
@@ -59,7 +65,7 @@ struct text {
         return (is_in_sqlite ? sql.value<std::string>("SELECT v FROM t") : keys.get("v")).value();
     }
 
-    perdure::sqlite_state sql;
+    perdure::sqlite_state sql{perdure::sqlite_options{.hash = perdure::sqlite_row_hash()}};
     perdure::rocksdb_state keys;
 };
 using single = perdure::durable<text, std::string>;
@@ -240,6 +246,56 @@ TEST_CASE("A database is restored to a time, and a new key gives its backup a ne
     auto& restored = s.open<single>(o);
     CHECK(append(restored, "b") == "ab");
     CHECK(append(restored, "d") == "abcd");
+}
+
+TEST_CASE("A query without end stops when its caller gives up, and commands continue")
+{
+    std::atomic<bool> has_begun = false;
+    boost::asio::cancellation_signal give_up;
+    service s(GENERATE(true, false));
+    auto& state = s.open<single>(s.in("first"));
+    auto const endless = [&has_begun](text const& t) {
+        has_begun = true;
+        while (!text::is_in_sqlite)
+            t.read();
+        return t.sql.value<int>(
+            "WITH n AS (SELECT 1 UNION ALL SELECT 1 FROM n) SELECT count(*) FROM n");
+    };
+    auto answer =
+        state.async_query(endless, boost::asio::bind_cancellation_slot(give_up.slot(), use_future));
+    REQUIRE(soon([&] { return has_begun.load(); }));
+    boost::asio::post(s.loop.get_executor(),
+                      [&] { give_up.emit(boost::asio::cancellation_type::terminal); });
+    CHECK_THROWS(answer.get());
+    state.async_snapshot(use_future).get();
+    CHECK(append(state, "b") == "ab");
+}
+
+TEST_CASE("A progress handler decides no command, at whichever step it interrupts")
+{
+    std::atomic<int> steps_left = 0;
+    service s(true);
+    auto const limit = [&steps_left](text const& t) {
+        sqlite3_progress_handler(
+            t.sql.db(), 1,
+            [](void* left) { return --*static_cast<std::atomic<int>*>(left) < 0 ? 1 : 0; },
+            &steps_left);
+        return true;
+    };
+    std::string expected = "a";
+    for (int steps = 0; steps_left <= 0; ++steps) {
+        CAPTURE(steps);
+        auto& state = s.open<single>(s.in("first"));
+        steps_left = steps;
+        state.async_query(limit, use_future).get();
+        auto first = state.async_execute(std::string("b"), use_future);
+        REQUIRE(state.async_execute(std::string("c"), use_future).get() == expected + "bc");
+        REQUIRE(first.get() == expected + "b");
+        expected += "bc";
+        state.async_close(use_future).get();
+    }
+    CHECK(expected.size() > 100);
+    CHECK(append(s.open<single>(s.in("first")), "limited") == expected + "limited");
 }
 
 TEST_CASE("Large results of small commands cause a checkpoint, which lets their notes go")

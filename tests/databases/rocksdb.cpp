@@ -9,6 +9,7 @@
 #include <memory>
 #include <rocksdb/convenience.h>
 #include <rocksdb/merge_operator.h>
+#include <rocksdb/perf_context.h>
 #include <stdexcept>
 #include <string>
 #include <vector>
@@ -110,9 +111,15 @@ TEST_CASE("RocksDB: damage is no result, even if apply ignores it")
     s.open(true);
     s.commit_value("1");
     s.base.sync();
+    auto const check_copy = [&] {
+        for (auto const& file : s.base.freeze())
+            s.base.copy_check()(s / file.name, [] { return false; });
+    };
+    check_copy();
     for (auto const& file : std::filesystem::directory_iterator(s.path()))
         if (file.path().extension() == ".sst")
             std::fstream(file.path()) << "damage";
+    CHECK(thrown(check_copy) % "checksum mismatch");
     CHECK(thrown([&] { s.base.run_query([&] { thrown const ignored([&] { s.get("a"); }); }); }) %
           "Corruption");
     s.base.begin();
@@ -121,6 +128,26 @@ TEST_CASE("RocksDB: damage is no result, even if apply ignores it")
     s.base.close();
     std::filesystem::remove(s / "CURRENT");
     CHECK(thrown([&] { s.open(false); }) % make_error_code(perdure::errc::malformed).message());
+}
+
+TEST_CASE("RocksDB: a range passes no deleted key after its end or its limit")
+{
+    keys s;
+    s.create_and_begin();
+    s.command([&] {
+        s.batch().Put("a", "1");
+        for (int i = 0; i != 100; ++i)
+            s.batch().Delete('b' + std::to_string(i));
+    });
+    s.base.commit();
+    auto const skipped = [&](char const* to, std::size_t limit) {
+        rocksdb::get_perf_context()->Reset();
+        CHECK(s.range("a", to, limit).size() == 1);
+        return rocksdb::get_perf_context()->internal_delete_skipped_count;
+    };
+    CHECK(skipped("c", 9) == 100);
+    CHECK(skipped("b", 9) == 0);
+    CHECK(skipped("c", 1) == 0);
 }
 
 template <class Database>

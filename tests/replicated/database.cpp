@@ -470,6 +470,63 @@ TEST_CASE("database: one with other commands than the leader's log commits nothi
     CHECK(g.at(1).status().chosen == g.last - 1);
 }
 
+TEST_CASE(
+    "database: other data is found at its command, outlasts restarts, and ends with a new copy")
+{
+    using simulated = database_ahead::simulated;
+    bool is_faulty = true;
+    std::string events;
+    simulated_group<> g;
+    g.install(3, [&](perdure::simulation::world const& w, perdure::replicated_options o) {
+        o.storage.on_event = [&](perdure::durable_event const& e) { events += e.detail; };
+        auto const spoil = [differs = is_faulty && o.self == 3](database_model::journal& data) {
+            if (differs && data.rows.back() == 13)
+                data.rows.back() = 99; // The result stays the same.
+        };
+        auto const m =
+            std::make_shared<simulated>(w, o, [spoil](perdure::state_use) { return table{spoil}; });
+        m->async_open([](error_code ec, auto const&) { CHECK(!ec); });
+        return m;
+    });
+    auto const add = [&](std::uint64_t from, std::uint64_t to) {
+        auto& first = *g.process_of<simulated>(1);
+        for (auto row = from; row <= to; ++row)
+            REQUIRE(!g.error_of([&](auto done) { first.async_execute(insert{row}, done); }));
+        return first.status().applied;
+    };
+    auto const views = [&] {
+        g.machines.run_for(10s);
+        rows all;
+        for (perdure::member_id id = 1; id != 4; ++id)
+            for (auto const& m : g.process_of<simulated>(id)->status().members)
+                all.push_back(m.differs);
+        return all;
+    };
+    auto const third_since = [](std::uint64_t at) { return rows{0, 0, at, 0, 0, at, at, at, 0}; };
+    CHECK(views() == third_since(0));
+    auto const spoiled = add(1, 13), last = add(14, 40);
+    CHECK(views() == third_since(spoiled));
+    CHECK_THAT(events,
+               Catch::Contains("member 3 has other data after command " + std::to_string(spoiled) +
+                               ", and had the same after command " + std::to_string(spoiled - 1)));
+
+    is_faulty = false;
+    for (auto const* machine : {"a", "b", "c"}) {
+        g.machines.kill(machine);
+        g.machines.restart(machine);
+    }
+    CHECK(views() == third_since(last));
+
+    g.machines.kill("c");
+    g.machines.wipe("c");
+    g.machines.restart("c");
+    CHECK(views() == third_since(0));
+    auto const read = [&](auto done) {
+        g.process_of<simulated>(3)->async_query(&table::rows, done);
+    };
+    CHECK(g.wait_for<rows>(read).second.at(12) == 13);
+}
+
 TEST_CASE("database: one command or query that hangs is a problem until it ends")
 {
     database_fixture f;
@@ -607,6 +664,13 @@ TEST_CASE("database: an offer arrives in any parts, and an opening finishes its 
     };
     CHECK(receive(bytes.size() - 3) == errc::truncated);
     CHECK(!restart().has_incoming());
+    loading->check = [](std::string const& path, auto const&) {
+        if (fs::file_size(path) == 2)
+            throw_if(errc::malformed, path);
+    };
+    CHECK(receive(bytes.size()) == errc::malformed);
+    CHECK(!restart().has_incoming());
+    loading->check = nullptr;
     REQUIRE(!receive(bytes.size()));
     CHECK(checkpoint == "0708");
     CHECK(!restart().find_received({1, 3}));

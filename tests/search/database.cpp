@@ -44,7 +44,8 @@ public:
         storage.on_event = [](perdure::durable_event const& e) {
             if (e.kind != perdure::durable_event_kind::command_threw)
                 note("  event: ", e.detail, e.cause ? ": " + e.cause.message() : "");
-            require(e.kind != perdure::durable_event_kind::differs, "members have other results");
+            require(e.kind != perdure::durable_event_kind::differs,
+                    "members have other results or data; ", e.detail);
             require(e.detail.find("other commands") == std::string::npos,
                     "a database left its log");
         };

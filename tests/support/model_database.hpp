@@ -129,6 +129,13 @@ public:
         };
         return {frozen_file{"empty", 0, nullptr}, frozen_file{"rows", stored_.size(), read}};
     }
+    std::uint64_t data_hash() const noexcept override
+    {
+        std::uint64_t hash = 0;
+        for (auto const row : rows)
+            hash = hash * 1'000'003 + row;
+        return 2 * hash + 1;
+    }
 
 private:
     void check()

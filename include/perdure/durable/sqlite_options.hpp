@@ -11,6 +11,10 @@ struct sqlite3;
 
 namespace perdure {
 
+namespace detail::sqlite {
+struct preupdate_calls;
+}
+
 /// Options of a sqlite_state. Those that affect results must be the same on all members.
 struct sqlite_options {
     /// SQL statements that fill a new database. **Never change them once a state exists**, because
@@ -29,6 +33,9 @@ struct sqlite_options {
     /// `BEGIN` and temporary tables. It begins once all members or standbys read it. perdure 0.5
     /// does not, so set 1 as long as you may go back.
     int format = 2;
+    /// Set it to sqlite_row_hash(), so that members compare their rows, and not only their results.
+    /// Each member may turn it on or off at any restart. The first opening with it reads all tables.
+    detail::sqlite::preupdate_calls const* hash = nullptr;
 };
 
 } // namespace perdure

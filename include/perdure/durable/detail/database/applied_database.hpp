@@ -179,7 +179,7 @@ public:
         command.archives = &archives_;
         if (out.is_new) {
             if (commands_++ == 0)
-                database_.begin();
+                command_.despite_interruptions([this](bool) { database_.begin(); });
             bytes_ += c.record.size();
             command_.run(command, stamp_of(c.record));
         } else {
@@ -228,19 +228,28 @@ public:
             release_copy();
         if (commands_ == 0)
             return;
-        if (!command_.results().empty()) {
-            database_.put_note(chain_.last, as_text(command_.results()));
+        if (!command_.results().empty())
             note_keys_.push_back(chain_.last);
-        }
         // More notes go than come, and no transaction pays for all.
-        for (int i = 0; i != 4 && !note_keys_.empty() && note_keys_.front() <= saved_; ++i) {
-            header_.erased = note_keys_.front();
-            database_.erase_note(header_.erased);
-            note_keys_.pop_front();
-        }
+        auto kept = note_keys_.begin();
+        for (int i = 0; i != 4 && kept != note_keys_.end() && *kept <= saved_; ++i)
+            header_.erased = *kept++;
         header_.applied = chain_;
-        database_.put_note(database_header::key, as_text(header_.encode()));
-        database_.commit();
+        auto const header = header_.encode();
+        command_.despite_interruptions([&](bool is_repeated) {
+            // SQLite may report an interruption after it has committed.
+            if (is_repeated && database_.notes()[database_header::key] == as_text(header))
+                return;
+            if (is_repeated)
+                command_.repeat_transaction(state_.value());
+            if (!command_.results().empty())
+                database_.put_note(chain_.last, as_text(command_.results()));
+            for (auto key = note_keys_.begin(); key != kept; ++key)
+                database_.erase_note(*key);
+            database_.put_note(database_header::key, as_text(header));
+            database_.commit();
+        });
+        note_keys_.erase(note_keys_.begin(), kept);
         command_.on_committed();
         commands_ = bytes_ = 0;
     }

@@ -24,6 +24,7 @@
 
 #include <algorithm>
 #include <atomic>
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <exception>
@@ -68,6 +69,7 @@ public:
             throw_bad_value("snapshot_options::trial_load", "set",
                             "the snapshots of a database hold no object to load");
         options.trials.every = 0;
+        loading_->check = database_.copy_check();
         types.new_state = [loading = loading_](state_use) -> any_state* {
             return new database_image(loading);
         };
@@ -235,12 +237,22 @@ public:
         return out.thrown;
     }
 
-    void query(shared_function<void(any_state const&)> read, done_function done) override
+    void query(shared_function<void(any_state const&)> read, done_function done,
+               shared_function<bool()> is_wanted) override
     {
-        auto const thrown = std::make_shared<error_code>();
-        add({.work = [this, read = std::move(read), thrown] { *thrown = database_.query(read); },
-             .done = [thrown, done = std::move(done)](error_code ec) { done(ec ? ec : *thrown); },
-             .is_query = true});
+        auto const q = std::make_shared<running_query>();
+        q->is_wanted = std::move(is_wanted);
+        add({.work = [this, read = std::move(read),
+                      q] { q->thrown = database_.query(read, q->stop); },
+             .done =
+                 [q, done = std::move(done)](error_code ec) {
+                     // An interrupted query may have ignored its error, and returned half a result.
+                     if (!ec)
+                         ec = q->stop.is_off() ? error_code(asio::error::operation_aborted)
+                                               : q->thrown;
+                     done(ec);
+                 },
+             .query = q.get()});
     }
 
     // -- snapshots
@@ -364,6 +376,10 @@ public:
     {
         loading_->has_ended = is_abandoned_ = true;
         stall_alarm_.reset(); // A job may keep this object beyond the life of the loop.
+        callers_alarm_.reset();
+        for (auto const& t : running_)
+            if (t.query)
+                t.query->stop.turn_off();
         {
             std::lock_guard const lock(mutex_);
             database_.close();
@@ -379,12 +395,20 @@ private:
     /// A longer job would delay the results of its first commands.
     static constexpr std::size_t commands_a_job = 1024;
 
+    static constexpr std::chrono::milliseconds callers_checked_every{100};
+
+    struct running_query {
+        shared_function<bool()> is_wanted{};
+        query_switch stop{};
+        error_code thrown{};
+    };
+
     struct task {
         shared_function<void()> work{}; ///< Runs off the loop. Empty: the database closes.
         done_function done{};
         std::size_t commands = 0;
-        position needs = 0; ///< It waits for command_log::stored.
-        bool is_query = false;
+        position needs = 0;             ///< It waits for command_log::stored.
+        running_query* query = nullptr; ///< `done` owns it.
     };
 
     struct batch {
@@ -538,7 +562,7 @@ private:
         for (std::size_t n = 0; !waiting_.empty() && n < commands_a_job; waiting_.pop_front()) {
             auto& next = waiting_.front();
             bool const fits = running_.empty() || (n != 0 && next.commands != 0) ||
-                              (next.is_query && running_.back().is_query);
+                              (next.query && running_.back().query);
             if (!fits || next.needs > stored)
                 break;
             n += next.commands;
@@ -548,8 +572,22 @@ private:
             return;
         is_busy_ = true;
         begin_stall_watch();
+        if (running_.front().query)
+            watch_callers();
         world_.file_job([this](any_files&, error_code& ec) { ec = run_job(); },
                         [self = shared_from_this()](error_code ec) { self->end_job(ec); });
+    }
+
+    /// Ends the job's queries whose callers have given up, because commands wait behind them.
+    void watch_callers()
+    {
+        for (auto const& t : running_)
+            if (t.query->is_wanted && !t.query->is_wanted())
+                t.query->stop.turn_off();
+        if (!callers_alarm_)
+            callers_alarm_.emplace(world_);
+        callers_alarm_->set(after(world_.now(), callers_checked_every),
+                            [this] { watch_callers(); });
     }
 
     void begin_stall_watch()
@@ -585,6 +623,11 @@ private:
         if (!alive || is_abandoned_)
             return;
         end_stall_watch();
+        if (running_.front().query)
+            callers_alarm_->cancel();
+        if (!ec)
+            for (auto const& h : database_.take_hashes())
+                parts().log->hashed(h.at, h.hash, h.is_first);
         if (auto const fault = std::exchange(fault_, nullptr); fault && report_)
             ec = refuse(fault);
         else if (fault)
@@ -705,7 +748,7 @@ private:
     command_chain decided_; ///< It grows only while it is behind `found_`.
     std::uint64_t installations_ = 0;
     time_point stalls_at_ = (time_point::max)(); ///< If the present job has not ended by then.
-    std::optional<alarm<any_world>> stall_alarm_;
+    std::optional<alarm<any_world>> stall_alarm_, callers_alarm_;
 };
 
 } // namespace perdure::detail
