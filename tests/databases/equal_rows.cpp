@@ -74,7 +74,7 @@ TEST_CASE("SQLite: the running hash is that of all rows, whatever the batches an
         REQUIRE(one_batch.base.data_hash() == failing.base.data_hash());
     }
     // All releases, and all versions of SQLite, must agree on this number.
-    CHECK(one_batch.reopen("") == 123456789U);
+    CHECK(one_batch.reopen("") == 0xa236062291b09a1dU);
 }
 
 TEST_CASE("SQLite: other rows give another hash, and other rowids do not")
