@@ -559,6 +559,196 @@ TEST_CASE("SQLite: values keep their types, and mistakes are named")
         CHECK(thrown([&] { s.execute(sql); }) % "one statement");
 }
 
+/// Its commands have stamps. Those of `tables` follow the rules of perdure 0.5.
+struct shop : test::driven<perdure::sqlite_state> {
+    explicit shop(char const* on_open = "")
+        : driven(perdure::sqlite_options{
+              .schema = "BEGIN; CREATE TABLE t (id INTEGER PRIMARY KEY, v);"
+                        "CREATE TABLE child (id REFERENCES t ON DELETE CASCADE); COMMIT",
+              .foreign_keys = true,
+              .on_open = [on_open](sqlite3* db) {
+                  sqlite3_exec(db, on_open, nullptr, nullptr, nullptr);
+              }})
+    {
+        create_and_begin();
+        run("fail, so that commands get savepoints");
+    }
+
+    std::string run(std::string const& sql)
+    {
+        stamps.set_stamp(stamp);
+        auto result = command([&] { execute_script(sql); });
+        if (!has_kept_batch)
+            base.begin();
+        return result;
+    }
+    std::string all(std::string const& column, std::string const& table = "t") const
+    {
+        return value<std::string>("SELECT group_concat(" + column + ") FROM " + table).value_or("");
+    }
+
+    perdure::detail::stamped_database& stamps =
+        dynamic_cast<perdure::detail::stamped_database&>(base);
+    std::optional<perdure::detail::command_stamp> stamp{{.time = 1'000'000'000'250}};
+};
+
+TEST_CASE("SQLite: the clock and random values come from the stamp")
+{
+    shop s;
+    // The random bytes are those of RFC 8439, A.1, for a key of zeros.
+    for (auto const& row : std::vector<std::pair<std::string, std::string>>{
+             {"CURRENT_TIMESTAMP", "2001-09-09 01:46:40"},
+             {"date() || CURRENT_TIME", "2001-09-0901:46:40"},
+             {"strftime('%s %f', 'NOW', '+1 second')", "1000000001 41.250"},
+             {"hex(randomblob(3)) || hex(randomblob(-1))", "76B8E0AD"},
+             {"hex(substr(randomblob(68), 61))", "B2EE65869F07E7BE"},
+             {"printf('%x', random())", "903df1a0ade0b876"}}) {
+        CHECK(s.run("CREATE TABLE d (v DEFAULT (" + row.first +
+                    ")); INSERT INTO d DEFAULT VALUES") == "ok");
+        CHECK(s.all("v", "d") == row.second);
+        CHECK(s.run("CREATE TRIGGER g AFTER DELETE ON d BEGIN REPLACE INTO t VALUES (1, " +
+                    row.first + "); END; DELETE FROM d; DROP TABLE d") == "ok");
+        CHECK(s.all("v") == row.second);
+    }
+    s.stamp->seed[1] = std::byte{0xff};
+    s.run("UPDATE t SET v = hex(substr(randomblob(132), 129))");
+    CHECK(s.all("v") == "72D54DFB");
+    CHECK(s.all("date() > '2020'") == "1");
+}
+
+TEST_CASE("SQLite: transactions and savepoints work inside a command")
+{
+    shop s;
+    CHECK(s.run("\xef\xbb\xbf-- a file\r\nbegin immediate; INSERT INTO t VALUES (1, 0); END;"
+                "BEGIN; INSERT INTO t VALUES (2, 0); ; /* to */ ROLLBACK TRANSACTION;"
+                "SAVEPOINT command; INSERT INTO t VALUES (3, 0); SAVEPOINT [a\"b];"
+                "DROP TABLE t; SAVEPOINT command; ROLLBACK TO SAVEPOINT \"A\"\"b\";"
+                "EXPLAIN ROLLBACK; RELEASE command; VACUUM; PRAGMA journal_mode = OFF") == "ok");
+    CHECK(s.all("id") == "1,3");
+
+    // A kept statement acts each time that it runs, and not when it is prepared.
+    perdure::detail::sqlite::statement kept;
+    auto const undone = [&] {
+        if (!kept)
+            kept = perdure::detail::sqlite::prepare(s.db(), "ROLLBACK");
+        s.execute("BEGIN");
+        s.execute("DELETE FROM t");
+        sqlite3_step(kept.get());
+    };
+    CHECK(s.command(undone) == "ok");
+    CHECK(s.command(undone) == "ok");
+    CHECK(s.stamps.has_stamps());
+    s.stamps.set_stamp(std::nullopt);
+    CHECK_THAT(s.command(undone), Contains("BEGIN is refused"));
+    s.stamps.set_stamp(s.stamp);
+    CHECK(s.command(undone) == "ok");
+    for (auto const* sql : {"SELECT * FROM t", "DELETE FROM t RETURNING id"})
+        CHECK_THAT(s.command([&] {
+            auto const unfinished = perdure::detail::sqlite::prepare(s.db(), sql);
+            sqlite3_step(unfinished.get());
+            undone();
+        }),
+                   Contains("in progress"));
+    CHECK(s.all("id") == "1,3");
+}
+
+TEST_CASE("SQLite: a table is rebuilt with its children, and the command leaves only its rows")
+{
+    shop s("CREATE TEMP VIEW own AS SELECT 1");
+    s.run("INSERT INTO t VALUES (1, 0); INSERT INTO child VALUES (1)");
+    CHECK(!s.stamps.must_commit());
+    for (int i = 0; i != 2; ++i) {
+        CHECK(
+            s.run(
+                "PRAGMA main.foreign_keys('off'); BEGIN; CREATE TEMP TABLE old AS SELECT * FROM t;"
+                "CREATE INDEX i ON old (v); DROP TABLE t; CREATE TABLE t (id INTEGER PRIMARY KEY "
+                "AUTOINCREMENT, v);"
+                "INSERT INTO t SELECT * FROM old; UPDATE sqlite_sequence SET seq = 6; COMMIT;"
+                "CREATE TEMP TRIGGER g AFTER INSERT ON t BEGIN DELETE FROM child; END") == "ok");
+        CHECK(s.stamps.must_commit());
+        CHECK(s.all("name", "sqlite_temp_schema") == "own");
+    }
+    CHECK(s.run("PRAGMA defer_foreign_keys = 1; INSERT INTO child VALUES (7); INSERT INTO t (v) "
+                "VALUES (0)") == "ok");
+    CHECK(s.all("id", "child") == "1,7");
+    CHECK(s.run("DELETE FROM t WHERE id = 1") == "ok");
+    CHECK(s.all("id", "child") == "7");
+    s.base.commit();
+    s.base.close();
+    s.open(false);
+    CHECK(s.stamps.has_stamps());
+}
+
+TEST_CASE("SQLite: a mistake undoes the whole migration, with its commits and pragmas")
+{
+    shop s("CREATE TEMP TABLE own (v)");
+    for (auto const& row : std::vector<std::pair<std::string, std::string>>{
+             {"BEGIN", "add COMMIT"},
+             {"BEGIN; BEGIN", "within a transaction"},
+             {"ROLLBACK", "needs a BEGIN"},
+             {"RELEASE command", "no such savepoint"},
+             {"PRAGMA foreign_keys = OFF; INSERT INTO child VALUES (9)", "the table child"},
+             {"PRAGMA defer_foreign_keys = ON; INSERT INTO child VALUES (9)", "the table child"},
+             {"PRAGMA foreign_keys = OFF; CREATE TEMP TABLE t (v); mistake", "syntax"},
+             {"PRAGMA foreign_keys = maybe", "ON or OFF"},
+             {"PRAGMA writable_schema = ON", "is refused"},
+             {"INSERT INTO own VALUES (1)", "a restart would lose it"},
+             {"CREATE TEMP TABLE c (id INTEGER PRIMARY KEY AUTOINCREMENT)", "outlast"},
+             {"SELECT date('now', 'localtime')", "is refused"},
+             {"SELECT sqlite_version()", "is refused"},
+             {"SELECT randomblob(1 << 40)", "too big"},
+             {"SELECT random(1)", "wrong number"},
+             {std::string(1, '\0'), "zero byte"},
+             {"CREATE INDEX days ON t (date(v)); UPDATE t SET v = 'now'", "the index days"},
+             {"CREATE TABLE g (v, d AS (time(v)) STORED); INSERT INTO g VALUES ('now')",
+              "the table g"},
+             {"BEGIN; CREATE VIRTUAL TABLE w USING fts5 (v); ROLLBACK", "is refused"}}) {
+        CAPTURE(row.first);
+        CHECK_THAT(s.run("BEGIN; INSERT INTO t VALUES (1, 0); COMMIT;" + row.first),
+                   Contains(row.second));
+        CHECK(s.all("id").empty());
+        CHECK_THAT(s.run("INSERT INTO child VALUES (9); DELETE FROM child"),
+                   Contains("FOREIGN KEY"));
+    }
+}
+
+TEST_CASE("SQLite: only the new commands of a group cannot write to an attached file")
+{
+    shop s("ATTACH ':memory:' AS other; CREATE TABLE other.old (v); CREATE TABLE other.a_node AS "
+           "SELECT 1");
+    auto const insert = [&] { s.execute("INSERT INTO old VALUES (1)"); };
+    CHECK(s.command(insert) == "ok");
+    s.stamp->is_in_group = true;
+    for (auto const* sql :
+         {"DELETE FROM old", "UPDATE old SET v = 2", "DROP TABLE old", "DELETE FROM a_node",
+          "ALTER TABLE old ADD w", "CREATE TABLE other.more (v)", "PRAGMA other.user_version = 1"})
+        CHECK_THAT(s.run(sql), Contains("attached file other"));
+    CHECK_THAT(s.command(insert), Contains("attached file other"));
+    CHECK(s.run("INSERT INTO t (v) SELECT v FROM old") == "ok");
+    s.stamps.set_stamp(std::nullopt);
+    CHECK(s.command(insert) == "ok");
+    CHECK(s.all("v", "old") == "1,1");
+}
+
+TEST_CASE("SQLite: adoption refuses damage, and names the calls that commands cannot make")
+{
+    tables s;
+    auto const change = [&](char const* sql) {
+        auto const old = perdure::detail::sqlite::open_connection(
+            s / "state.sqlite", SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE);
+        REQUIRE(sqlite3_exec(old.get(), sql, nullptr, nullptr, nullptr) == SQLITE_OK);
+    };
+    change("CREATE TABLE t (zone DEFAULT 'utc', at DEFAULT (datetime('now', 'localtime')));"
+           "CREATE INDEX i ON t (zone); INSERT INTO t DEFAULT VALUES; PRAGMA writable_schema = ON;"
+           "UPDATE sqlite_schema SET sql = 'CREATE INDEX i ON t (at)' WHERE name = 'i'");
+    CHECK(thrown([&] { s.open(false); }) % "missing from index i");
+    s.base.close();
+    change("REINDEX");
+    s.open(false);
+    CHECK(dynamic_cast<perdure::detail::stamped_database&>(s.base).warnings() ==
+          std::vector<std::string>{"the table t uses 'localtime', which is refused in commands"});
+}
+
 TEST_CASE("SQLite: a program's own error log must pass errors on")
 {
     auto const open_with = [](void (*log)(void*, int, char const*)) {

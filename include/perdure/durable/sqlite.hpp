@@ -34,11 +34,20 @@ inline error_code sqlite_error(int result) noexcept
  *  execute(), value() and rows() take one statement, and keep up to 256 prepared. Arguments and
  *  columns are numbers, texts, vectors of `std::byte`, and optional ones for NULL.
  *
+ *  A failed command makes SQLite repeat the earlier ones of its batch. The next 4096 commands avoid
+ *  that with a savepoint each, which is slower. With virtual tables, all commands have one. Beyond
+ *  64 KiB, a savepoint uses a temporary file, unless `on_open` sets `PRAGMA temp_store = MEMORY`.
+ *
+ *  Change an FTS5 option, such as `rank`, only as the last step of a command, because SQLite does
+ *  not undo it in memory. With `sqlite3_hard_heap_limit64`, throw `std::bad_alloc` if your own call
+ *  to bind or read a value runs out of memory. A query may see commands that you started after it.
+ *
  *  @par Errors         These functions throw `boost::system::system_error` with a sqlite_error():
  *                      that of SQLite, `SQLITE_AUTH` for SQL that perdure refuses, `SQLITE_RANGE`
  *                      for a wrong number of arguments or columns, and `SQLITE_MISMATCH` for a
  *                      column that does not fit its type. Damage is errc::malformed, except for
- *                      `SQLITE_CORRUPT_VTAB`.
+ *                      `SQLITE_CORRUPT_VTAB`. The member then checks all virtual tables, and stops
+ *                      if one is damaged, or is neither a full-text index nor an R*Tree.
  *  @par Thread safety  Use the database only in `apply` and in queries, which run one at a time.
  */
 class sqlite_state {

@@ -28,14 +28,13 @@ struct command_stamp {
     std::uint64_t time = 0; ///< In milliseconds since 1970.
     random_seed seed{};
     bool is_in_group = false;
-    bool is_hashed = false;
 
     void prepend_to(std::vector<std::byte>& record) const
     {
         record.insert(record.begin(), size, std::byte());
         span_writer out(record);
         out.u16(kind);
-        out.u16(static_cast<std::uint16_t>((is_in_group ? 1 : 0) | (is_hashed ? 2 : 0)));
+        out.u16(is_in_group ? 1 : 0);
         out.u64(time);
         out.bytes(seed);
     }
@@ -48,25 +47,24 @@ inline std::optional<command_stamp> stamp_of(std::span<std::byte const> record)
     if (record.size() < command_stamp::size || in.u16() != command_stamp::kind)
         return std::nullopt;
     auto const flags = in.u16();
-    command_stamp stamp{
-        .time = in.u64(), .is_in_group = (flags & 1) != 0, .is_hashed = (flags & 2) != 0};
+    command_stamp stamp{.time = in.u64(), .is_in_group = flags == 1};
     std::ranges::copy(in.bytes(stamp.seed.size()), stamp.seed.begin());
-    return flags <= 3 ? std::optional(stamp) : std::nullopt;
+    return flags <= 1 ? std::optional(stamp) : std::nullopt;
 }
 
 /// A second base of an embedded_database whose commands take stamps.
 class stamped_database {
 public:
-    /// The flags that the options ask for. Empty: new records get no stamps. Any thread may call it.
-    virtual std::optional<command_stamp> new_stamp() const = 0;
+    /// Whether the options allow stamps. Any thread may call it.
+    virtual bool wants_stamps() const noexcept = 0;
     /// Comes before each begin_command().
     virtual void set_stamp(std::optional<command_stamp> const&) = 0;
     /// Whether the last command had a stamp, even before a restart. Any thread may call it.
-    virtual bool has_stamps() const noexcept { return false; }
+    virtual bool has_stamps() const noexcept = 0;
     /// Whether the last command has left something that only the end of the transaction clears.
-    virtual bool must_commit() const noexcept { return false; }
+    virtual bool must_commit() const noexcept = 0;
     /// See durable_report::warnings. It follows open().
-    virtual std::vector<std::string> warnings() const { return {}; }
+    virtual std::vector<std::string> warnings() const = 0;
 
 protected:
     ~stamped_database() = default;

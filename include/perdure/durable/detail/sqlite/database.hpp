@@ -102,10 +102,7 @@ public:
         }
     }
 
-    std::optional<command_stamp> new_stamp() const override
-    {
-        return options_.format == 1 ? std::nullopt : std::optional(command_stamp());
-    }
+    bool wants_stamps() const noexcept override { return options_.format != 1; }
     void set_stamp(std::optional<command_stamp> const& stamp) override
     {
         stamp_ = stamp;
