@@ -118,6 +118,8 @@ struct state_parts {
             encode_command(buffer, codec.types, command, header, readers, ec);
         if (compared && !ec && !types_for(codec.types, command).fingerprint)
             translate_encode([&] { add_fingerprint(command, readers); }, ec);
+        if (!ec && codec.types.database)
+            translate_encode([&] { storage->stamp(buffer); }, ec);
         request.bytes = buffer.size();
         command.is_proposed = true;
         if (!ec)

@@ -17,6 +17,7 @@
 #include <memory>
 #include <optional>
 #include <span>
+#include <vector>
 
 namespace perdure::detail {
 
@@ -74,6 +75,8 @@ public:
     virtual bool is_overloaded() const { return false; }
     /// Empty unless the present work has taken too long.
     virtual std::optional<health_problem> stall() const { return std::nullopt; }
+    /// May add a command_stamp to a new record.
+    virtual void stamp(std::vector<std::byte>& /*record*/) {}
     /// The log has accepted this record.
     virtual void proposed(std::span<std::byte const> /*record*/) {}
     /// Gives the batch to the core. An empty one means that command_log::stored may have grown.
