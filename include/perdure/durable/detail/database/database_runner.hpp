@@ -9,6 +9,7 @@
 
 #include <perdure/detail/bad_value.hpp>
 #include <perdure/detail/fifo.hpp>
+#include <perdure/durable/detail/commands/random_stream.hpp>
 #include <perdure/durable/detail/database/applied_database.hpp>
 #include <perdure/durable/detail/database/arriving_offer.hpp>
 #include <perdure/durable/detail/database/database_driver.hpp>
@@ -71,6 +72,8 @@ public:
         types.new_state = [loading = loading_](state_use) -> any_state* {
             return new database_image(loading);
         };
+        if (database_.stamped() && database_.stamped()->wants_stamps())
+            offer_stamps(types);
     }
 
     // -- opening
@@ -99,7 +102,13 @@ public:
                                          .is_unused =
                                              !has_manifest && report_->log.recovered.empty(),
                                          .random = world_.entropy()};
-        add({.work = [this, f] { recovery_.inspect(f); }, .done = done});
+        add({.work = [this, f] { recovery_.inspect(f); },
+             .done =
+                 [this, done](error_code ec) {
+                     if (!ec && database_.stamped())
+                         report_->warnings = database_.stamped()->warnings();
+                     done(ec);
+                 }});
     }
 
     void resume(durable_image* loaded, position next, done_function done) override
@@ -186,6 +195,16 @@ public:
         return c.sequence != 1 && refused_.contains(c.client);
     }
     bool is_overloaded() const override { return backlog_ > backlog_max; }
+
+    void stamp(std::vector<std::byte>& record) override
+    {
+        if (!seeds_ || !do_copies_read_stamps())
+            return;
+        command_stamp made{.time = parts().stamped({}, false).time,
+                           .is_in_group = !parts().has_own_disk};
+        seeds_->fill(made.seed);
+        made.prepend_to(record);
+    }
 
     void proposed(std::span<std::byte const> record) override
     {
@@ -413,6 +432,27 @@ private:
     }
 
     // -- on the loop
+
+    void offer_stamps(durable_types& types)
+    {
+        random_seed first{};
+        store_little(first.data(), world_.entropy());
+        store_little(first.data() + 8, world_.entropy());
+        seeds_.emplace(first);
+        types.forms = [others = types.forms] {
+            auto forms = others();
+            forms.stamps = true;
+            return forms;
+        };
+    }
+
+    bool do_copies_read_stamps() const
+    {
+        // Standbys must read the earlier stamps anyway, and a silent one must not make SQL fail.
+        if (parts().has_own_disk && database_.stamped()->has_stamps())
+            return true;
+        return parts().log->allows_stamps().value_or(parts().manifest.epochs.empty());
+    }
 
     error_code refuse(std::exception_ptr const& why)
     {
@@ -693,6 +733,7 @@ private:
     bool is_offering_ = false;               ///< During save_for_member().
     std::shared_ptr<served_snapshot> offer_; ///< While its checkpoint is reported.
     fifo<task> waiting_;
+    std::optional<random_stream> seeds_;    ///< Empty unless the database wants stamps.
     fifo<std::vector<std::byte>> proposed_; ///< A disk_log decides them without their bytes.
     fifo<std::shared_ptr<batch>> batches_;  ///< The core has borrowed them.
     std::size_t backlog_ = 0;               ///< Their memory.
