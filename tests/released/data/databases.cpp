@@ -20,9 +20,19 @@ namespace asio = boost::asio;
 
 namespace {
 
+/// 0.5.0 must read what today's headers write.
+template <class Options = perdure::sqlite_options>
+Options sales_options()
+{
+    Options options{.schema = "CREATE TABLE sales (cents)", .foreign_keys = true};
+    if constexpr (requires { options.format; })
+        options.format = 1;
+    return options;
+}
+
 struct in_sqlite : perdure::sqlite_state {
     static constexpr bool exactly_once = true;
-    in_sqlite() : sqlite_state({.schema = "CREATE TABLE sales (cents)", .foreign_keys = true}) {}
+    in_sqlite() : sqlite_state(sales_options()) {}
 
     long apply(long cents)
     {
