@@ -38,6 +38,7 @@ using boost::asio::use_future;
 struct text {
     static constexpr bool exactly_once = true;
     static inline bool is_in_sqlite = true;
+    static inline int format = 2;
 
     perdure::embedded_database& database()
     {
@@ -46,7 +47,9 @@ struct text {
 
     std::string apply(std::string const& more)
     {
-        if (is_in_sqlite)
+        if (is_in_sqlite && more.starts_with("token"))
+            sql.execute("UPDATE t SET v = v || hex(randomblob(8)) || strftime('%Y%f')");
+        else if (is_in_sqlite)
             sql.execute("UPDATE t SET v = v || ?", more);
         else
             keys.batch().Put("v", read() + more);
@@ -59,7 +62,8 @@ struct text {
         return (is_in_sqlite ? sql.value<std::string>("SELECT v FROM t") : keys.get("v")).value();
     }
 
-    perdure::sqlite_state sql;
+    perdure::sqlite_state sql{
+        perdure::sqlite_options{.schema = "CREATE TABLE t AS SELECT 'a' AS v", .format = format}};
     perdure::rocksdb_state keys;
 };
 using single = perdure::durable<text, std::string>;
@@ -72,7 +76,9 @@ void create_database(std::string const& directory)
     if (text::is_in_sqlite) {
         sqlite3* db = nullptr;
         sqlite3_open((directory + "/state.sqlite").c_str(), &db);
-        sqlite3_exec(db, "CREATE TABLE t AS SELECT 'a' AS v", nullptr, nullptr, nullptr);
+        sqlite3_exec(db,
+                     "CREATE TABLE t AS SELECT 'a' AS v; CREATE VIEW w AS SELECT sqlite_version()",
+                     nullptr, nullptr, nullptr);
         sqlite3_close(db);
         return;
     }
@@ -93,6 +99,7 @@ struct service {
     explicit service(bool is_in_sqlite)
     {
         text::is_in_sqlite = is_in_sqlite;
+        text::format = 2;
         create_database(work / "first/database");
     }
     service(service const&) = delete;
@@ -164,6 +171,8 @@ TEST_CASE("An existing database becomes a durable state, and then a group that g
     first.async_add_member(2, second.address(), perdure::member_role::voter, use_future).get();
     CHECK(append(second, "c") == "abc");
     CHECK((second.async_query(&text::read, use_future).get() == "abcd" + large));
+    auto const drawn = second.async_execute(std::string("token"), use_future).get();
+    CHECK((first.async_query(&text::read, use_future).get() == drawn));
     if (text::is_in_sqlite) { // The main file changes again once the offer has ended.
         auto const size = [&] { return fs::file_size(s.work / "1/database/state.sqlite"); };
         auto const frozen = size();
@@ -194,6 +203,58 @@ TEST_CASE("A standby gets a copy of an existing database, follows it, and takes 
     second.async_promote(use_future).get();
     CHECK(append(*second, "b") == "ab");
     CHECK(append(*second, "d") == "abcd");
+    CHECK_NOTHROW(append(*second, "token"));
+}
+
+TEST_CASE("After an upgrade, a replay refuses the same SQL and draws the same values")
+{
+    service s(true);
+    text::format = 1;
+    auto& old = s.open<single>(s.in("new"));
+    CHECK_THROWS(append(old, "token 1"));
+    old.async_close(use_future).get();
+
+    text::format = 2;
+    auto o = s.in("new");
+    o.wall_clock = [] { return std::int64_t{1'000'000'000'000'000'000}; };
+    auto& upgraded = s.open<single>(o);
+    std::vector<std::future<std::string>> batch; // The failure repeats the earlier ones.
+    for (std::string const more : {"token", "token", "bad", "b"})
+        batch.push_back(upgraded.async_execute(more, use_future));
+    auto const drawn = batch[3].get();
+    CHECK(drawn == batch[1].get() + 'b');
+    CHECK(drawn.substr(17, 10) == "200140.000");
+    CHECK(drawn.substr(1, 16) != drawn.substr(27, 16));
+    upgraded.async_close(use_future).get();
+
+    fs::remove_all(s.work / "new/database");
+    CHECK(append(s.open<single>(s.in("new")), "c") == drawn + 'c');
+}
+
+TEST_CASE("An upgraded primary keeps the old rules until its standby is back")
+{
+    service s(true);
+    perdure::primary_options const o{
+        .self = 1, .listen = "127.0.0.1:0", .wait_for = perdure::standbys::none};
+    text::format = 1;
+    auto const old = std::make_shared<single>(s.loop.get_executor(), s.in("first"));
+    s.objects.push_back(old);
+    CHECK(old->async_open(use_future).get().warnings.size() == 1);
+    s.open<perdure::primary>(*old, o);
+    append(*old, "b");
+    old->async_close(use_future).get();
+
+    text::format = 2;
+    auto& first = s.open<single>(s.in("first"));
+    CHECK_THROWS(append(first, "token 1"));
+    auto& primary = s.open<perdure::primary>(first, o);
+    CHECK_THROWS(append(first, "token 2"));
+    auto& second = s.open<perdure::standby<text, std::string>>(perdure::standby_options{
+        .directory = s.work / "second", .primary = primary.address(), .primary_id = 1, .self = 2});
+    second.async_reach(2, use_future).get();
+    CHECK_NOTHROW(append(first, "token 3"));
+    first.async_close(use_future).get();
+    CHECK_NOTHROW(append(s.open<single>(s.in("first")), "token 4"));
 }
 
 TEST_CASE("A database is restored to a time, and a new key gives its backup a new copy")

@@ -595,6 +595,25 @@ TEST_CASE("settings: no tombstones are written for a member of perdure 0.4", "[r
     CHECK_FALSE(one.sessions({}).tombstones); // Even before the log says so.
 }
 
+TEST_CASE("settings: no stamps are written for a member of perdure 0.5", "[replicated][core]")
+{
+    group_settings const released{}, recent{.versions = {.stamps = true}};
+    negotiator one(recent);
+    auto const stamps = [&] { return !one.versions() || one.versions()->stamps; };
+    one.commit(detail::encode(released));
+    one.hear(2, recent);
+    CHECK_FALSE(one.proposed()); // Member 3 is down.
+    one.hear(3, recent);
+    CHECK_FALSE(stamps());
+    one.commit(one.proposal().value());
+    one.on_disconnected(3);
+    CHECK(stamps());
+
+    one.hear(3, released);
+    CHECK(one.proposed() == released);
+    CHECK_FALSE(stamps());
+}
+
 TEST_CASE("settings: those in the log are stale once the group has gone back", "[replicated][core]")
 {
     group_settings const first{}, second{.versions = {.apply = 2, .alternatives = 2}};
