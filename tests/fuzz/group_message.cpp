@@ -14,6 +14,7 @@
 #include <perdure/replicated/group/detail/admin_message.hpp>
 #include <perdure/replicated/group/detail/group_message.hpp>
 #include <perdure/replicated/group/detail/group_settings.hpp>
+#include <perdure/replicated/group/detail/hash_comparison.hpp>
 #include <perdure/replicated/log_record.hpp>
 #include <perdure/replicated/message_codec.hpp>
 
@@ -134,6 +135,10 @@ PERDURE_FUZZER(std::uint8_t const* data, std::size_t size)
         check(in, or_error(group::decode_change), without_kind);
         check(in, or_error(group::decode_results),
               [&](auto const& d) { return without_kind(group::kind::results, d); });
+        check(in, or_error([](auto b) {
+                  return perdure::detail::decode_fields<perdure::detail::hash_report>(b);
+              }),
+              [](auto const& r) { return perdure::detail::encode_fields(r); });
         break;
     case 8:
         check(in, or_error([](auto b) { return perdure::detail::decode_command_forms(b); }),
