@@ -42,7 +42,6 @@ namespace perdure::detail {
 class vacant_copier final : public log_copier {
 public:
     error_code refusal() const override { return errc::closed; }
-    bool allows_stamps() const noexcept override { return core_.allows_stamps(); }
     void proposed(std::span<std::byte const>) override { BOOST_ASSERT(false); }
     void logged(error_code, position, std::size_t) override { BOOST_ASSERT(false); }
     void log_ended() override {}
@@ -107,6 +106,7 @@ public:
     }
 
     bool allows_tombstones() const noexcept override { return core_.allows_tombstones(); }
+    bool allows_stamps() const noexcept override { return core_.allows_stamps(); }
     void proposed(std::span<std::byte const> record) override { core_.on_proposed(record); }
 
     void logged(error_code ec, position first, std::size_t count) override
