@@ -6,6 +6,7 @@
 
 #include <perdure/detail/latency_histogram.hpp>
 #include <perdure/detail/shared_function.hpp>
+#include <perdure/durable/detail/commands/command_forms.hpp>
 #include <perdure/durable/detail/directory/manifest.hpp>
 #include <perdure/durable/detail/durable_types.hpp>
 #include <perdure/durable/detail/log/decided_command.hpp>
