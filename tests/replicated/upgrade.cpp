@@ -599,8 +599,9 @@ TEST_CASE("settings: no stamps are written for a member of perdure 0.5", "[repli
 {
     group_settings const released{}, recent{.versions = {.stamps = true}};
     negotiator one(recent);
-    auto const stamps = [&] { return !one.versions() || one.versions()->stamps; };
+    auto const stamps = [&] { return one.written().stamps; };
     one.commit(detail::encode(released));
+    one.catch_up();
     one.hear(2, recent);
     CHECK_FALSE(one.proposed()); // Member 3 is down.
     one.hear(3, recent);
