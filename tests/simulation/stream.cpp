@@ -674,3 +674,49 @@ TEST_CASE("stream: through a black hole small writes pass, and a large one break
     CHECK(ec == asio::error::timed_out);
     CHECK(p.c.counters()[event::message_swallowed] > 5);
 }
+
+TEST_CASE("stream: a machine's connections share its rate, and a limit keeps their queues short",
+          "[simulation][sim]")
+{
+    simulation::options o;
+    o.network.bytes_per_second = 100'000;
+    o.network.stream_window = 4 << 20;
+    o.network.delay_min = 100ms;
+    pair p(o);
+    std::string sent;
+    for (int i = 0; sent.size() < 200'000; ++i)
+        sent += std::to_string(i);
+    auto written_after = 0ms, read_after = 2100ms;
+    std::optional<stream> other_a, other_b;
+    auto const ignore = [](error_code, std::size_t) {};
+    SECTION("alone") {}
+    SECTION("with a limit")
+    {
+        p.a->limit_unsent(20'000);
+        written_after = 1800ms;
+    }
+    SECTION("beside another connection")
+    {
+        other_a = std::move(p.a);
+        other_b = std::move(p.b);
+        p.connect();
+        asio::async_write(*other_a, asio::buffer(sent, 50'000), ignore);
+        read_after = 2600ms;
+    }
+    auto const began = p.c.now();
+    auto written = began - 1s, ended = began;
+    asio::async_write(*p.a, asio::buffer(sent), [&](error_code ec, std::size_t) {
+        written = p.c.now();
+        p.a->close(ec);
+    });
+    std::string received(sent.size() + 1, ' ');
+    asio::async_read(*p.b, asio::buffer(received), [&](error_code ec, std::size_t n) {
+        CHECK(ec == asio::error::eof);
+        received.resize(n);
+        ended = p.c.now();
+    });
+    p.c.run_for(10s);
+    CHECK((received == sent));
+    CHECK(std::chrono::abs(written - began - written_after) < 50ms);
+    CHECK(std::chrono::abs(ended - began - read_after) < 10ms);
+}

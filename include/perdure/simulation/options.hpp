@@ -65,6 +65,12 @@ struct network_options {
     double black_hole = 0;
     std::uint64_t black_hole_bytes = 1200; ///< The largest that passes, without headers.
 
+    /** The bandwidth with which each machine sends, without headers; 0 means no limit. Its
+     *  connections take turns, and its datagrams wait in the same queue. For buffers like those of
+     *  Linux, also set stream_window to 4 MiB.
+     */
+    std::uint64_t bytes_per_second = 0;
+
     friend bool operator==(network_options const&, network_options const&) = default;
 };
 
@@ -206,6 +212,7 @@ void for_each_field(F&& f, O&... o)
     f("disk.read_only", o.disk.read_only...);
     f("disk.page_unreadable", o.disk.page_unreadable...);
     f("disk.page_rotten", o.disk.page_rotten...);
+    f("network.bytes_per_second", o.network.bytes_per_second...);
 }
 
 inline std::string field_text(double value)

@@ -25,7 +25,8 @@ namespace perdure::simulation {
  *  @par Network
  *  TCP and UDP over IPv4 and IPv6, and Unix sockets. The first machine is `10.0.0.1` and `fd00::1`,
  *  and `getaddrinfo` resolves the names of machines. Other machines cannot reach a server that
- *  listens on `127.0.0.1`. Keepalive, `TCP_USER_TIMEOUT` and `SO_LINGER` work as on Linux.
+ *  listens on `127.0.0.1`. Keepalive, `TCP_USER_TIMEOUT`, `TCP_NOTSENT_LOWAT` and `SO_LINGER`
+ *  work as on Linux.
  *  @par Waiting
  *  epoll, `poll`, `select`, pipes, `eventfd`, `timerfd` and `signalfd`. A signal handler runs at
  *  the thread's next system call.
@@ -44,7 +45,7 @@ namespace perdure::simulation {
  *  @par Refused by name
  *  `fork`, `system` and `exec`, because a machine has one process. Also io_uring, raw sockets,
  *  multicast, passing descriptors, links, inotify, `getifaddrs`, setting a file's times, two
- *  sockets on one port, `TCP_CORK`, `TCP_DEFER_ACCEPT`, `TCP_NOTSENT_LOWAT`, limits other than
+ *  sockets on one port, `TCP_CORK`, `TCP_DEFER_ACCEPT`, limits other than
  *  those for descriptors, stacks and cores, and `mmap` to write to a file. SQLite's WAL mode needs
  *  that `mmap` unless you first set `PRAGMA locking_mode=EXCLUSIVE`.
  *  @par Cannot work

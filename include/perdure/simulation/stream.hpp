@@ -129,6 +129,16 @@ public:
             perdure::detail::initiation(this, start_transfer<false>()), token, buffers);
     }
 
+    /** Makes writes wait while `bytes` have not left the machine, as `TCP_NOTSENT_LOWAT` does; 0
+     *  lifts the limit. It has an effect only on an open stream, and with
+     *  network_options::bytes_per_second.
+     */
+    void limit_unsent(std::size_t bytes)
+    {
+        if (connection_)
+            connection_->limit_queue(side_, bytes);
+    }
+
     /// No more will be written; the peer reads eof behind what was.
     void shutdown(error_code& ec)
     {

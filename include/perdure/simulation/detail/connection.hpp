@@ -18,7 +18,9 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <limits>
 #include <memory>
+#include <optional>
 #include <span>
 #include <utility>
 #include <vector>
@@ -31,6 +33,10 @@ namespace perdure::simulation::detail {
  *  again, ever more rarely, and breaks the connection after stream_timeout. A segment needs both
  *  directions of the link, because its acknowledgement comes back. A segment to a side that is gone
  *  is answered by a reset; while the machine has no power by nothing.
+ *
+ *  If the network has a rate, written bytes first wait in `queued`. Only the first segment there
+ *  holds a place at the machine's interface, so connections take turns. None leaves while an earlier
+ *  one is sent again.
  */
 class connection final : public tcp_connection, public std::enable_shared_from_this<connection> {
 public:
@@ -105,15 +111,14 @@ public:
         }
         auto const n = shorten(s, std::min<std::size_t>(in.size(), room(i)));
         if (n != 0)
-            enqueue(i,
-                    {std::vector(in.begin(), in.begin() + static_cast<std::ptrdiff_t>(n)), false});
+            enqueue(i, in.first(n), false);
         return n;
     }
     /// Sends an empty segment if nothing is under way, to learn whether the peer is gone (keepalive).
     void probe(int i)
     {
-        if (!at(i).broken && !at(i).finished && at(i).outgoing.empty())
-            enqueue(i, {{}, false});
+        if (!at(i).broken && !at(i).finished && at(i).outgoing.empty() && at(i).queued.empty())
+            enqueue(i, {}, false);
     }
     /// Bytes that were written and have not reached the peer's machine.
     std::size_t unsent(int i) const { return at(i).unsent; }
@@ -121,7 +126,16 @@ public:
     {
         auto const used = at(i).unsent + at(1 - i).received.size();
         auto const window = static_cast<std::size_t>(network_.options().stream_window);
-        return window > used ? window - used : 0;
+        auto const in_window = window > used ? window - used : 0;
+        if (!is_paced(i))
+            return in_window;
+        auto const& s = at(i);
+        return (std::min)(in_window, s.queue_limit - (std::min)(s.queue_limit, s.queued_bytes));
+    }
+    /// Bounds the bytes that wait for the machine's interface, as TCP_NOTSENT_LOWAT does: 0 lifts the bound.
+    void limit_queue(int i, std::size_t bytes)
+    {
+        at(i).queue_limit = bytes != 0 ? bytes : unlimited;
     }
 
     // ---- ends
@@ -130,7 +144,7 @@ public:
     void finish(int i)
     {
         if (!std::exchange(at(i).finished, true) && !at(i).broken)
-            enqueue(i, {{}, true});
+            enqueue(i, {}, true);
     }
     /// The process has closed its side or was killed: its kernel goes on sending, and refuses what
     /// comes.
@@ -149,7 +163,7 @@ public:
     void abort(int i)
     {
         at(i).gone = true;
-        at(i).outgoing.clear();
+        at(i).discard();
         reset_peer(i);
     }
     bool is_on(int i, machine const& m) const noexcept override { return at(i).host == &m; }
@@ -159,7 +173,7 @@ public:
         s.waits = {};
         if (std::exchange(s.gone, true))
             return;
-        s.outgoing.clear();
+        s.discard();
         // A peer that waits for room probes the window, and so finds that nobody is there.
         if (!std::exchange(s.received, {}).empty() && is_writable(1 - i))
             wake(at(1 - i), at(1 - i).waits.write);
@@ -178,13 +192,23 @@ public:
     }
 
 private:
+    static constexpr std::size_t unlimited = (std::numeric_limits<std::size_t>::max)();
+
     struct segment {
         std::vector<std::byte> bytes;
         bool last;
         duration sent{};
+        std::optional<duration> arrival{}; // if it has passed `queued`
     };
     struct side {
         side(machine& m, tcp::endpoint e) : host(&m), endpoint(std::move(e)) {}
+
+        void discard()
+        {
+            outgoing.clear();
+            queued.clear();
+            queued_bytes = 0;
+        }
 
         machine* host;
         tcp::endpoint endpoint;
@@ -195,11 +219,16 @@ private:
         bool gone = false;     // nobody is there any more
         error_code broken{};
         std::deque<segment> outgoing{};
-        std::size_t unsent = 0; // bytes in `outgoing`
+        std::size_t unsent = 0; // bytes in `queued` and `outgoing`
         duration arrival{};     // of the newest segment, if nothing goes wrong
         duration tried_since{};
         duration retry_after{};
         bool under_way = false;
+        std::deque<segment> queued{};
+        std::size_t queued_bytes = 0;
+        std::size_t queue_limit = unlimited;
+        bool departing = false;      // the first of `queued` is at the interface
+        bool retransmitting = false; // the first of `outgoing` was lost
     };
 
     side& at(int i) noexcept { return sides_[static_cast<std::size_t>(i)]; }
@@ -287,14 +316,59 @@ private:
         send(1);
     }
 
-    void enqueue(int i, segment s)
+    // The queue keeps the order even if the test has removed the rate meanwhile.
+    bool is_paced(int i) const { return options().bytes_per_second != 0 || !at(i).queued.empty(); }
+
+    void enqueue(int i, std::span<std::byte const> bytes, bool last)
     {
         auto& from = at(i);
-        from.unsent += s.bytes.size();
-        s.sent = now();
+        from.unsent += bytes.size();
+        if (is_paced(i))
+            return queue_segments(i, bytes, last);
         from.arrival = (std::max)(from.arrival, now() + delay());
-        from.outgoing.push_back(std::move(s));
+        from.outgoing.push_back({std::vector(bytes.begin(), bytes.end()), last, now()});
         send(i);
+    }
+    void queue_segments(int i, std::span<std::byte const> bytes, bool last)
+    {
+        // A segment takes 4 ms, which is far below any timeout and needs few events.
+        auto const most = static_cast<std::size_t>(
+            std::clamp<std::uint64_t>(options().bytes_per_second / 250, 1448, 65536));
+        auto& s = at(i);
+        s.queued_bytes += bytes.size();
+        do {
+            if (s.queued.size() < 2 || s.queued.back().bytes.size() >= most)
+                s.queued.push_back({{}, false, now()});
+            auto& to = s.queued.back().bytes;
+            auto const part = bytes.first((std::min)(bytes.size(), most - to.size()));
+            to.insert(to.end(), part.begin(), part.end());
+            bytes = bytes.subspan(part.size());
+        } while (!bytes.empty());
+        s.queued.back().last = last;
+        depart(i);
+    }
+    void depart(int i)
+    {
+        auto& s = at(i);
+        if (s.queued.empty() || s.retransmitting || std::exchange(s.departing, true))
+            return;
+        after(network_.depart(*s.host, s.queued.front().bytes.size(), options()) - now(),
+              [i](connection& c) { c.departed(i); });
+    }
+    void departed(int i)
+    {
+        auto& s = at(i);
+        s.departing = false;
+        if (s.queued.empty())
+            return;
+        auto& first = s.outgoing.emplace_back(std::move(s.queued.front()));
+        s.queued.pop_front();
+        s.queued_bytes -= first.bytes.size();
+        first.arrival = s.arrival = (std::max)(s.arrival, now() + delay());
+        if (s.queued_bytes <= s.queue_limit / 2 && is_writable(i))
+            wake(s, s.waits.write);
+        send(i);
+        depart(i);
     }
     void send(int i)
     {
@@ -302,7 +376,8 @@ private:
         if (!connected_ || s.outgoing.empty() || std::exchange(s.under_way, true))
             return;
         begin_trying(s);
-        after((std::max)(s.arrival - now(), duration()), [i](connection& c) { c.try_send(i); });
+        auto const arrival = s.outgoing.front().arrival.value_or(s.arrival);
+        after((std::max)(arrival - now(), duration()), [i](connection& c) { c.try_send(i); });
     }
     void try_send(int i)
     {
@@ -312,13 +387,15 @@ private:
             s.under_way = false;
             return;
         }
-        if (!passes(i) || network_.swallows(*s.host, *peer.host, s.outgoing.front().bytes.size())) {
+        s.retransmitting =
+            !passes(i) || network_.swallows(*s.host, *peer.host, s.outgoing.front().bytes.size());
+        if (s.retransmitting) {
             try_again(i, network_.options().stream_timeout, [i](connection& c) { c.try_send(i); });
             return;
         }
         s.under_way = false;
         if (peer.gone) {
-            s.outgoing.clear();
+            s.discard();
             after(delay(), [i](connection& c) {
                 c.fail(i, asio::error::connection_reset, event::connection_reset);
             });
@@ -333,6 +410,7 @@ private:
                           digest(first.bytes), first.sent);
         wake(peer, peer.waits.read);
         send(i);
+        depart(i);
     }
 
     // The peer is told that the connection is gone, if that reaches it.
@@ -350,7 +428,7 @@ private:
         if (s.gone || s.broken)
             return;
         s.broken = ec;
-        s.outgoing.clear();
+        s.discard();
         s.host->record(what, at(1 - i).host->id);
         for (auto const t : {s.waits.connect, s.waits.read, s.waits.write})
             wake(s, t);

@@ -263,6 +263,17 @@ public:
         return o.delay_min + random_.exponential(o.delay_tail);
     }
 
+    /// Queues bytes at a machine's interface, and returns the time at which they will have left.
+    duration depart(machine const& from, std::uint64_t bytes, network_options const& o)
+    {
+        if (o.bytes_per_second == 0)
+            return from.now();
+        auto& until = busy_until_[from.id];
+        until = (std::max)(until, from.now()) +
+                duration(static_cast<duration::rep>(bytes * 1'000'000'000 / o.bytes_per_second));
+        return until;
+    }
+
     /// A machine talking to itself: no faults.
     static network_options loopback()
     {
@@ -328,7 +339,7 @@ private:
         lane_.schedule(make_operation([this, r, copy = std::move(copy)]() mutable {
                            deliver(r, std::move(copy));
                        }),
-                       (std::max)(r.from->now(), link.clogged_until) + delay);
+                       (std::max)(depart(*r.from, bytes.size(), o), link.clogged_until) + delay);
     }
 
     // Flips one to four bits.
@@ -374,6 +385,7 @@ private:
     random_stream random_;
     detail::links links_;
     std::vector<machine*> machines_;
+    std::map<std::uint32_t, duration> busy_until_; // of each machine's interface
     std::map<port_id, std::shared_ptr<datagram_port>> ports_;
     std::map<port_id, std::shared_ptr<tcp_listener>> listeners_;
     std::vector<std::weak_ptr<tcp_connection>> connections_; // in the order of their beginnings

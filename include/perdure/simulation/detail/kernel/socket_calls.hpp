@@ -229,8 +229,6 @@ inline long check_value(process& p, socket const& s, int level, int name, int va
         p.refuse("setsockopt with TCP_CORK");
     if (value != 0 && name == TCP_DEFER_ACCEPT)
         p.refuse("setsockopt with TCP_DEFER_ACCEPT");
-    if (value != 0 && name == TCP_NOTSENT_LOWAT)
-        p.refuse("setsockopt with TCP_NOTSENT_LOWAT");
     return 0;
 }
 inline long setsockopt(process& p, int number, int level, int name, std::byte const* value,

@@ -198,6 +198,8 @@ public:
     }
     void options_changed() override
     {
+        if (link_)
+            link_->limit_queue(side_, option<unsigned>(IPPROTO_TCP, TCP_NOTSENT_LOWAT));
         if (!link_ || option(SOL_SOCKET, SO_KEEPALIVE) == 0)
             keepalive_.cancel();
         else if (unanswered_ == 0 || !keepalive_.is_set())
