@@ -35,7 +35,7 @@
  *   6 results        2 size of the rest, and the fields of a result_digest: this is what my commands came to
  *   7 results_ask    the same, without a sum: what did yours come to?
  *   8 announcement   my schema versions, group and limits: see announcement in group_settings.hpp
- *   9 to 13          between clients and members: client_message.hpp
+ *   9 to 13, 30 to 32  between clients and members: client_message.hpp
  *   14 and 15        between perdure-ctl and members: admin_message.hpp
  *   16 checked_part  8 digest of the sender's file, 4 CRC-32C of the bytes, and the fields of a snapshot_part
  *   17 snapshot_turn 1 request, wait or grant, 8 index at which my snapshot became due: see snapshot_turns
@@ -63,7 +63,10 @@ enum class kind : std::uint8_t {
     admin_answer,
     checked_part,
     snapshot_turn,
-    clock = 20
+    clock = 20,
+    probe = 30,
+    probe_response,
+    cancel
 };
 
 /// Snapshots and entries have their own channels, so that they do not delay heartbeats.

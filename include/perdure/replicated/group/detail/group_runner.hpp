@@ -317,6 +317,7 @@ private:
             parts_.owner->propose_again(count, [this] { core_.resume_next(); });
             core_.on_resumed();
         }
+        clients_->decided(todo.decided);
         if (auto const ec = parts_.owner->decided(todo.decided))
             core_.fail({ec});
         if (todo.overdue_reads != 0 && parts_.owner)
