@@ -162,6 +162,7 @@ PERDURE_FUZZER(std::uint8_t const* data, std::size_t size)
         break;
     case 13:
         check(in, or_error(client::decode_answer), without_client_kind);
+        check(in, or_error(client::decode_probe_response), without_client_kind);
         break;
     case 14:
         check(in, or_error(admin::decode_request), without_admin_kind);

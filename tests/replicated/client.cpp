@@ -12,6 +12,8 @@
 #include <perdure/replicated/replicated.hpp>
 #include <perdure/simulation/cluster.hpp>
 
+#include <boost/asio/bind_cancellation_slot.hpp>
+#include <boost/asio/cancellation_signal.hpp>
 #include <boost/asio/error.hpp>
 #include <boost/asio/io_context.hpp>
 #include <boost/system/system_error.hpp>
@@ -560,6 +562,112 @@ TEST_CASE("client: the failure of a member does not reach its callers", "[replic
     CHECK(s.wait(s.at(leader).async_execute(1L)).first.failed());
 }
 
+TEST_CASE("client: it repeats a slow call only if its options ask for that", "[replicated][sim]")
+{
+    bool const shared = GENERATE(false, true);
+    auto const port = [shared] {
+        return shared ? std::make_shared<shared_connections>() : nullptr;
+    };
+    served s(1, [&](replicated_options& o) { o.connections = port(); });
+    auto o = s.options();
+    o.connections = port();
+    log_index copies = 3;
+    SECTION("by default")
+    {
+        copies = 1;
+    }
+    SECTION("with its own delay")
+    {
+        o.ask_another_after = 400ms;
+    }
+    SECTION("with hedges")
+    {
+        o.hedges = true;
+    }
+    SECTION("with its own delay, without hedges")
+    {
+        o.ask_another_after = 100ms;
+        o.hedges = false;
+        copies = 1;
+    }
+    client c(s.outside(), o);
+    REQUIRE(!s.wait(c.async_execute(1)).first);
+    s.machines.run_for(10s);
+    auto const before = s.at(1).status().chosen;
+    const_cast<simulation::options&>(s.machines.options()).disk.sync_min = 1100ms;
+    CHECK(s.wait(c.async_execute(2)) == result(2));
+    s.machines.run_for(10s);
+    CHECK(s.at(1).status().chosen - before == copies);
+}
+
+TEST_CASE("client: it leaves a lost member as quickly as a client that hedges", "[replicated][sim]")
+{
+    enum class fault : std::uint8_t { frozen, isolated, without_group, without_client };
+    auto const what =
+        GENERATE(fault::frozen, fault::isolated, fault::without_group, fault::without_client);
+    auto const failover = [what](bool hedges) {
+        served s(1);
+        REQUIRE(!s.wait(s.at(1).async_hand_over(1)).first);
+        auto o = s.options();
+        o.hedges = hedges;
+        client c(s.outside(), o);
+        REQUIRE(!s.wait(c.async_execute(1)).first);
+        s.machines.run_for(1s);
+        if (what == fault::frozen)
+            s.machines.freeze("a");
+        if (what == fault::isolated || what == fault::without_client)
+            s.machines.block("a", "client");
+        if (what == fault::isolated || what == fault::without_group)
+            for (auto const* const other : {"b", "c"})
+                s.machines.block("a", other);
+        auto const began = s.machines.now();
+        CHECK(s.wait(c.async_execute(2)) == result(2));
+        return (s.machines.now() - began) / 1ms;
+    };
+    CAPTURE(what);
+    CHECK(failover(false) <= failover(true) + 10);
+}
+
+TEST_CASE("client: it cancels a query that nobody waits for", "[replicated][sim]")
+{
+    namespace message = perdure::detail::client_message;
+    simulated_group<> g;
+    g.add_idle_machine("a");
+    g.add_idle_machine("client");
+    g.machines.run_for(1ms);
+    auto const at = g.address_of(1);
+    basic_peer_link<simulation::world> stand_in(
+        g.machines.world_of("a"), {.self = 1, .listen = at.address, .welcomes_strangers = true});
+    stand_in.open();
+    client c(g.machines.world_of("client"), {.members = {at}, .patience = 3s, .id = 9});
+    asio::cancellation_signal stop;
+    c.async_query (&ledger::size)(
+        asio::bind_cancellation_slot(stop.slot(), [](error_code, std::uint64_t) {}));
+
+    peer_message m;
+    auto const receives = [&](message::kind what, simulation::duration within) {
+        return g.machines.run_until(
+            [&] {
+                return stand_in.try_receive(m) && m.bytes.front() == static_cast<std::byte>(what);
+            },
+            within);
+    };
+    REQUIRE(receives(message::kind::hello, 1s));
+    bool const is_new = GENERATE(true, false);
+    auto const welcome = message::encode(message::welcome{1, {at}, {}, {{7, 1}}, is_new});
+    REQUIRE(!stand_in.try_send(9, welcome));
+    REQUIRE(receives(message::kind::query, 1s));
+    auto const number = hex(m.bytes).substr(2, 16);
+    CHECK(receives(message::kind::probe, 300ms) == is_new);
+    CHECK(!receives(message::kind::cancel, 1s));
+    bool const times_out = GENERATE(true, false);
+    if (!times_out)
+        stop.emit(asio::cancellation_type::terminal);
+    REQUIRE(receives(message::kind::cancel, times_out ? 2s : 200ms) == is_new);
+    if (is_new)
+        CHECK(hex(m.bytes) == "20" + number);
+}
+
 TEST_CASE("client: large answers that come together all arrive", "[replicated][sim]")
 {
     served s(1);
@@ -837,4 +945,8 @@ TEST_CASE("client: the bytes of its messages", "[replicated][core][format]")
           "0c050000000000000001000000730100000061");
     CHECK(hex(message::encode(message::answer{5, 2, errc::timed_out})) ==
           "0d0500000000000000020000003e00");
+    CHECK(hex(message::encode(message::welcome{2, {}, {}, {{7, 9}}, true}))
+              .ends_with("090000000000000001"));
+    CHECK(hex(message::encode(message::probe_response{5, true, {7}})) ==
+          "1f050000000000000001010000000700000000000000");
 }

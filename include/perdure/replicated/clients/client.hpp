@@ -39,7 +39,7 @@ namespace perdure {
  *      co_await stock.async_execute("lamp", 3);
  *      int const left = co_await stock.async_query(&shop::left, "lamp");
  *
- *  It connects to the members' own ports with its first call. If a member fails or is slow, it
+ *  It connects to the members' own ports with its first call. If a member cannot serve, it
  *  retries on another one, and the command still takes effect once. For that, State::exactly_once
  *  must be true. See basic_commands for the functions that execute commands.
  *
@@ -88,7 +88,8 @@ public:
      *                                   unsupported_version: the member's program does not list it.
      *                                   query_threw. too_large. cannot_decode: the
      *                                   member's query has other types.
-     *  @par Per-operation cancellation  terminal, partial, total: the wait ends.
+     *  @par Per-operation cancellation  terminal, partial, total: the wait ends. The member learns of
+     *                                   that, as of a timeout, so that a database can drop the query.
      */
     template <class Query, class... Args>
     [[nodiscard]] auto async_query(Query query, Args&&... args)
@@ -131,15 +132,17 @@ private:
         return detail::ask<Result>(
             this->engine(),
             [number = *number, bytes = sink.release()](detail::client_engine& e, auto who) mutable {
-                e.query(number, std::move(bytes),
-                        [who](error_code ec, std::span<std::byte const> answer) {
-                            Result result{};
-                            memory_source source(answer);
-                            if (!ec)
-                                detail::translate_decode(
-                                    [&] { portable_codec{}.decode(source, result); }, ec);
-                            who->complete_all(ec, ec ? Result() : std::move(result));
-                        });
+                e.query(
+                    number, std::move(bytes),
+                    [who](error_code ec, std::span<std::byte const> answer) {
+                        Result result{};
+                        memory_source source(answer);
+                        if (!ec)
+                            detail::translate_decode(
+                                [&] { portable_codec{}.decode(source, result); }, ec);
+                        who->complete_all(ec, ec ? Result() : std::move(result));
+                    },
+                    [who] { return !who->empty(); });
             },
             asio::deferred);
     }

@@ -11,6 +11,7 @@
 #include <chrono>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -26,8 +27,8 @@ struct replicated_client_options {
     std::string state{};
     /// The timeout of a command or a query. From 1 ms to a day.
     std::chrono::nanoseconds patience = std::chrono::seconds(10);
-    /// The hedging delay: if a member has not answered within this time, the client also sends the
-    /// request to another one. From 1 ms to a day.
+    /// The failover or hedging delay: after this time the client may also send a request to another
+    /// member. `hedges` says in which cases. From 1 ms to a day.
     std::chrono::nanoseconds ask_another_after = std::chrono::milliseconds(500);
     /// The most commands and queries in flight, from 1 to 4096; others wait. Members count each as
     /// a client: see session_options::clients.
@@ -45,6 +46,15 @@ struct replicated_client_options {
     /// `members` are outdated. 0: it stays with the group that most of `members` belong to at its
     /// first call.
     std::uint64_t identity = 0;
+    /** Whether the client also repeats calls that are merely slow (hedged requests).
+     *
+     *  - False: it asks another member only if the first has been silent for `ask_another_after` and
+     *    a round trip, or reports that it cannot serve. Members before perdure 0.6 report nothing,
+     *    so their calls are hedged.
+     *  - True: it asks another whenever a call takes `ask_another_after`, which adds to an overload.
+     *  - Empty: true if `ask_another_after` differs from its default.
+     */
+    std::optional<bool> hedges{};
 };
 
 } // namespace perdure

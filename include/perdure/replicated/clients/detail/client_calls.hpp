@@ -11,6 +11,7 @@
 #include <perdure/durable/record.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/clients/client_options.hpp>
+#include <perdure/replicated/clients/detail/member_probes.hpp>
 #include <perdure/replicated/consensus/ballot.hpp>
 #include <perdure/time.hpp>
 
@@ -41,6 +42,7 @@ namespace perdure::detail {
  *  2. A call waits for at most one answer from each member.
  *  3. Only commands without an identity have sessions, and none is sent without one.
  *  4. A session is dropped only if its command surely had no effect, or has ended.
+ *  5. A call goes to no further member while member_probes advises to wait for one that has it.
  */
 class client_calls {
 public:
@@ -109,13 +111,17 @@ public:
         return ec;
     }
 
+    /// Forgets a query that was sent.
+    void cancel(std::uint64_t number) { in_flight_.erase(number); }
+
     /** Sends the requests and ends the calls that are due. Returns when to call it again.
      *
+     *  @param probes  learns which members have calls
      *  @param send  `(number, member, optional<client_command>)`, which returns an error_code
      *  @param end   `(number, error_code)`
      */
     template <class Send, class End>
-    time_point step(time_point now, Send send, End end)
+    time_point step(time_point now, member_probes& probes, Send send, End end)
     {
         auto until = (time_point::max)();
         auto at = in_flight_.begin();
@@ -129,13 +135,13 @@ public:
             error_code ec;
             if (now >= c.deadline)
                 ec = c.refused ? c.refused : errc::unavailable;
-            else if (now >= c.next_attempt)
+            else if (now >= due(number, c, probes))
                 ec = attempt(number, c, now, send);
             if (ec) {
                 end(number, in_doubt(c) ? errc::timed_out : ec);
                 at = in_flight_.erase(at);
             } else { // Queued calls came later, so their deadlines are later too.
-                until = (std::min)({until, c.deadline, c.next_attempt});
+                until = (std::min)({until, c.deadline, due(number, c, probes)});
                 ++at;
             }
         }
@@ -150,6 +156,7 @@ private:
         std::optional<client_command> session{};
         std::vector<member_id> pending{}; ///< Members that have not answered yet.
         member_id last = 0;               ///< The member of the last attempt.
+        time_point sent{};                ///< When the last member got it.
         unsigned attempts = 0;
         bool may_have_applied = false; ///< An attempt may have taken effect.
         bool forgotten = false;        ///< A member did not know the result.
@@ -159,6 +166,17 @@ private:
     static bool in_doubt(call const& c)
     {
         return c.what != kind::query && (c.may_have_applied || !c.pending.empty());
+    }
+
+    /// The time of the next attempt.
+    static time_point due(std::uint64_t number, call const& c, member_probes& probes)
+    {
+        auto at = c.next_attempt;
+        // The earlier members were given up, so only a new response speaks for them.
+        for (auto const member : c.pending)
+            at = (std::max)(
+                at, probes.wait_for(member, number, member == c.last ? c.sent : time_point()));
+        return at;
     }
 
     /// The first retry has no delay, because most often only one member has a problem.
@@ -239,6 +257,7 @@ private:
         }
         if (!ec) {
             c.pending.push_back(to);
+            c.sent = now;
             c.next_attempt = after(now, hedge_delay_);
         }
         return ec;

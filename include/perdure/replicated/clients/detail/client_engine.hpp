@@ -36,7 +36,9 @@ public:
     virtual asio::any_io_executor const& executor() const noexcept = 0;
     /// See state_engine::execute.
     virtual void execute(waiting_operation&, any_command&, client_command const* from) = 0;
-    virtual void query(std::uint32_t number, std::vector<std::byte> arguments, answer_function) = 0;
+    /// @param is_wanted  returns false once the caller has cancelled its wait
+    virtual void query(std::uint32_t number, std::vector<std::byte> arguments, answer_function,
+                       std::function<bool()> is_wanted) = 0;
     virtual std::vector<peer_link_status> status() const = 0;
     virtual void abandon() = 0;
 };

@@ -30,8 +30,12 @@ using group_message::kind;
 /// Whether a client may send it.
 constexpr bool is_from_client(kind k) noexcept
 {
-    return k == kind::hello || k == kind::command || k == kind::query;
+    return k == kind::hello || k == kind::command || k == kind::query || k == kind::probe ||
+           k == kind::cancel;
 }
+
+/// Probes and their responses must not wait behind requests and answers, which use channel 0.
+inline constexpr std::uint8_t probe_channel = 1;
 
 /// Identifies a configuration. Both fields are 0 while a member belongs to no group.
 struct configuration_id {
@@ -44,6 +48,8 @@ struct welcome {
     std::vector<member_address> members{};
     command_forms forms{}; ///< The schema versions that its program reads.
     std::optional<configuration_id> configuration{}; ///< Members of perdure 0.3 send none.
+    bool takes_probes =
+        false; ///< It knows `probe` and `cancel`, as members do from perdure 0.6 on.
 };
 /// A command or a query. The client has chosen its number.
 struct request {
@@ -67,6 +73,22 @@ struct answer {
     error_code ec{}; ///< None, or one of perdure's.
     std::span<std::byte const> result{};
 };
+/// Asks a member whether the client's calls are worth waiting for.
+struct probe {
+    std::uint64_t clock = 0; ///< Only the client interprets it.
+    static void fields(auto& io, auto& p) { io(p.clock); }
+};
+struct probe_response {
+    std::uint64_t clock = 0; ///< Of the probe.
+    bool can_serve = false;
+    /// The client's queries that the database is executing. They need nothing more from the group.
+    std::vector<std::uint64_t> running{};
+};
+/// The client no longer waits for this query.
+struct cancel {
+    std::uint64_t number = 0;
+    static void fields(auto& io, auto& c) { io(c.number); }
+};
 
 inline std::vector<std::byte> encode(welcome const& w)
 {
@@ -78,6 +100,8 @@ inline std::vector<std::byte> encode(welcome const& w)
     out.sized_bytes(detail::encode(w.forms));
     if (w.configuration)
         field_writer<byte_writer>{out}(w.configuration->group, w.configuration->index);
+    if (w.configuration && w.takes_probes)
+        field_writer<byte_writer>{out}(w.takes_probes);
     return bytes;
 }
 inline std::optional<welcome> decode_welcome(std::span<std::byte const> bytes)
@@ -91,6 +115,7 @@ inline std::optional<welcome> decode_welcome(std::span<std::byte const> bytes)
     auto forms = decode_command_forms(in.sized_bytes(in.remaining()));
     if (in.remaining() != 0)
         w.configuration = configuration_id{.group = in.u64(), .index = in.u64()};
+    w.takes_probes = in.remaining() != 0 && in.boolean();
     if (!in.ok() || !forms)
         return std::nullopt;
     w.forms = std::move(*forms);
@@ -119,6 +144,24 @@ inline std::optional<answer> decode_answer(std::span<std::byte const> bytes)
         a.ec = error_code(error, category());
     a.result = in.bytes(in.remaining());
     return in.ok() ? std::optional(a) : std::nullopt;
+}
+
+inline std::vector<std::byte> encode(probe_response const& r)
+{
+    auto bytes = encode_fields(kind::probe_response, r.clock, r.can_serve,
+                               static_cast<std::uint32_t>(r.running.size()));
+    byte_writer out(bytes);
+    for (auto const number : r.running)
+        out.u64(number);
+    return bytes;
+}
+inline std::optional<probe_response> decode_probe_response(std::span<std::byte const> bytes)
+{
+    byte_reader in(bytes);
+    probe_response r{.clock = in.u64(), .can_serve = in.boolean()};
+    for (auto count = in.u32(); count != 0 && in.ok(); --count)
+        r.running.push_back(in.u64());
+    return in.ok() ? std::optional(std::move(r)) : std::nullopt;
 }
 
 } // namespace perdure::detail::client_message

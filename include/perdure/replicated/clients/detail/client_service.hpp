@@ -11,10 +11,12 @@
 #include <perdure/detail/id_map.hpp>
 #include <perdure/detail/invariant.hpp>
 #include <perdure/durable/detail/command_record.hpp>
+#include <perdure/durable/detail/log/decided_command.hpp>
 #include <perdure/durable/detail/state_engine.hpp>
 #include <perdure/durable/detail/thrown.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/clients/detail/client_message.hpp>
+#include <perdure/replicated/clients/detail/client_queries.hpp>
 #include <perdure/replicated/consensus/detail/replica_core.hpp>
 #include <perdure/replicated/group/detail/group_settings.hpp>
 #include <perdure/replicated/link/detail/peer_engine.hpp>
@@ -23,10 +25,12 @@
 
 #include <boost/asio/error.hpp>
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <exception>
 #include <memory>
+#include <optional>
 #include <set>
 #include <span>
 #include <string>
@@ -58,7 +62,7 @@ public:
     {
     }
 
-    /// @param what  hello, command or query
+    /// @param what  a kind for which client_message::is_from_client holds
     void received(member_id client, client_message::kind what, std::span<std::byte const> bytes)
     {
         auto const state = state_.lock();
@@ -66,6 +70,13 @@ public:
             return;
         if (what == client_message::kind::hello)
             return welcome(client);
+        if (what == client_message::kind::probe)
+            return respond(client, bytes, *state);
+        if (what == client_message::kind::cancel) {
+            if (auto const c = decode_fields<client_message::cancel>(bytes))
+                queries_.cancel(client, c->number, world_.now_with_suspend());
+            return;
+        }
         auto const r = client_message::decode_request(what, bytes);
         if (!r)
             return;
@@ -78,6 +89,15 @@ public:
 
     /// While this is set, new calls are refused, so their clients ask another member at once.
     void redirect(bool yes) noexcept { redirects_ = yes; }
+    /// Reports the commands that the log gives to the state.
+    void decided(std::span<decided_command const> all) noexcept
+    {
+        auto const last = std::find_if(all.rbegin(), all.rend(), [](decided_command const& d) {
+            return !d.ec && (d.awaited || !d.record.empty());
+        });
+        if (last != all.rend())
+            decided_ = last->at;
+    }
     /// Whether a call has not been answered yet.
     bool has_calls() const noexcept { return calls_ != 0; }
 
@@ -110,6 +130,7 @@ public:
         clients_.erase(client);
         unwelcomed_.erase(client);
         unsent_.erase(client);
+        queries_.cancel(client, std::nullopt, world_.now_with_suspend());
     }
 
 private:
@@ -125,12 +146,40 @@ private:
         auto const& known = replica_->members();
         client_message::welcome w{.leader = replica_->leader(world_.now_with_suspend()),
                                   .forms = forms_in(state->types()),
-                                  .configuration = {{known.group, known.index}}};
+                                  .configuration = {{known.group, known.index}},
+                                  .takes_probes = true};
         for (auto const& m : known.members)
             w.members.push_back({m.id, m.address});
         clients_.insert(client);
         if (peers_->send(client, 0, client_message::encode(w)) == errc::overloaded)
             unwelcomed_.insert(client);
+    }
+
+    void respond(member_id client, std::span<std::byte const> bytes, state_engine const& state)
+    {
+        auto const p = decode_fields<client_message::probe>(bytes);
+        if (!p)
+            return;
+        auto const now = world_.now_with_suspend();
+        if (std::exchange(applied_, state.applied()) != state.applied() || applied_ >= decided_)
+            stuck_since_.reset();
+        if (applied_ < decided_ && !stuck_since_)
+            stuck_since_ = now;
+        client_message::probe_response const r{p->clock, can_serve(now), queries_.running(client)};
+        peers_->send(client, client_message::probe_channel, client_message::encode(r));
+    }
+
+    /// False if another member may do better. A long queue is no reason, because all members
+    /// share the leader's.
+    bool can_serve(time_point now) const
+    {
+        auto const lately = now - 2 * replica_->options().election_timeout;
+        auto const leader = replica_->leader(now);
+        bool const log_works = leader != 0 && !replica_->is_stalled() &&
+                               (leader == replica_->options().self || replica_->as_of() >= lately);
+        bool const state_works =
+            !redirects_ && stuck_since_.value_or(now) >= lately && !queries_.hangs_since(lately);
+        return log_works && state_works;
     }
 
     /// Null for the first state, and for one that this program does not have.
@@ -200,15 +249,22 @@ private:
     void query_database(member_id client, client_message::request const& r, state_engine& state)
     {
         auto const result = std::make_shared<memory_sink>();
+        auto const q = queries_.add(client, r.number);
         state.query_database(
-            [result, function = state.types().query, number = r.query,
+            [result, q, function = state.types().query, number = r.query,
              arguments = std::vector(r.bytes.begin(), r.bytes.end())](any_state const& s) {
+                q->has_begun = true;
                 memory_source in(arguments);
                 if (!function(s, number, in, *result))
                     throw boost::system::system_error(errc::unsupported_version);
             },
-            [self = this->shared_from_this(), client, result,
+            [self = this->shared_from_this(), client, result, q,
              r = client_message::request{r.what, r.number}](error_code ec) {
+                self->queries_.remove(q);
+                if (q->cancelled) { // After a reconnection, the client would take it for a new answer.
+                    --self->calls_;
+                    return;
+                }
                 // Another member's database may work.
                 self->answer(client, r, ec == errc::log_failed ? errc::unavailable : ec,
                              result->bytes());
@@ -250,7 +306,11 @@ private:
     std::shared_ptr<peer_engine> peers_;
     std::size_t calls_ = 0;
     bool redirects_ = false;
-    std::set<member_id> clients_;    ///< The connected clients that have said hello.
+    client_queries queries_;
+    position decided_ = 0;                  ///< The last command that the state must apply.
+    position applied_ = 0;                  ///< By the state, at the last probe.
+    std::optional<time_point> stuck_since_; ///< Since then it has had commands, and applied none.
+    std::set<member_id> clients_;           ///< The connected clients that have said hello.
     std::set<member_id> unwelcomed_; ///< Clients whose welcome waits for room in their connection.
     /// Refusals that wait for room in their connection, by client.
     id_map<member_id, fifo<std::vector<std::byte>>> unsent_;

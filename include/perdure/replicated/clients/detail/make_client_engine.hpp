@@ -21,6 +21,7 @@
 #include <perdure/replicated/clients/detail/client_engine.hpp>
 #include <perdure/replicated/clients/detail/client_group_choice.hpp>
 #include <perdure/replicated/clients/detail/client_message.hpp>
+#include <perdure/replicated/clients/detail/member_probes.hpp>
 #include <perdure/replicated/group/detail/link_share.hpp>
 #include <perdure/replicated/group/options.hpp>
 #include <perdure/replicated/group/report.hpp>
@@ -37,6 +38,7 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -70,6 +72,9 @@ public:
           listed_(options.members),
           group_(options),
           calls_(options, world_.entropy()),
+          hedges_(options.hedges.value_or(options.ask_another_after !=
+                                          replicated_client_options().ask_another_after)),
+          probes_(options.ask_another_after),
           peers_(connect(options)),
           alarm_(world),
           greet_again_(world),
@@ -103,13 +108,15 @@ public:
             {.who = &who, .command = &command, .from = from ? std::optional(*from) : std::nullopt});
     }
 
-    void query(std::uint32_t number, std::vector<std::byte> arguments,
-               answer_function answer) override
+    void query(std::uint32_t number, std::vector<std::byte> arguments, answer_function answer,
+               std::function<bool()> is_wanted) override
     {
         if (auto const ec = open())
             return answer(ec, {});
-        add(client_calls::kind::query,
-            {.query = number, .arguments = std::move(arguments), .answer = std::move(answer)});
+        add(client_calls::kind::query, {.query = number,
+                                        .arguments = std::move(arguments),
+                                        .answer = std::move(answer),
+                                        .is_wanted = std::move(is_wanted)});
     }
 
     void abandon() override
@@ -132,7 +139,12 @@ private:
         std::uint32_t query = 0;
         std::vector<std::byte> arguments{};
         answer_function answer{};
+        std::function<bool()> is_wanted{};
+        std::vector<member_id> asked{}; ///< The members that have the query, and have not answered.
     };
+
+    /// A waiter_queue does not report cancellations, so the client looks this often.
+    static constexpr std::chrono::milliseconds sweep_interval{100};
 
     std::shared_ptr<peer_engine> connect(replicated_client_options const& o)
     {
@@ -183,27 +195,71 @@ private:
             for (auto const& [by, w] : std::exchange(set_aside_, {}))
                 welcomed(by, w);
         }
+        if (next_sweep_ && now >= *next_sweep_)
+            drop_cancelled_queries(now);
         auto const calls_due = calls_.step(
-            now,
+            now, probes_,
             [this](std::uint64_t number, member_id to,
                    std::optional<client_command> const& session) {
                 return send(number, to, session);
             },
             [this](std::uint64_t number, error_code ec) { end(number, with_cause(ec), {}); });
-        auto const until = (std::min)(calls_due, group_.deadline());
+        auto const probes_due = probes_.step(now, [this](member_id to, client_message::probe p) {
+            peers_->send(to, client_message::probe_channel,
+                         encode_fields(client_message::kind::probe, p));
+        });
+        auto const until =
+            (std::min)({calls_due, probes_due, group_.deadline(), next_sweep_.value_or(calls_due)});
         if (!ended_ && !alarm_.rings_by(until))
             alarm_.set(until, this->on_loop([this] { step(); }));
     }
 
+    void drop_cancelled_queries(time_point now)
+    {
+        next_sweep_.reset();
+        for (auto at = requests_.begin(); at != requests_.end();) {
+            auto const& [number, r] = *at++;
+            if (r.asked.empty())
+                continue;
+            if (r.is_wanted()) {
+                next_sweep_ = after(now, sweep_interval);
+            } else {
+                calls_.cancel(number);
+                end(number, asio::error::operation_aborted, {});
+            }
+        }
+    }
+    /// They share the channel of the queries, so that they cannot overtake those.
+    void send_cancels(member_id to, std::vector<std::uint64_t>& numbers)
+    {
+        while (!numbers.empty() &&
+               peers_->send(to, 0,
+                            encode_fields(client_message::kind::cancel,
+                                          client_message::cancel{numbers.back()})) !=
+                   errc::overloaded)
+            numbers.pop_back();
+    }
+
+    error_code send_query(std::uint64_t number, member_id to, request& r)
+    {
+        if (!r.is_wanted())
+            return asio::error::operation_aborted;
+        auto const ec = peers_->send(
+            to, 0,
+            client_message::encode(client_message::request{client_message::kind::query, number,
+                                                           type_.first, r.query, r.arguments}));
+        if (!ec)
+            r.asked.push_back(to);
+        if (!next_sweep_)
+            next_sweep_ = after(world_.now(), sweep_interval);
+        return ec;
+    }
     error_code send(std::uint64_t number, member_id to,
                     std::optional<client_command> const& session)
     {
-        request const& r = requests_.at(number);
+        request& r = requests_.at(number);
         if (!r.command)
-            return peers_->send(
-                to, 0,
-                client_message::encode(client_message::request{client_message::kind::query, number,
-                                                               type_.first, r.query, r.arguments}));
+            return send_query(number, to, r);
         BOOST_ASSERT(!session || !r.from);
         auto const& reader = readers_.at(to);
         if (reader.other_type)
@@ -238,6 +294,11 @@ private:
     {
         BOOST_ASSERT(requests_.contains(number));
         auto const r = std::move(requests_.extract(number).mapped());
+        for (auto const member : r.asked)
+            if (auto const at = cancels_.find(member); at != cancels_.end()) {
+                at->second.push_back(number);
+                send_cancels(member, at->second);
+            }
         if (!r.command)
             return r.answer(ec, result);
         if (!ec) {
@@ -289,13 +350,24 @@ private:
         greeted_.insert(who);
     }
 
-    void peer_connected(member_id who, std::uint64_t /*boot*/) override { greet(who); }
+    void peer_connected(member_id who, std::uint64_t /*boot*/) override
+    {
+        probes_.connected(who, world_.now());
+        greet(who);
+    }
+    void peer_written(member_id who) override
+    {
+        if (auto const at = cancels_.find(who); at != cancels_.end())
+            send_cancels(who, at->second);
+    }
     void peer_disconnected(member_id who) override
     {
         greeted_.erase(who);
         set_aside_.erase(who);
         readers_.erase(who);
         calls_.disconnected(who);
+        probes_.disconnected(who);
+        cancels_.erase(who);
         named_by_.erase(who);
         update_peers();
         step();
@@ -310,6 +382,9 @@ private:
         } else if (what == client_message::kind::answer) {
             if (auto const a = client_message::decode_answer(all.subspan(1)))
                 answered(from, *a);
+        } else if (what == client_message::kind::probe_response) {
+            if (auto r = client_message::decode_probe_response(all.subspan(1)))
+                probes_.responded(from, std::move(*r), world_.now());
         }
     }
     void messages_end() override { step(); }
@@ -366,6 +441,11 @@ private:
     void welcomed(member_id by, client_message::welcome const& w)
     {
         greeted_.erase(by);
+        if (w.takes_probes) {
+            send_cancels(by, cancels_[by]);
+            if (!hedges_)
+                probes_.enable(by, world_.now());
+        }
         // A member without a group would give our commands to whichever group it joins.
         if (auto const& c = w.configuration; c && (c->group == 0 || c->group != group_.chosen())) {
             group_.heard(by, c->group, w.members, world_.now());
@@ -385,6 +465,8 @@ private:
         // With a new leader there may be new members, which perdure 0.3 does not announce.
         if (std::exchange(leader_, a.leader) != a.leader && a.leader != 0 && !knows(a.leader))
             greet(by);
+        if (auto const at = requests_.find(a.number); at != requests_.end())
+            std::erase(at->second.asked, by);
         if (auto const ec = calls_.answered(by, a.number, a.ec, a.leader, world_.now()))
             end(a.number, with_cause(*ec), a.result);
     }
@@ -405,6 +487,11 @@ private:
     /// The welcomes of connected members that are not known to belong to our group.
     id_map<member_id, client_message::welcome> set_aside_;
     client_calls calls_;
+    bool const hedges_;
+    member_probes probes_;
+    /// For each member that knows `cancel`: the numbers that wait for room in its connection.
+    id_map<member_id, std::vector<std::uint64_t>> cancels_;
+    std::optional<time_point> next_sweep_; ///< When to look for cancelled queries.
     std::shared_ptr<peer_engine> peers_;
     id_map<member_id, member_reads> readers_; ///< Of the members that get requests.
     std::set<member_id> greeted_;             ///< They have not answered our last hello.

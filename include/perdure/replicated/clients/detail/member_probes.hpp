@@ -1,0 +1,111 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_REPLICATED_CLIENTS_DETAIL_MEMBER_PROBES_HPP
+#define PERDURE_REPLICATED_CLIENTS_DETAIL_MEMBER_PROBES_HPP
+
+#include <perdure/detail/id_map.hpp>
+#include <perdure/replicated/clients/detail/client_message.hpp>
+#include <perdure/replicated/consensus/ballot.hpp>
+#include <perdure/time.hpp>
+
+#include <algorithm>
+#include <chrono>
+#include <cstdint>
+#include <utility>
+
+namespace perdure::detail {
+
+/* Lets a client distinguish a slow member from a lost one.
+ *
+ * The age of a call cannot do that, and a second copy of a slow call adds to the load that has
+ * slowed it. So the client probes each member at which a call is late, four times in each period of
+ * allowed silence. Quick calls cause no probes.
+ */
+class member_probes {
+public:
+    using duration = std::chrono::nanoseconds;
+
+    explicit member_probes(duration silence_max) : silence_max_(silence_max) {}
+
+    duration interval() const { return silence_max_ / 4; }
+
+    void connected(member_id id, time_point now) { members_[id] = {.connected = now}; }
+    void disconnected(member_id id) { members_.erase(id); }
+    /// Reports a welcome from a member that responds to probes.
+    void enable(member_id id, time_point now)
+    {
+        auto& m = members_[id];
+        if (std::exchange(m.is_enabled, true))
+            return;
+        m.round_trip = now - m.connected;
+        m.wanted = now; // The welcome may have been late, so measure again.
+    }
+    void responded(member_id id, client_message::probe_response r, time_point now)
+    {
+        auto const at = members_.find(id);
+        if (at == members_.end() || r.clock > clock_of(at->second, now))
+            return;
+        auto& m = at->second;
+        auto const took = duration(static_cast<duration::rep>(clock_of(m, now) - r.clock));
+        m.round_trip = (std::min)(m.round_trip, took);
+        m.heard = now;
+        m.last = std::move(r);
+    }
+
+    /// When to give up on a member that has had this call since `sent`, unless it responds
+    /// meanwhile. Call it before each step(), which then probes that member.
+    time_point wait_for(member_id id, std::uint64_t call, time_point sent)
+    {
+        auto const at = members_.find(id);
+        if (at == members_.end() || !at->second.is_enabled)
+            return {};
+        auto& m = at->second;
+        m.wanted = (std::min)(m.wanted, after(sent, interval()));
+        if (m.heard > sent && !m.last.can_serve &&
+            std::ranges::find(m.last.running, call) == m.last.running.end())
+            return {};
+        return after((std::max)(sent, m.heard), silence_max_ + m.round_trip);
+    }
+
+    /// Calls `send(member, probe)` for the probes that are due. Returns when to call it again.
+    template <class Send>
+    time_point step(time_point now, Send send)
+    {
+        auto until = never;
+        for (auto& [id, m] : members_) {
+            auto due = (std::max)(std::exchange(m.wanted, never), m.allowed);
+            if (due <= now) {
+                send(id, client_message::probe{clock_of(m, now)});
+                due = m.allowed = after(now, interval());
+            }
+            until = (std::min)(until, due);
+        }
+        return until;
+    }
+
+private:
+    static constexpr time_point never = (time_point::max)();
+
+    struct member {
+        time_point connected{};
+        bool is_enabled = false;
+        duration round_trip{}; ///< The shortest, so that a pause does not slow the next failover.
+        time_point wanted = never; ///< From then on, a call needs probes.
+        time_point allowed{};      ///< The earliest time for the next probe.
+        time_point heard{};
+        client_message::probe_response last{};
+    };
+
+    static std::uint64_t clock_of(member const& m, time_point now)
+    {
+        return static_cast<std::uint64_t>(duration(now - m.connected).count());
+    }
+
+    duration silence_max_;
+    id_map<member_id, member> members_;
+};
+
+} // namespace perdure::detail
+
+#endif
