@@ -7,6 +7,7 @@ perdure_test(log.cpp PARTS wal ${packing} LABELS sim search address)
 perdure_test(durable.cpp PARTS durable ${packing} LABELS sim search address)
 perdure_test(standby.cpp PARTS standby ${packing} LABELS sim search address)
 perdure_test(group.cpp PARTS replicated standby ${packing} LABELS sim search address)
+perdure_test(slow_links.cpp PARTS replicated standby ${packing} LABELS sim extended) # Its seeds are too slow for the label `search`.
 perdure_test(database.cpp PARTS replicated standby ${packing} LABELS sim search address)
 perdure_test(linearizability.cpp PARTS replicated ${packing} LABELS sim search address)
 perdure_test(coordination.cpp PARTS replicated ${packing} LABELS sim search address)
