@@ -76,6 +76,8 @@ struct stream_inside {
     {
         return 0;
     }
+    /// Makes writes wait while the system holds so many bytes that it has not sent, if it can.
+    virtual void limit_unsent(std::size_t) {}
     virtual void shutdown(error_code&) = 0;
     virtual void cancel() = 0;
     virtual void close(error_code&) = 0;
@@ -166,7 +168,7 @@ struct result_operation final : Operation {
     Handler handler;
 };
 
-/// Calls stream_inside::write_at_once on a stream that has such a private function.
+/// Calls the optional functions of stream_inside on a stream that has them, even in private.
 struct stream_access {
     template <class Stream>
     static std::size_t write_at_once([[maybe_unused]] Stream& s,
@@ -177,6 +179,13 @@ struct stream_access {
             return s.write_at_once(from, ec);
         else
             return 0;
+    }
+    template <class Stream>
+    static void limit_unsent([[maybe_unused]] Stream& s, [[maybe_unused]] std::size_t bytes)
+    {
+        if constexpr (std::same_as<Stream, system_stream> || std::same_as<Stream, any_stream> ||
+                      requires { s.limit_unsent(bytes); })
+            s.limit_unsent(bytes);
     }
 };
 
@@ -208,6 +217,7 @@ struct stream_adapter final : stream_inside {
     {
         return stream_access::write_at_once(stream, from, ec);
     }
+    void limit_unsent(std::size_t bytes) override { stream_access::limit_unsent(stream, bytes); }
     void shutdown(error_code& ec) override { stream.shutdown(ec); }
     void cancel() override { stream.cancel(); }
     void close(error_code& ec) override { stream.close(ec); }
@@ -371,6 +381,7 @@ private:
     {
         return inside_->write_at_once(from, ec);
     }
+    void limit_unsent(std::size_t bytes) { inside_->limit_unsent(bytes); }
 
     template <class Operation, class Handler, class Buffers>
     std::unique_ptr<Operation> transfer(Handler handler, Buffers const& buffers) const

@@ -281,6 +281,12 @@ private:
         detail::make_socket_private(s.native_handle());
     }
 
+    void limit_unsent(std::size_t bytes)
+    {
+        if (is_open())
+            detail::limit_unsent_bytes(native_handle(), static_cast<int>(bytes));
+    }
+
     std::size_t write_at_once(std::span<asio::const_buffer const> from, error_code& ec)
     {
         auto* const s = socket_or(ec);

@@ -53,6 +53,7 @@ struct follower_progress {
     std::vector<log_index> under_way{}; ///< The messages in flight, each by its last index.
     log_index awaited = 0; ///< The last command that it forwarded. Its caller waits for the commit.
     bool is_spare = false; ///< The last commit did not need it.
+    unsigned overdue = 0;  ///< As `quiet`, without the time that its entries were on their way.
 };
 
 /** The roles of candidate and leader (Paxos: the proposer), for one ballot.
@@ -311,7 +312,7 @@ public:
         if (length > f->through) {
             f->through = length;
             f->next = (std::max)(f->next, length + 1);
-            f->quiet = 0;
+            f->quiet = f->overdue = 0;
             std::erase_if(f->under_way, [length](log_index last) { return last <= length; });
         } else if (length == f->through && f->rewound != length + 1) {
             resend_from_match(*f);
@@ -338,12 +339,40 @@ public:
     /// once in each heartbeat interval.
     void look_after(replicated_log const& log)
     {
+        look_after(log, [](follower_progress const&) { return false; });
+    }
+    /// For perdure's own use: the timer of a follower stands still while `is_in_transit(follower)`.
+    void look_after(replicated_log const& log, auto const& is_in_transit)
+    {
         for (auto& f : followers_) {
-            if (f.synced && f.through >= log.length())
-                f.quiet = 0;
-            else if (f.answered && detail::is_resend_due(++f.quiet))
-                f.through == 0 ? restart_sync(f) : resend_from_match(f);
+            if (f.synced && f.through >= log.length()) {
+                f.quiet = f.overdue = 0;
+            } else if (f.answered) {
+                ++f.quiet;
+                if (!is_in_transit(f) && detail::is_resend_due(++f.overdue))
+                    resend(f);
+            }
         }
+    }
+    /// For perdure's own use: the messages in flight to that member are lost with their connection.
+    void on_reconnected(member_id id)
+    {
+        for (auto& f : followers_)
+            if (f.id == id && leading() && (f.through == 0 || !f.under_way.empty())) {
+                resend(f);
+                probe(f); // Perhaps only its responses were lost.
+                f.rewound = f.overdue = 0;
+            }
+    }
+    /// For perdure's own use: a full send queue has dropped the accept that begins at `first`.
+    void on_dropped(member_id id, log_index first)
+    {
+        for (auto& f : followers_)
+            if (f.id == id && f.through < first && first < f.next) {
+                f.next = first;
+                std::erase_if(f.under_way, [first](log_index last) { return last >= first; });
+                probe(f);
+            }
     }
 
     // -- leadership transfer and read leases
@@ -432,6 +461,17 @@ private:
     // The next tick sends a prepare, and the follower's promise then requests a sync.
     static void restart_sync(follower_progress& f) { f.synced = f.answered = false; }
 
+    // Allows only one message in flight, until the follower makes progress (etcd: `StateProbe`).
+    static void probe(follower_progress& f)
+    {
+        f.quiet = (std::max)(f.quiet, detail::ticks_per_election_timeout);
+    }
+
+    static void resend(follower_progress& f)
+    {
+        f.through == 0 ? restart_sync(f) : resend_from_match(f);
+    }
+
     static void resend_from_match(follower_progress& f)
     {
         f.next = f.rewound = f.through + 1;
@@ -495,14 +535,14 @@ private:
         auto m = out.make(message_kind::sync, log);
         m.first = f.chosen + 1;
         if (f.chosen >= log.base())
-            m.entries = log.entries(m.first, log.chosen(), size);
+            m.entries = log.entries(m.first, log.length(), size);
         auto const reached = f.chosen + m.entries.size();
         bool const lags = reached < log.chosen();
         // All or nothing: half of the inherited log must not count as this ballot's.
         if (lags && (reached < inherited_ || f.chosen < log.base()))
             return catch_up(f.id, m.first);
-        // Under load a follower may always lag by more than a message. It gets the rest as accepts.
-        auto const last = lags ? reached : log.length();
+        // The entries of this ballot follow as accepts, as far as they exceed one message.
+        auto const last = std::clamp<log_index>(reached, inherited_, log.length());
         auto rest = log.entries(reached + 1, last);
         m.entries.insert(m.entries.end(), rest.begin(), rest.end());
         f.synced = true;

@@ -65,6 +65,7 @@ public:
     void send(member_id to, message m) { next_.messages.push_back({to, std::move(m)}); }
     /// Sends a message once the log's present contents are on disk. While the log does not change,
     /// only one repetition waits with it. A leader takes a repeated acceptance for a rejection.
+    /// A promise with entries is too long to repeat.
     void send_stored(member_id to, message m, replicated_log const& log)
     {
         auto const change = change_ + (log.changed() ? 1 : 0);
@@ -73,7 +74,7 @@ public:
             auto const& held = *h->message(on_disk(change));
             copies += held.to == to && detail::has_same_purpose(held.message, m);
         }
-        if (copies == 2)
+        if (copies >= (m.kind == message_kind::promise && !m.entries.empty() ? 1 : 2))
             return;
         held_.emplace_back(outgoing_message{to, std::move(m)}, change);
         BOOST_ASSERT(held_.front().change() <= held_.back().change());

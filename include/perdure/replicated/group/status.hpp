@@ -60,6 +60,12 @@ struct member_status {
     /// one election timeout, and an idle disk is not tested. Only the leader knows at once whether
     /// the other disks keep up. `perdure-ctl can-stop` tests all disks, and the remaining links.
     bool can_stop = false;
+    /// The time that its recent responses to heartbeats have taken, including all queues. 0 for the
+    /// reporting member, and until the present connection has been measured.
+    std::chrono::nanoseconds round_trip{0};
+    /// That time is too long for replica_options::election_timeout, so the reporting member uses a
+    /// longer timeout. The link is long or full, or one of the two machines is overloaded.
+    bool late = false;
 };
 
 /// One member's view of its group.
@@ -100,6 +106,8 @@ inline std::ostream& operator<<(std::ostream& out, replicated_status const& s)
         out << "; " << m.id << ' ' << to_string(m.role);
         if (!m.reachable)
             out << ", silent";
+        else if (m.late)
+            out << ", round trip " << m.round_trip / std::chrono::milliseconds(1) << " ms";
         if (m.lag != 0)
             out << ", lags by " << m.lag;
         if (m.differs != 0)

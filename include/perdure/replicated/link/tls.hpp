@@ -289,6 +289,10 @@ public:
         auto const buffers = o->buffers();
         stream_.async_write_some(buffers, result_completion(std::move(o), unchanged));
     }
+    void limit_unsent(std::size_t bytes) override
+    {
+        stream_access::limit_unsent(stream_.next_layer(), bytes);
+    }
     // Sends no TLS close_notify. Messages carry their own length, so a truncation is noticed.
     void shutdown(error_code& ec) override { stream_.next_layer().shutdown(ec); }
     void cancel() override { stream_.next_layer().cancel(); }

@@ -49,6 +49,8 @@ public:
         if (out.next().fetch != 0)
             source_ = out.next().fetch_from;
     }
+    /// The leader's connection has delivered new entries, so the next ones are likely on their way.
+    void on_appended() { supplied_ticks_ = ticks_per_election_timeout; }
     void on_installed() { source_ticks_ = source_patience; }
     /// The other members that are ahead take turns as the source. Otherwise the first offer would
     /// win again, and a leader that cannot read its snapshot makes one at each tick.
@@ -72,9 +74,14 @@ public:
     {
         if (source_ticks_ != 0)
             --source_ticks_;
+        if (supplied_ticks_ != 0)
+            --supplied_ticks_;
         auto const applied = me.applied.index;
         if (std::exchange(applied_at_tick_, applied) != applied || me.role.leading() ||
             group == 0 || me.is_stalled || !held_request_.empty())
+            return;
+        // Another source would only send the same entries. Accepts fill no holes, though.
+        if (me.log.whole() && (supplied_ticks_ != 0 || me.is_receiving(now)))
             return;
         follower.stuck(applied, me.heartbeats, me.log, out, group);
         // All members that this one knows may have been replaced.
@@ -106,6 +113,7 @@ private:
     member_id source_ = 0;        // of the last snapshot, or of the next if that has failed
     unsigned source_ticks_ = 0;   // for so long it is preferred
     std::size_t next_source_ = 0; // selects it after a failure
+    unsigned supplied_ticks_ = 0; // for so long it relies on the leader
     log_index applied_at_tick_ = 0;
     member_id unknown_peer_ = 0; // sends heartbeats and is ahead, but is not in the configuration
     bool is_backlogged_ = false;
@@ -140,7 +148,7 @@ public:
         auto& s = streams_[from];
         if (first > s.first) {
             s.window = std::min<std::size_t>(s.window + 1, me.options.messages_under_way);
-        } else if (first < s.first || now - s.asked_at < tick) {
+        } else if (first < s.first || now - s.asked_at < tick || me.is_sending(from, first)) {
             return true; // It is outdated. If it is not, the member repeats it until the stream ends.
         } else {         // A message was lost.
             s.in_flight.clear();
@@ -172,7 +180,8 @@ public:
             auto const i = s.next();
             if (i == s.end() && i >= first_readable && i <= (std::min)(s.last, me.log.base()))
                 reads.push_back({id, i});
-            else if (now - s.asked_at > 2 * me.options.election_timeout)
+            else if (now - s.asked_at > 2 * me.options.election_timeout &&
+                     !me.is_sending(id, s.first))
                 streams_.erase(std::prev(at));
         }
     }

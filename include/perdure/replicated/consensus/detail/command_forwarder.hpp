@@ -19,6 +19,7 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <utility>
 
 namespace perdure::detail {
@@ -64,9 +65,12 @@ public:
     member_id route(member_view const& me, command_queue& commands, time_point now)
     {
         auto const to = me.role.leading() ? me.options.self : leader_or_relay(me, now);
+        // If the same leader returns, its connection has lost nothing meanwhile.
+        if (to == 0 && me.connections.is_connected(last_route_.second))
+            return 0;
         if (std::pair const next(me.election_timer.leader(), to);
             std::exchange(last_route_, next) != next)
-            commands.rewind();
+            resend(commands);
         return to;
     }
 
@@ -90,20 +94,55 @@ public:
         }
     }
 
-    /// Call it at each tick. Resends commands that make no progress after one election timeout,
-    /// two, four, and then every eight.
-    void tick(command_queue& commands)
+    /// The messages in flight to that member are lost with their connection.
+    void on_reconnected(member_id id, command_queue& commands)
     {
-        bool const is_stalled =
-            std::exchange(applied_at_tick_, commands.last_applied()) == commands.last_applied();
-        stalled_ticks_ = is_stalled && commands.under_way() != 0 ? stalled_ticks_ + 1 : 0;
-        if (is_resend_due(stalled_ticks_)) {
-            commands.rewind();
+        if (id == last_route_.second)
+            resend(commands);
+    }
+    /// A full send queue has dropped commands. A copy would not fit now either.
+    void on_dropped() { was_dropped_ = true; }
+
+    /// Call it at each tick. Resends commands that make no progress after one election timeout,
+    /// two, four, and then every eight. The time on their way to the leader and back does not count.
+    void tick(member_view const& me, command_queue& commands, time_point now)
+    {
+        if (std::exchange(applied_at_tick_, commands.last_applied()) != commands.last_applied() ||
+            commands.under_way() == 0) {
+            stalled_ticks_ = 0;
+            expected_by_.reset();
+            return;
+        }
+        if (me.is_sending(last_route_.second, message_kind::submit))
+            return;
+        if (was_dropped_)
+            return resend(commands);
+        if (is_resend_due(stalled_ticks_ + 1) && may_be_in_log(me, now))
+            return;
+        if (is_resend_due(++stalled_ticks_)) {
+            resend(commands);
             ++relay_; // The previous relay does not reach the leader either.
         }
     }
 
 private:
+    void resend(command_queue& commands)
+    {
+        commands.rewind();
+        expected_by_.reset();
+        was_dropped_ = false;
+    }
+
+    // Whether the commands may be among the receiver's entries that this member has not applied.
+    bool may_be_in_log(member_view const& me, time_point now)
+    {
+        auto const* const r = me.heartbeats.find(last_route_.second);
+        if (!r || !me.is_active(*r, now) || !me.connections.is_connected(r->id))
+            return false;
+        expected_by_ = (std::min)(expected_by_.value_or(r->length), r->length);
+        return me.applied.index < *expected_by_;
+    }
+
     static bool is_up_to_date(member_view const& me, time_point now)
     {
         if (me.role.leading())
@@ -137,7 +176,9 @@ private:
     std::pair<ballot, member_id> last_route_{}; // the leader, and the member that got the commands
     std::size_t relay_ = 0;                     // selects the relay among the other members
     std::uint64_t applied_at_tick_ = 0;
-    unsigned stalled_ticks_ = 0; // since a command of this member was applied
+    unsigned stalled_ticks_ = 0;           // since a command of this member was applied
+    std::optional<log_index> expected_by_; // the receiver's last index when a resend became due
+    bool was_dropped_ = false;
 };
 
 } // namespace perdure::detail

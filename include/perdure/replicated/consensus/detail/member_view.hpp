@@ -6,6 +6,7 @@
 
 #include <perdure/replicated/consensus/ballot.hpp>
 #include <perdure/replicated/consensus/configuration.hpp>
+#include <perdure/replicated/consensus/detail/member_connections.hpp>
 #include <perdure/replicated/consensus/election.hpp>
 #include <perdure/replicated/consensus/leadership.hpp>
 #include <perdure/replicated/consensus/log.hpp>
@@ -35,6 +36,7 @@ struct member_view {
     leadership const& role;
     time_point started_at;
     bool is_stalled; ///< Its disk stores nothing, while those of a quorum do.
+    member_connections const& connections;
 
     bool has_group() const { return applied.members.index != 0; }
     bool is_voter_in(configuration const& members) const
@@ -67,6 +69,18 @@ struct member_view {
     bool is_active(member_report const& r, time_point now) const
     {
         return r.asked >= now - options.election_timeout && !r.is_stalled;
+    }
+    /// Whether a kind of message, or the entry with an index, is still on its way to that member.
+    bool is_sending(member_id to, auto what) const
+    {
+        return connections.carries(to, what, log.promised());
+    }
+    /// Whether a long message of an active member has arrived in part.
+    bool is_receiving(time_point now) const
+    {
+        return std::ranges::any_of(heartbeats.reports(), [&](member_report const& r) {
+            return connections.is_arriving(r.id) && is_active(r, now);
+        });
     }
     /// Whether a member that is active has committed entries that this one has not applied.
     bool is_behind_active_member(time_point now) const

@@ -17,6 +17,7 @@
 #include <perdure/replicated/consensus/detail/disk_watch.hpp>
 #include <perdure/replicated/consensus/detail/hole_repair.hpp>
 #include <perdure/replicated/consensus/detail/log_retention.hpp>
+#include <perdure/replicated/consensus/detail/member_connections.hpp>
 #include <perdure/replicated/consensus/detail/member_view.hpp>
 #include <perdure/replicated/consensus/detail/message_bodies.hpp>
 #include <perdure/replicated/consensus/detail/planned_records.hpp>
@@ -155,7 +156,7 @@ public:
         heartbeats_.begin(random_);
         election_.seen({}, now);
         discovery_.start(now);
-        next_tick_ = started_at_ = now;
+        next_heartbeat_ = started_at_ = now;
         apply_configuration(applied_.members);
     }
 
@@ -193,6 +194,8 @@ public:
         // The ballot of a non-member binds no quorum. That of a disk that is about to be admitted
         // counts, because it may have campaigned before a removal.
         auto const promised = applied_.members.find(m.from) ? m.attempt : ballot();
+        if (auto* const t = connections_.find(m.from))
+            t->on_received(m, now);
         dispatch(std::move(m), now);
         step_down_if_superseded(promised);
     }
@@ -265,6 +268,41 @@ public:
     /// The member closes, so there may be no later step for delayed messages.
     void stop_delaying() { delay_ = {no_delays, options_.election_timeout}; }
 
+    // -- connections, for a driver whose transport keeps the order and loses nothing while it lasts
+
+    /// Repeats at once whatever an earlier connection may have lost.
+    void on_connected(member_id id)
+    {
+        connections_.on_connected(id);
+        role_.on_reconnected(id);
+        forwarder_.on_reconnected(id, commands_);
+        if (!outbox_.silent() && heartbeats_.find(id))
+            role_.ask_for_promises(log_, outbox_);
+    }
+    void on_disconnected(member_id id) { connections_.on_disconnected(id); }
+    void on_queued(member_id to, message const& m, std::uint64_t end)
+    {
+        if (auto* const t = connections_.find(to); t && heartbeats_.find(to))
+            t->on_queued(m, end);
+    }
+    /// The receivers of other kinds ask again by themselves.
+    void on_dropped(member_id to, message const& m)
+    {
+        if (m.kind == message_kind::accept)
+            role_.on_dropped(to, m.first);
+        else if (m.kind == message_kind::submit && m.entries.front().from.disk == log_.disk())
+            forwarder_.on_dropped();
+    }
+    void on_progress(member_id id, std::uint64_t written, std::size_t arriving, time_point now)
+    {
+        if (auto* const t = connections_.find(id)) {
+            t->on_written(written, heartbeats_.round() + 1);
+            t->on_arriving(arriving, now);
+        }
+    }
+    bool is_heartbeat_due(time_point now) const { return now >= next_heartbeat_; }
+    member_connections const& connections() const { return connections_; }
+
     // -- memory
 
     void reclaim_log() { retention_.reclaim(log_); }
@@ -279,13 +317,13 @@ public:
 
     // -- heartbeats that a process exchanges for all its groups
 
-    void set_election_timeout(std::chrono::nanoseconds timeout)
+    void set_shortest_timeout(std::chrono::nanoseconds timeout)
     {
-        options_.election_timeout = election_.timeout_ = timeout;
-        discovery_.set_timeout(timeout);
+        connections_.set_shortest_timeout(timeout);
+        update_timeout();
     }
     /// Moves the next regular heartbeats.
-    void tick_at(time_point when) { next_tick_ = when; }
+    void tick_at(time_point when) { next_heartbeat_ = when; }
     /// That member's last heartbeat response was still true at this time. It confirms no read.
     void repeat_response(member_id id, time_point at)
     {
@@ -364,8 +402,8 @@ public:
         retention_.drop_stored(me(), log_, outbox_.stored_entries(), last_heartbeat_);
         // A member is silent until its disk has stored a new start, or the founding of the group.
         if (!outbox_.silent()) {
-            if (now >= next_tick_)
-                tick(now);
+            if (is_heartbeat_due(now))
+                send_regular_heartbeats(now);
             campaign_if_due(now);
             if (role_.preparing() && outbox_.stored_promise() >= role_.attempt())
                 try_to_become_leader(now);
@@ -436,8 +474,8 @@ private:
 
     member_view me() const
     {
-        return {options_,  log_,  applied_,    quorum_,     heartbeats_,
-                election_, role_, started_at_, is_stalled()};
+        return {options_,  log_,  applied_,    quorum_,      heartbeats_,
+                election_, role_, started_at_, is_stalled(), connections_};
     }
 
     // The number of the first invariant that does not hold; 0 if all do.
@@ -533,14 +571,21 @@ private:
         if (m.kind == message_kind::sync && log_.accepted() != m.attempt &&
             !is_known_member(log_, applied_, m))
             return; // It requests another sync once it has caught up.
+        auto const length = log_.length();
         // A stalled member gets at most one sync, because the next needs its stored promise.
         if (!is_stalled() || m.kind == message_kind::sync)
             follower_.accept(m, log_);
+        if (log_.length() > length && connections_.is_connected(m.from))
+            catch_up_.on_appended();
     }
 
     // Paxos phase 2b: advances the follower's match index.
     void on_append_response(message const& m)
     {
+        // A repeated length rejects nothing while the next entry is on its way.
+        if (auto const* const f = role_.find(m.from, m.disk);
+            f && f->through == m.length && me().is_sending(m.from, m.length + 1))
+            return;
         if (is_from_member(m))
             role_.accepted(m, log_);
     }
@@ -640,6 +685,7 @@ private:
             if (m.id != options_.self)
                 peers.push_back(m.id);
         heartbeats_.watch(peers);
+        connections_.on_members_changed(heartbeats_);
         outbox_.next().members_changed = true;
         if (!me().has_group())
             return;
@@ -733,7 +779,8 @@ private:
             now < lease_expiry(me(), m.from, transferred_by))
             return;
         promise(m.attempt, now);
-        follower_.promised(m);
+        if (!me().is_sending(m.from, message_kind::promise))
+            follower_.promised(m);
         hole_repair::on_prepare(m, log_);
     }
 
@@ -741,6 +788,8 @@ private:
     void on_promise(message&& m)
     {
         if (!is_from_member(m))
+            return;
+        if (me().is_sending(m.from, message_kind::sync))
             return;
         if (role_.preparing() && m.chosen > log_.chosen())
             follower_.ask(m.from, applied_.index, log_, outbox_);
@@ -817,11 +866,30 @@ private:
 
     // -- heartbeats. Non-members may send them too, and so may members that this one does not know.
 
+    void update_timeout()
+    {
+        options_.election_timeout = election_.timeout_ = connections_.timeout();
+        discovery_.set_timeout(options_.election_timeout);
+    }
+
+    void send_regular_heartbeats(time_point now)
+    {
+        next_heartbeat_ = now + connections_.heartbeat_interval();
+        connections_.on_heartbeats(heartbeats_, now);
+        update_timeout();
+        broadcast_heartbeat(now);
+        // A tick begins with the last heartbeat before it is overdue.
+        if (next_heartbeat_ > last_tick_ + options_.election_timeout / ticks_per_election_timeout)
+            tick(now);
+    }
+
     void tick(time_point now)
     {
-        next_tick_ = now + options_.election_timeout / ticks_per_election_timeout;
-        broadcast_heartbeat(now);
+        last_tick_ = now;
         note_quorum_contact(now);
+        // Another campaign would only have the same long promise or entries sent again.
+        if (role_.preparing() && me().is_receiving(now))
+            election_.seen(role_.attempt(), now);
         if (role_.leading() && !election_.led(now)) // Raft: CheckQuorum.
             step_down();
         if (now >= transfer_deadline_)
@@ -830,13 +898,16 @@ private:
             retention_.compact(me(), log_, last_heartbeat_);
         log_.shrink();
         command_memory_.shrink();
-        role_.look_after(log_); // Resends lost entries.
+        role_.look_after(log_, [this](follower_progress const& f) { // Resends lost entries.
+            return me().is_sending(f.id, message_kind::sync) ||
+                   me().is_sending(f.id, f.through + 1);
+        });
         role_.ask_for_promises(log_, outbox_);
         if (role_.leading())
             resync_caught_up();
         promote_learners(now);
         catch_up_.tick(me(), group_to_follow(now), follower_, outbox_, now);
-        forwarder_.tick(commands_);
+        forwarder_.tick(me(), commands_, now);
         bootstrap_if_due(now);
     }
 
@@ -847,9 +918,9 @@ private:
         if (outbox_.next().commands.size() == applied_per_step || retention_.is_unfinished())
             return now;
         if (role_.leading())
-            return (std::min)(next_tick_, delay_.deadline(role_.holds_entries()));
+            return (std::min)(next_heartbeat_, delay_.deadline(role_.holds_entries()));
         auto const deadline = election_deadline();
-        return deadline <= now ? next_tick_ : (std::min)(next_tick_, deadline);
+        return deadline <= now ? next_heartbeat_ : (std::min)(next_heartbeat_, deadline);
     }
 
     void broadcast_heartbeat(time_point now)
@@ -904,6 +975,12 @@ private:
         if (!heartbeats_.hear(m, applied_.members))
             return;
         auto const response = heartbeat_response::of(m);
+        connections_.on_response(m.from, response, election_.leader(), now);
+        update_timeout();
+        // The accept with this commit index may wait behind many entries.
+        if (response.is_settled_leader && connections_.is_connected(m.from) && is_from_member(m) &&
+            has_highest_ballot(m) && log_.accepted() == m.attempt && !is_stalled())
+            log_.choose(m.chosen);
         if (response.known_leader)
             election_.seen(response.known_leader,
                            response.heartbeat_sent_at - response.since_quorum_contact);
@@ -916,7 +993,12 @@ private:
     // Sends committed entries from `first` on, or names the snapshot that has replaced them.
     void send_committed(member_id to, log_index first, time_point now)
     {
-        if (first < first_readable() || !streams_.on_request(me(), to, first, now))
+        bool const is_on_its_way = me().is_sending(to, first);
+        if (is_on_its_way && !streams_.has(to))
+            return;
+        bool const is_streamed =
+            first >= first_readable() && streams_.on_request(me(), to, first, now);
+        if (!is_streamed && !is_on_its_way)
             follower_.teach(to, first, log_, outbox_);
     }
 
@@ -1029,9 +1111,11 @@ private:
     bool was_just_removed_ = false;                     // in this step
     std::array<log_index, 16> recent_commit_indexes_{}; // a ring, with one for each tick
 
+    member_connections connections_{options_.election_timeout};
     pulse heartbeats_;
     time_point last_heartbeat_ = (time_point::min)(); // when this member sent one
-    time_point next_tick_{};
+    time_point next_heartbeat_{};                     // the next regular one
+    time_point last_tick_ = (time_point::min)();
     std::size_t ticks_ = 0;
 
     election election_;

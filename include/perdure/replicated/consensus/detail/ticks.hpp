@@ -6,7 +6,7 @@
 
 #include <bit>
 
-// A tick is the interval between a member's regular heartbeats.
+// A tick is a share of the present election timeout. Each begins with a round of heartbeats.
 
 namespace perdure::detail {
 

@@ -233,6 +233,7 @@ public:
         clock_.on_connected(peer);
         refresh(now);
         quiescence_.on_connected(peer);
+        replica_.on_connected(peer);
         if (!beginning_.begun())
             return;
         replica_.reachable(peer, true, now);
@@ -258,6 +259,20 @@ public:
         voters_.on_disconnected(peer, now);
         refresh(now);
         quiescence_.on_disconnected(peer, now);
+        replica_.on_disconnected(peer);
+    }
+    /// The send queue has taken a message with entries, which ends at this byte of its channel.
+    void on_queued(member_id to, message const& m, std::uint64_t end)
+    {
+        replica_.on_queued(to, m, end);
+    }
+    /// The send queue had no room for it.
+    void on_dropped(member_id to, message const& m) { replica_.on_dropped(to, m); }
+    /// The bytes of that channel that the socket has taken, and those of an incomplete incoming
+    /// message. Report them before each step that sends regular heartbeats.
+    void on_progress(member_id peer, std::uint64_t written, std::size_t arriving, time_point now)
+    {
+        replica_.on_progress(peer, written, arriving, now);
     }
     /// See peer_listener::peer_idle.
     void on_idle(member_id peer, idle_point at, time_point now)
@@ -452,6 +467,8 @@ public:
                 m.differs = d->second;
             m.reachable = m.reachable && !voters_.is_outdated(m.id);
             m.older = m.id != options_.self && settings_.is_older(m.id);
+            m.round_trip = replica_.connections().round_trip(m.id);
+            m.late = replica_.connections().is_late(m.id);
             m.caught_up = s.leader != 0 && !voters_.fault_of(m.id, now);
             m.can_stop = s.leader != 0 && voters_.are_quorum(replica_.members(), m.id, now);
         }
@@ -471,7 +488,7 @@ private:
         return effects_.closes && takes_part() ? 3 : 0;
     }
 
-    /// It exceeds that of the options under overload; see process_heartbeats.
+    /// It exceeds that of the options while responses are late; see adaptive_timeout.
     std::chrono::nanoseconds election_timeout() const
     {
         return replica_.options().election_timeout;

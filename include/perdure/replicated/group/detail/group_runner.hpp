@@ -193,6 +193,8 @@ private:
             exchange_->expire(now);
             admin_->step(now);
             recall_commit();
+            if (core_.consensus().is_heartbeat_due(now))
+                report_progress(now);
         }
         auto const is_full = parts_.disk_is_full();
         if (is_full)
@@ -254,13 +256,21 @@ private:
         this->run_at(timer_time(parts_.world, deadline));
     }
 
+    void report_progress(time_point now)
+    {
+        constexpr auto channel = group_message::log_channel;
+        for (auto const& r : core_.consensus().others().reports())
+            core_.on_progress(r.id, peers_.progress(r.id, channel).written,
+                              peers_.arriving(r.id, channel).size(), now);
+    }
+
     void send(group_effects const& todo)
     {
         if (todo.idle)
             peers_.set_idle(*todo.idle);
         for (auto const& m : todo.control)
             peers_.send(m.to, 0, m.bytes);
-        sender_.send(todo.consensus);
+        sender_.send(todo.consensus, core_);
     }
 
     void write(group_effects const& todo)
@@ -491,13 +501,11 @@ private:
 
     void peer_connected(member_id who, std::uint64_t /*boot*/) override
     {
-        sender_.forget(who);
         core_.on_connected(who, parts_.now());
         run_later();
     }
     void peer_disconnected(member_id who) override
     {
-        sender_.forget(who);
         core_.on_disconnected(who, parts_.now());
         clients_->disconnected(who);
         wake();

@@ -130,8 +130,12 @@ public:
     }
     channel_progress progress(member_id to, std::uint8_t channel) const override
     {
-        return link_ ? link_->engine().progress(to, link::channel_of(*group_, channel))
+        return link_ ? link_->engine().progress(to, link::channel_of(group_->number, channel))
                      : channel_progress();
+    }
+    std::span<std::byte const> arriving(member_id from, std::uint8_t channel) const override
+    {
+        return link_ ? link_->arriving(*group_, from, channel) : std::span<std::byte const>();
     }
     void set_reading(bool reads) override
     {

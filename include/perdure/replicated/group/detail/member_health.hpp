@@ -98,7 +98,7 @@ private:
             out.push_back(
                 make_problem(problem_kind::no_leader, "knows no leader: " + s.why_no_leader, {}));
         else if (auto const waited = core_.voters().commit_wait(now);
-                 waited >= 10 * parts_.options.consensus.election_timeout)
+                 waited >= 10 * core_.consensus().options().election_timeout)
             out.push_back({.kind = problem_kind::no_progress,
                            .text = "is in a group that commits nothing",
                            .remedy = "check the disks of the voters",

@@ -4,11 +4,9 @@
 #ifndef PERDURE_REPLICATED_GROUP_DETAIL_MEMBER_LINKS_HPP
 #define PERDURE_REPLICATED_GROUP_DETAIL_MEMBER_LINKS_HPP
 
-#include <perdure/detail/id_map.hpp>
 #include <perdure/replicated/consensus/entry.hpp>
 #include <perdure/replicated/consensus/replica_effects.hpp>
 #include <perdure/replicated/group/detail/group_message.hpp>
-#include <perdure/replicated/group/detail/queued_entries.hpp>
 #include <perdure/replicated/group/options.hpp>
 #include <perdure/replicated/link/detail/peer_engine.hpp>
 
@@ -27,21 +25,22 @@ class member_sender {
 public:
     explicit member_sender(Peers& peers) : peers_(peers) {}
 
-    void send(std::span<outgoing_message const> all)
+    /// `core` learns the fate of each message with entries.
+    void send(std::span<outgoing_message const> all, auto& core)
     {
         for (auto const& [to, m] : all) {
             auto const channel = group_message::channel_of(m.kind);
+            auto const ec = peers_.send_parts(to, channel, encode(m));
             // Heartbeats may have an entry too, but the positions of two channels do not compare.
-            bool const has_log = channel == group_message::log_channel && entry_count(m) != 0;
-            auto* const queued = has_log ? &queued_[to] : nullptr;
-            if (queued && queued->repeats(m, peers_.progress(to, channel).written))
+            if (channel != group_message::log_channel ||
+                (entry_count(m) == 0 && m.kind != message_kind::sync))
                 continue;
-            if (!peers_.send_parts(to, channel, encode(m)) && queued)
-                queued->add(m, peers_.progress(to, channel).queued);
+            if (!ec)
+                core.on_queued(to, m, peers_.progress(to, channel).queued);
+            else if (ec == errc::overloaded)
+                core.on_dropped(to, m);
         }
     }
-    /// The connection to this member has begun or ended, so nothing waits in it.
-    void forget(member_id id) { queued_.erase(id); }
 
 private:
     /// A batch stays in the log's memory, from where each connection copies it.
@@ -66,7 +65,6 @@ private:
     }
 
     Peers& peers_;
-    id_map<member_id, queued_entries> queued_;
     std::vector<std::span<std::byte const>> parts_;
     std::unique_ptr<std::byte[]> buffer_;
     std::size_t capacity_ = 0;

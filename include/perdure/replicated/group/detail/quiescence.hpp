@@ -67,7 +67,7 @@ public:
     {
         if (!is_possible())
             return;
-        replica_.set_election_timeout(may_back_off ? (std::max)(configured_, heartbeats_->backoff())
+        replica_.set_shortest_timeout(may_back_off ? (std::max)(configured_, heartbeats_->backoff())
                                                    : configured_);
         if (!published_ || published_ != point())
             return;
@@ -82,7 +82,7 @@ public:
     void skip_tick(time_point now)
     {
         if (published_ == point() && is_idle(now) && may_sleep())
-            replica_.tick_at(now + options().election_timeout / ticks_per_election_timeout);
+            replica_.tick_at(now + replica_.connections().heartbeat_interval());
     }
 
     /// Call it after each step of the replica. @returns whether the member needs no further steps.

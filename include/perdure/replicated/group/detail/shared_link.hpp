@@ -195,11 +195,25 @@ public:
     }
 
     /// The groups' logs are spread over channels, so that a long entry delays only some groups.
-    static std::uint8_t channel_of(linked_group const& g, std::uint8_t channel)
+    /// @param number  the one that the sender has given the group
+    static std::uint8_t channel_of(std::uint32_t number, std::uint8_t channel)
     {
         if (channel != group_message::log_channel)
             return channel;
-        return static_cast<std::uint8_t>(channel + g.number % (peer_format::channels - channel));
+        return static_cast<std::uint8_t>(channel + number % (peer_format::channels - channel));
+    }
+
+    /// Only the group's own messages count, because other groups may keep the channel busy.
+    std::span<std::byte const> arriving(linked_group const& g, member_id from,
+                                        std::uint8_t channel) const
+    {
+        auto const found = g.connected.find(from);
+        if (found == g.connected.end())
+            return {};
+        byte_reader in(engine_->arriving(from, channel_of(found->second.remote, channel)));
+        if (in.u32() != found->second.local)
+            return {};
+        return in.bytes(in.remaining());
     }
 
     error_code send(linked_group const& g, member_id to, std::uint8_t channel,
@@ -213,7 +227,7 @@ public:
         out.u32(found->second.remote);
         parts_.assign(1, buffer_);
         parts_.insert(parts_.end(), message.begin(), message.end());
-        auto const ec = engine_->send_parts(to, channel_of(g, channel), parts_);
+        auto const ec = engine_->send_parts(to, channel_of(g.number, channel), parts_);
         if (auto const p = ec == errc::overloaded ? peers_.find(to) : peers_.end();
             p != peers_.end())
             p->second.blocked.insert(g.number);

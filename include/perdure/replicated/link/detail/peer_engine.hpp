@@ -95,6 +95,11 @@ public:
     }
     /// Shows which of the channel's messages are still queued.
     virtual channel_progress progress(member_id to, std::uint8_t channel) const = 0;
+    /// The part of a long message that has arrived so far. It is valid until the loop continues.
+    virtual std::span<std::byte const> arriving(member_id /*from*/, std::uint8_t /*channel*/) const
+    {
+        return {};
+    }
     /// Backpressure: while false, no message is delivered, and incoming bytes stay in the sockets.
     virtual void set_reading(bool) = 0;
 

@@ -111,6 +111,12 @@ public:
     void clear() noexcept { *this = peer_inbox(message_bytes_max_); }
     /// The bytes of memory that the partial messages take.
     std::uint64_t held() const noexcept { return held_; }
+    /// The beginning of the channel's incomplete message; empty if it has none.
+    std::span<std::byte const> arriving(std::uint8_t channel) const noexcept
+    {
+        auto const& partial = partials_[channel];
+        return std::span(partial.bytes).first(&partial == delivered_ ? 0 : partial.bytes.size());
+    }
 
 private:
     static constexpr std::size_t spare_bytes_max = std::size_t{1} << 20;

@@ -74,6 +74,8 @@ class peer_network final : public peer_engine,
     static constexpr unsigned unused_ticks_max = 10;
     /// The most unfinished incoming handshakes. Further connections wait in the listen backlog.
     static constexpr std::size_t incoming_max = 64;
+    /// Channels take turns only in the outbox, so the socket must not hold seconds of one channel.
+    static constexpr std::size_t unsent_bytes_max = std::size_t{128} << 10;
 
     struct peer {
         explicit peer(World const& w) : redial_timer(w), since(w.now()) {}
@@ -220,6 +222,14 @@ public:
         return found->second.established->outbox.progress(channel);
     }
 
+    std::span<std::byte const> arriving(member_id from, std::uint8_t channel) const override
+    {
+        auto const found = peers_.find(from);
+        if (found == peers_.end() || !found->second.established)
+            return {};
+        return found->second.established->inbox.arriving(channel);
+    }
+
     void set_reading(bool reads) override
     {
         if (std::exchange(is_reading_, reads) == reads || !reads)
@@ -346,6 +356,7 @@ private:
                 return self->drop(c, ec);
             BOOST_ASSERT(c->stage == stage::connecting);
             c->stage = stage::awaiting_greeting;
+            c->active_tick = self->tick_; // With TLS, connecting has taken two round trips.
             self->send_greeting(c, answer::welcome, c->peer);
             self->read(c);
         });
@@ -533,6 +544,7 @@ private:
         p.established = c;
         p.since = world_.now();
         p.cause = {};
+        stream_access::limit_unsent(c->stream, unsent_bytes_max);
         c->stage = stage::open;
         c->active_tick = tick_;
         emit(event::connected, c->peer, c->address);

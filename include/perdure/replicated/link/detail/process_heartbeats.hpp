@@ -6,6 +6,7 @@
 
 #include <perdure/detail/id_map.hpp>
 #include <perdure/replicated/consensus/ballot.hpp>
+#include <perdure/replicated/consensus/detail/adaptive_timeout.hpp>
 #include <perdure/time.hpp>
 
 #include <algorithm>
@@ -30,27 +31,26 @@ struct idle_point {
  *
  * It finds the processes that have fallen silent, so that idle groups need no heartbeats.
  *
- * It also backs off under overload. Heartbeats and elections are work too, so many groups whose
- * timeouts expire would never recover. The election timeout therefore grows to ten times the delay
- * that heartbeats spend in queues. Each process takes the highest timeout of its peers, because a
- * member must not expect heartbeats more often than the others send them.
- *
- * Source: the standing delay is measured as in Nichols and Jacobson, "Controlling Queue Delay", 2012.
+ * It also measures the adaptive_timeout for those groups. Their heartbeats are work too, and become
+ * rarer as it grows. So each process takes the highest timeout of its peers, because a member must
+ * not expect heartbeats more often than the others send them.
  */
 class process_heartbeats {
 public:
     using duration = std::chrono::nanoseconds;
-
-    /// The timeout grows to at most this multiple of the shortest configured one.
-    static constexpr int backoff_max = 16;
 
     /// A group with this election timeout relies on the heartbeats.
     void serve(duration election_timeout) { shortest_ = (std::min)(shortest_, election_timeout); }
     bool serves_groups() const noexcept { return shortest_ != (duration::max)(); }
     duration interval() const noexcept { return shortest_ / 4; }
 
-    /// No group uses a shorter election timeout at the moment. 0 without overload.
-    duration backoff() const noexcept { return backoff_; }
+    /// No group uses a shorter election timeout at the moment. 0 if none needs to grow.
+    duration backoff() const noexcept
+    {
+        return serves_groups()
+                   ? (std::min)(measured_.value(), adaptive_timeout::queueing_max * shortest_)
+                   : duration(0);
+    }
     /// When the last heartbeat was sent to which that process has responded; the minimum if none.
     time_point responded_at(member_id id) const
     {
@@ -68,7 +68,7 @@ public:
     void on_heartbeat(duration backoff)
     {
         if (serves_groups())
-            backoff_ = (std::max)(backoff_, (std::min)(backoff, backoff_max * shortest_));
+            measured_.raise_to(backoff, shortest_);
     }
     void on_response(member_id from, time_point sent_at, time_point now)
     {
@@ -77,29 +77,19 @@ public:
         auto& p = peers_[from];
         p.responded_at = (std::max)(p.responded_at, sent_at);
         p.is_silent = false;
-        p.fastest = (std::min)(p.fastest, now - sent_at);
-        p.next_fastest = (std::min)(p.next_fastest, now - sent_at);
-        p.fastest_lately = (std::min)(p.fastest_lately, now - sent_at);
+        measured_.on_response(from, now - sent_at);
     }
-    void on_disconnected(member_id id) { peers_.erase(id); }
+    void on_disconnected(member_id id)
+    {
+        peers_.erase(id);
+        measured_.on_disconnected(id);
+    }
 
     /// Call it once in each interval. @returns the processes that have fallen silent.
     /// @param late  how long the call has waited for this process's own loop
     std::vector<member_id> tick(time_point now, duration late)
     {
-        auto delay = late;
-        for (auto& [id, p] : peers_)
-            if (auto const lately = std::exchange(p.fastest_lately, (duration::max)());
-                lately != (duration::max)())
-                delay = (std::max)(delay, lately - p.fastest);
-        if (++ticks_ % ticks_per_window == 0) // A route may have become longer for good.
-            for (auto& [id, p] : peers_)
-                p.fastest = std::exchange(p.next_fastest, (duration::max)());
-        // One pause must not raise it far. It falls slowly, because members have set their next
-        // heartbeats by the old value.
-        auto const raised = 10 * (std::min)(delay, backoff_max * shortest_);
-        backoff_ = (std::max)({(std::min)({raised, 4 * timeout(), backoff_max * shortest_}),
-                               backoff_ - (interval() + late) / 2, duration(0)});
+        measured_.tick(shortest_, interval() + late, late);
 
         // Two heartbeats are unanswered then, and the groups' elections are not due yet.
         std::vector<member_id> silent;
@@ -110,21 +100,15 @@ public:
     }
 
 private:
-    static constexpr std::uint64_t ticks_per_window = 400;
-
     struct peer {
         time_point responded_at = (time_point::min)();
         bool is_silent = false;
-        duration fastest = (duration::max)();        ///< The round trip without queues.
-        duration next_fastest = (duration::max)();   ///< Since this window began.
-        duration fastest_lately = (duration::max)(); ///< Since the last tick.
     };
 
-    duration timeout() const { return (std::max)(shortest_, backoff_); }
+    duration timeout() const { return (std::max)(shortest_, backoff()); }
 
     duration shortest_ = (duration::max)();
-    duration backoff_{0};
-    std::uint64_t ticks_ = 0;
+    adaptive_timeout measured_;
     id_map<member_id, peer> peers_;
 };
 

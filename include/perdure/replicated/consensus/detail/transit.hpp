@@ -1,0 +1,135 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_REPLICATED_CONSENSUS_DETAIL_TRANSIT_HPP
+#define PERDURE_REPLICATED_CONSENSUS_DETAIL_TRANSIT_HPP
+
+#include <perdure/replicated/consensus/ballot.hpp>
+#include <perdure/replicated/consensus/entry.hpp>
+#include <perdure/replicated/consensus/message.hpp>
+#include <perdure/time.hpp>
+
+#include <algorithm>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <utility>
+#include <vector>
+
+namespace perdure::detail {
+
+/* The entries that are on their way over the connection to one member.
+ *
+ * A connection loses nothing while it lasts, so a copy would only delay newer messages. It also
+ * keeps the order of its bytes. So a message has left all queues, even those of routers, once the
+ * member has responded to a heartbeat that entered the socket later. Every release gives that proof.
+ *
+ * Safety never depends on this class, because it only postpones repetitions.
+ */
+class transit {
+public:
+    // -- outgoing
+
+    /// The send queue has taken a sync, or another message with entries.
+    /// @param end  the position of its end among the bytes of its channel
+    void on_queued(message const& m, std::uint64_t end)
+    {
+        sent_.push_back({m.kind, m.attempt, m.first, entry_count(m), bytes_of(m), end});
+    }
+    /// The socket has the channel's bytes up to `end`, before heartbeat round `next` begins.
+    void on_written(std::uint64_t end, std::uint64_t next)
+    {
+        for (auto& s : sent_)
+            if (s.end <= end && !s.proving_round)
+                s.proving_round = next;
+    }
+
+    /// Whether such a message may still be on its way.
+    bool carries(message_kind kind, ballot attempt) const
+    {
+        return std::ranges::any_of(
+            sent_, [&](sent const& s) { return s.kind == kind && s.attempt == attempt; });
+    }
+    /// The same for an entry of the member's log.
+    bool carries(log_index i, ballot attempt) const
+    {
+        return std::ranges::any_of(sent_, [&](sent const& s) {
+            return s.kind != message_kind::submit && s.kind != message_kind::promise &&
+                   s.attempt == attempt && s.first <= i && i - s.first < s.count;
+        });
+    }
+
+    // -- incoming
+
+    void on_received(message const& m, time_point now)
+    {
+        heard_at_ = now;
+        received_ += bytes_of(m);
+    }
+    /// So many bytes of an incomplete message have arrived.
+    void on_arriving(std::size_t bytes, time_point now)
+    {
+        if (std::exchange(arriving_, bytes) != bytes && bytes != 0)
+            heard_at_ = now;
+    }
+    bool is_arriving() const noexcept { return arriving_ != 0; }
+
+    // -- heartbeats
+
+    void on_heartbeat(time_point now) { asked_at_ = asked_at_.value_or(now); }
+    void on_response(std::uint64_t round)
+    {
+        asked_at_.reset();
+        received_ = 0;
+        auto const is_proven = [round](sent const& s) {
+            return s.proving_round && *s.proving_round <= round;
+        };
+        sent_.erase(sent_.begin(), std::ranges::find_if_not(sent_, is_proven));
+        if (sent_.empty())
+            sent_ = std::vector<sent>(); // A process may have many idle groups.
+    }
+    /// How long a response has been waiting behind entries, if the member has shown life since the
+    /// last call. At the start of a load, the response itself would come after the timeout.
+    std::optional<std::chrono::nanoseconds> take_wait()
+    {
+        auto const heard_at = std::exchange(heard_at_, std::nullopt);
+        if (!asked_at_ || heard_at <= asked_at_)
+            return std::nullopt;
+        auto bytes = received_ + arriving_;
+        for (auto const& s : sent_)
+            bytes += s.bytes;
+        return bytes < load_bytes_min ? std::nullopt : std::optional(*heard_at - *asked_at_);
+    }
+
+private:
+    /// Fewer bytes explain no wait. The link is more likely cut in one direction.
+    static constexpr std::size_t load_bytes_min = std::size_t{16} << 10;
+
+    struct sent {
+        message_kind kind = message_kind::accept;
+        ballot attempt{};
+        log_index first = 0;
+        std::size_t count = 0, bytes = 0;
+        std::uint64_t end = 0;
+        std::optional<std::uint64_t> proving_round{};
+    };
+
+    static std::size_t bytes_of(message const& m)
+    {
+        auto bytes = m.batch.bytes;
+        for (auto const& e : m.entries)
+            bytes += entry_overhead + e.bytes.size();
+        return bytes;
+    }
+
+    std::vector<sent> sent_;
+    std::optional<time_point> asked_at_; ///< The first heartbeat since the last response.
+    std::optional<time_point> heard_at_;
+    std::size_t received_ = 0; ///< The bytes of entries since the last response.
+    std::size_t arriving_ = 0;
+};
+
+} // namespace perdure::detail
+
+#endif
