@@ -1,6 +1,6 @@
 perdure_test(decision.cpp PARTS replicated LABELS core)
 perdure_test(log.cpp PARTS replicated LABELS core search)
-perdure_test(queued_entries.cpp PARTS replicated LABELS core)
+perdure_test(slow_links.cpp PARTS replicated simulation LABELS sim)
 perdure_test(damaged_tail.cpp PARTS replicated simulation LABELS core)
 perdure_test(database.cpp PARTS replicated simulation LABELS asio sim threads format)
 perdure_test(quorum.cpp PARTS replicated LABELS core)

@@ -172,6 +172,13 @@ TEST_CASE("admin: the bytes are those of the format's page, and limits are check
     for (auto size = answer.size(); size + 1 != longer.size(); ++size)
         CHECK(!admin::decode_answer(std::span(longer).subspan(1, size)));
 
+    auto distant = group_examples::admin_answer();
+    distant.state->status.members[0].late = true;
+    distant.state->status.members[0].round_trip = 5ns;
+    auto const timed = admin::encode(distant);
+    CHECK(hex(timed) == hex(answer) + "00000000010500000000000000");
+    CHECK(admin::encode(admin::decode_answer(std::span(timed).subspan(1)).value()) == timed);
+
     auto large = group_examples::admin_answer();
     large.reason.assign(5000, 'x');
     large.state->status.members.resize(2000);

@@ -288,6 +288,8 @@ TEST_CASE("member sender: a batch arrives as the entries that it holds", "[repli
             got[to].emplace_back(all.begin() + 1, all.end());
             return {};
         }
+        static void on_queued(member_id, message const&, std::uint64_t) {}
+        static void on_dropped(member_id, message const&) { FAIL("the queue has room"); }
     } network;
     replicated_log log;
     for (std::size_t i = 1; i != 200; ++i)
@@ -306,8 +308,27 @@ TEST_CASE("member sender: a batch arrives as the entries that it holds", "[repli
     accept(2, 151, 199);
     accept(3, 4, 3);
     REQUIRE(all.front().message.batch.parts.size() > 1);
-    detail::member_sender<peers>(network).send(all);
+    detail::member_sender<peers>(network).send(all, network);
     CHECK(network.got == expected);
+}
+
+TEST_CASE("group core: a known loss is repaired before any timeout", "[replicated][core]")
+{
+    group g;
+    bool const forwards = GENERATE(false, true), reconnects = GENERATE(false, true);
+    CAPTURE(forwards, reconnects);
+    auto& caller = forwards ? g.follower() : g.leader();
+    REQUIRE(!g.propose(caller));
+    auto const& todo = caller.core.step(g.now, false); // Its messages get lost.
+    caller.appended += todo.records.size();
+    for (auto const& [to, m] : todo.consensus) {
+        if (reconnects)
+            caller.core.on_connected(to, g.now);
+        else
+            caller.core.on_dropped(to, m);
+    }
+    g.run(election_timeout / 2);
+    CHECK(caller.commands == outcomes(1));
 }
 
 TEST_CASE("group core: a member that cannot store neither leads nor takes entries",

@@ -361,10 +361,10 @@ TEST_CASE("shared connections: the timeout grows with a standing delay", "[repli
 
     for (int i = 0; i != 5; ++i)
         CHECK(beat(90ms).empty());
-    CHECK(h.backoff() == 0s); // A distant peer is no overload.
+    CHECK(h.backoff() == 5 * 90ms); // A distant peer is no overload.
     h.on_response(2, now - 1s, now);
     beat(90ms);
-    CHECK(h.backoff() == 0s); // Nor is one late response.
+    CHECK(h.backoff() == 5 * 90ms); // Nor is one late response.
     beat(190ms);
     CHECK(h.backoff() == 1s);
     beat(90ms);
@@ -376,8 +376,10 @@ TEST_CASE("shared connections: the timeout grows with a standing delay", "[repli
 
     for (int i = 0; i != 1000; ++i)
         beat(190ms);
-    CHECK(h.backoff() == 0s); // The route has become longer.
-    beat(90ms);
+    CHECK(h.backoff() == 5 * 190ms); // The route has become longer.
+    for (int i = 0; i != 20; ++i)
+        beat(70ms);
+    CHECK(h.backoff() == 0s);
     CHECK(h.is_responsive(2));
     CHECK(h.tick(now + 100ms, 0s).empty());
     CHECK(h.tick(now + 200ms, 0s) == std::vector<member_id>{2});

@@ -140,6 +140,9 @@ private:
                                 "restored from a copy");
         if (m.older)
             notes_.push_back(name + " runs an older program");
+        if (m.late && m.reachable)
+            notes_.push_back(name + " answers late: a round trip takes " +
+                             std::to_string(m.round_trip / std::chrono::milliseconds(1)) + " ms");
     }
     /// Adds a member's own problems, unless the group's view has shown them.
     void examine(admin::report const& r)

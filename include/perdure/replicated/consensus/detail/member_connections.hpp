@@ -37,8 +37,7 @@ public:
     void set_shortest_timeout(duration timeout) { shortest_ = timeout; }
     duration heartbeat_interval() const { return shortest_ / ticks_per_election_timeout; }
     duration timeout() const { return (std::max)(shortest_, measured_.value()); }
-    duration round_trip(member_id id) const { return measured_.round_trip(id); }
-    bool is_late(member_id id) const { return measured_.is_late(id, configured_); }
+    adaptive_timeout const& measured() const noexcept { return measured_; }
 
     void on_connected(member_id id) { all_[id] = transit(); }
     void on_disconnected(member_id id)

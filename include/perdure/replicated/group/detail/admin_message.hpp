@@ -183,14 +183,26 @@ inline std::vector<std::byte> encode(answer const& a)
     }
     std::span problems(a.state->status.problems);
     problems = problems.first((std::min)(problems.size(), problems_max));
-    if (!problems.empty())
+    bool const has_late = std::ranges::any_of(members, &member_status::late);
+    if (!problems.empty() || has_late)
         out.u32(static_cast<std::uint32_t>(problems.size()));
     for (auto const& p : problems) {
         field_writer<byte_writer>{out}(p.kind, p.member, std::int64_t{p.lasted.count()});
         text(p.text);
         text(p.remedy);
     }
+    if (has_late)
+        for (auto const& m : members)
+            field_writer<byte_writer>{out}(m.late, std::int64_t{m.round_trip.count()});
     return bytes;
+}
+inline void read_round_trips(byte_reader& in, std::span<member_status> members)
+{
+    for (auto& m : members) {
+        std::int64_t round_trip = 0;
+        field_reader{in}(m.late, round_trip);
+        m.round_trip = std::chrono::nanoseconds(round_trip);
+    }
 }
 /// If the answer has another version, only its number is read, and the outcome is `unsupported`.
 inline std::optional<answer> decode_answer(std::span<std::byte const> bytes)
@@ -225,6 +237,8 @@ inline std::optional<answer> decode_answer(std::span<std::byte const> bytes)
             p.text = in.sized_text(text_bytes_max);
             p.remedy = in.sized_text(text_bytes_max);
         }
+        if (in.remaining() != 0)
+            read_round_trips(in, r.status.members);
     } else if (is_readable && in.remaining() != 0) {
         auto const data = in.sized_bytes(in.remaining());
         a.data.assign(data.begin(), data.end());

@@ -462,13 +462,15 @@ public:
                                           : "not open");
         if (auto const as_of = quiescence_.as_of(now); takes_part() && as_of > replica_.as_of())
             s.age = now - as_of;
+        auto const& measured =
+            is_quiescent_ ? quiescence_.measured() : replica_.connections().measured();
         for (auto& m : s.members) {
             if (auto const d = results_.differing().find(m.id); d != results_.differing().end())
                 m.differs = d->second;
             m.reachable = m.reachable && !voters_.is_outdated(m.id);
             m.older = m.id != options_.self && settings_.is_older(m.id);
-            m.round_trip = replica_.connections().round_trip(m.id);
-            m.late = replica_.connections().is_late(m.id);
+            m.round_trip = measured.round_trip(m.id);
+            m.late = measured.is_late(m.id, options_.consensus.election_timeout);
             m.caught_up = s.leader != 0 && !voters_.fault_of(m.id, now);
             m.can_stop = s.leader != 0 && voters_.are_quorum(replica_.members(), m.id, now);
         }

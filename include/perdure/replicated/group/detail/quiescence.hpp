@@ -43,6 +43,8 @@ public:
     /// Without this call, or with null, the member never quiesces.
     void rely_on(std::shared_ptr<process_heartbeats const> h) { heartbeats_ = std::move(h); }
     bool is_possible() const noexcept { return heartbeats_ != nullptr; }
+    /// The round trips of the processes. Precondition: is_possible().
+    adaptive_timeout const& measured() const noexcept { return heartbeats_->measured(); }
 
     void on_connected(member_id peer)
     {

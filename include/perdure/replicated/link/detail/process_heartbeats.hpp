@@ -51,6 +51,8 @@ public:
                    ? (std::min)(measured_.value(), adaptive_timeout::queueing_max * shortest_)
                    : duration(0);
     }
+    adaptive_timeout const& measured() const noexcept { return measured_; }
+
     /// When the last heartbeat was sent to which that process has responded; the minimum if none.
     time_point responded_at(member_id id) const
     {
