@@ -120,5 +120,5 @@ OWN = [
     Bug("full-leader-stops-group", "operations", "A leader whose disk is full or stalled stays in office.",
         [("is_stalled_ = others_store_within(", "is_stalled_ = !(BUG && me.role.leading()) && others_store_within(")], stops=True),
     Bug("held-messages-pile-up", "operations", "Every repeated response waits for a disk that does not store.",
-        [("if (copies == 2)", "if (!BUG && copies == 2)")]),
+        [("if (copies >= (", "if (!BUG && copies >= (")]),
 ]
