@@ -4,6 +4,7 @@
 #ifndef PERDURE_DURABLE_DETAIL_DATABASE_DATABASE_COMMAND_HPP
 #define PERDURE_DURABLE_DETAIL_DATABASE_DATABASE_COMMAND_HPP
 
+#include <perdure/durable/detail/commands/command_stamp.hpp>
 #include <perdure/durable/detail/commands/stored_errors.hpp>
 #include <perdure/durable/detail/database/database_notes.hpp>
 #include <perdure/durable/detail/durable_types.hpp>
@@ -17,6 +18,7 @@
 #include <exception>
 #include <memory>
 #include <new>
+#include <optional>
 #include <span>
 #include <stdexcept>
 #include <vector>
@@ -36,8 +38,15 @@ public:
     {
     }
 
+    /// Null unless the database takes stamps.
+    stamped_database* stamped() const noexcept { return stamped_; }
+
     /// Prepares for the next record.
-    void run(any_command& command) noexcept { command_ = &command; }
+    void run(any_command& command, std::optional<command_stamp> const& stamp) noexcept
+    {
+        command_ = &command;
+        stamp_ = stamp;
+    }
     void repeat(noted_result const& result) noexcept
     {
         command_ = nullptr;
@@ -59,6 +68,35 @@ public:
         kept_bytes_.clear();
     }
 
+    /// Calls `step(false)`, and `step(true)` after an interruption, which undoes the transaction.
+    void despite_interruptions(auto step)
+    {
+        constexpr int repeats_max = 3; // Then the cause is not one that the database can remove.
+        for (int repeats = 0;; ++repeats)
+            try {
+                return step(repeats != 0);
+            } catch (...) {
+                if (repeats == repeats_max || !database_.recover_from_interruption())
+                    throw;
+            }
+    }
+
+    /// Begins the transaction again, with the commands that it had kept.
+    void repeat_transaction(any_state& value)
+    {
+        database_.begin();
+        std::unique_ptr<any_command> const again(make_());
+        for (auto const& k : kept_) {
+            decode_again(*again, std::span(kept_bytes_).subspan(k.offset, k.size), k.version);
+            begin(k.stamp);
+            again->apply(value, k.info);
+            database_.check_command();
+            keep();
+        }
+        if (stamped_) // The rejected command is still the last one.
+            stamped_->set_stamp(stamp_);
+    }
+
     bool decode(std::span<std::byte const> bytes, std::uint16_t version) override
     {
         bytes_ = bytes;
@@ -73,7 +111,13 @@ public:
             return;
         std::exception_ptr rejected;
         try {
-            rejected = apply_or_undo(value, info);
+            despite_interruptions([&](bool is_repeated) {
+                if (is_repeated) {
+                    repeat_transaction(value);
+                    decode_again(*command_, bytes_, version_); // `apply` may have moved from it.
+                }
+                rejected = apply_or_undo(value, info);
+            });
         } catch (...) {
             fault_ = std::current_exception();
             throw;
@@ -113,6 +157,7 @@ private:
         apply_info info;
         std::uint16_t version;
         std::size_t offset, size; ///< In kept_bytes_.
+        std::optional<command_stamp> stamp{};
     };
 
     static void write(std::span<std::byte const> bytes, byte_sink& sink)
@@ -129,7 +174,7 @@ private:
     std::exception_ptr apply_or_undo(any_state& value, apply_info const& info)
     {
         std::exception_ptr rejected;
-        database_.begin_command();
+        begin(stamp_);
         try {
             command_->apply(value, info);
             database_.check_command();
@@ -140,7 +185,7 @@ private:
         }
         if (!rejected) {
             keep();
-            kept_.push_back({info, version_, kept_bytes_.size(), bytes_.size()});
+            kept_.push_back({info, version_, kept_bytes_.size(), bytes_.size(), stamp_});
             kept_bytes_.insert(kept_bytes_.end(), bytes_.begin(), bytes_.end());
             return nullptr;
         }
@@ -151,33 +196,35 @@ private:
         return rejected;
     }
 
+    void begin(std::optional<command_stamp> const& stamp)
+    {
+        if (stamped_)
+            stamped_->set_stamp(stamp);
+        database_.begin_command();
+    }
+
     void keep()
     {
         if (!database_.end_command(true))
             throw std::logic_error("a command has ended the transaction, but was not rejected");
     }
 
-    void repeat_transaction(any_state& value)
+    static void decode_again(any_command& to, std::span<std::byte const> bytes,
+                             std::uint16_t version)
     {
-        database_.begin();
-        std::unique_ptr<any_command> const again(make_());
-        for (auto const& k : kept_) {
-            if (!again->decode(std::span(kept_bytes_).subspan(k.offset, k.size), k.version))
-                throw std::runtime_error("a command could not be decoded a second time");
-            database_.begin_command();
-            again->apply(value, k.info);
-            database_.check_command();
-            keep();
-        }
+        if (!to.decode(bytes, version))
+            throw std::runtime_error("a command could not be decoded a second time");
     }
 
     embedded_database& database_;
+    stamped_database* stamped_ = dynamic_cast<stamped_database*>(&database_);
     any_command* (*make_)();
     stored_errors errors_;
     mutable std::exception_ptr fault_;
 
     any_command* command_ = nullptr; ///< Null: noted_ has its result.
     noted_result noted_;
+    std::optional<command_stamp> stamp_;
     std::span<std::byte const> bytes_;
     std::uint16_t version_ = 0;
 

@@ -133,6 +133,8 @@ public:
 
     /// The forms that all copies read; null: those of this program.
     virtual command_forms const* readers() const { return nullptr; }
+    /// Whether all copies read a command_stamp. Empty: this log has no contact with any.
+    virtual std::optional<bool> allows_stamps() const { return !readers() || readers()->stamps; }
     /// Whether commands may stay in memory until a snapshot covers them.
     virtual bool holds_commands_in_memory() const { return false; }
     /// Whether older commands normally leave memory without a snapshot, so that the log may be long.
@@ -154,6 +156,8 @@ public:
     virtual void applied(position, std::uint64_t /*result*/, std::uint64_t /*state*/) {}
     /// The state has reached a position by a snapshot, or while it was not whole.
     virtual void arrived(position, std::uint64_t /*state*/) {}
+    /// See embedded_database::data_hash. The first is that of an opened or replaced database.
+    virtual void hashed(position, std::uint64_t /*hash*/, bool /*is_first*/) {}
 
     // -- snapshots
 
