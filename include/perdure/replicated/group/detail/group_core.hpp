@@ -234,6 +234,7 @@ public:
         results_.hashes().report_again();
         refresh(now);
         quiescence_.on_connected(peer);
+        replica_.on_connected(peer);
         if (!beginning_.begun())
             return;
         replica_.reachable(peer, true, now);
@@ -259,6 +260,20 @@ public:
         voters_.on_disconnected(peer, now);
         refresh(now);
         quiescence_.on_disconnected(peer, now);
+        replica_.on_disconnected(peer);
+    }
+    /// The send queue has taken a message with entries, which ends at this byte of its channel.
+    void on_queued(member_id to, message const& m, std::uint64_t end)
+    {
+        replica_.on_queued(to, m, end);
+    }
+    /// The send queue had no room for it.
+    void on_dropped(member_id to, message const& m) { replica_.on_dropped(to, m); }
+    /// The bytes of that channel that the socket has taken, and those of an incomplete incoming
+    /// message. Report them before each step that sends regular heartbeats.
+    void on_progress(member_id peer, std::uint64_t written, std::size_t arriving, time_point now)
+    {
+        replica_.on_progress(peer, written, arriving, now);
     }
     /// See peer_listener::peer_idle.
     void on_idle(member_id peer, idle_point at, time_point now)
@@ -448,11 +463,15 @@ public:
                                           : "not open");
         if (auto const as_of = quiescence_.as_of(now); takes_part() && as_of > replica_.as_of())
             s.age = now - as_of;
+        auto const& measured =
+            is_quiescent_ ? quiescence_.measured() : replica_.connections().measured();
         for (auto& m : s.members) {
             if (auto const at = results_.differs(m.id); at != 0)
                 m.differs = at;
             m.reachable = m.reachable && !voters_.is_outdated(m.id);
             m.older = m.id != options_.self && settings_.is_older(m.id);
+            m.round_trip = measured.round_trip(m.id);
+            m.late = measured.is_late(m.id, options_.consensus.election_timeout);
             m.caught_up = s.leader != 0 && !voters_.fault_of(m.id, now);
             m.can_stop = s.leader != 0 && voters_.are_quorum(replica_.members(), m.id, now);
         }
@@ -472,7 +491,7 @@ private:
         return effects_.closes && takes_part() ? 3 : 0;
     }
 
-    /// It exceeds that of the options under overload; see process_heartbeats.
+    /// It exceeds that of the options while responses are late; see adaptive_timeout.
     std::chrono::nanoseconds election_timeout() const
     {
         return replica_.options().election_timeout;
