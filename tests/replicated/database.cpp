@@ -11,6 +11,7 @@
 #include "support/temporary_directory.hpp"
 #include <perdure/durable.hpp>
 #include <perdure/replicated.hpp>
+#include <perdure/replicated/clients/detail/client_calls.hpp>
 #include <perdure/replicated/found_group.hpp>
 #include <perdure/simulation/disk_files.hpp>
 #include <perdure/world/posix_files.hpp>
@@ -525,6 +526,33 @@ TEST_CASE(
         g.process_of<simulated>(3)->async_query(&table::rows, done);
     };
     CHECK(g.wait_for<rows>(read).second.at(12) == 13);
+}
+
+TEST_CASE("database: a client for reports waits briefly for a follower, and asks it first")
+{
+    using perdure::detail::client_calls;
+    client_calls calls({.prefers_followers = true}, 1);
+    perdure::detail::member_probes probes(500ms);
+    std::map<std::uint64_t, perdure::member_id> first_asked;
+    perdure::time_point now{};
+    auto const asked = [&](std::uint64_t call) {
+        auto const send = [&](std::uint64_t number, perdure::member_id to, auto const&) {
+            first_asked.emplace(number, to);
+            return error_code();
+        };
+        calls.step(now, probes, send, [](auto&&...) {});
+        return first_asked.contains(call) ? first_asked[call] : 0;
+    };
+    calls.welcomed(1, 1);
+    auto const alone = calls.add(client_calls::kind::query, now);
+    CHECK(asked(alone) == 0);
+    now += 500ms;
+    CHECK(asked(alone) == 1);
+    auto const report = calls.add(client_calls::kind::query, now);
+    CHECK(asked(report) == 0);
+    calls.welcomed(2, 1);
+    CHECK(asked(report) == 2);
+    CHECK(asked(calls.add(client_calls::kind::command, now)) == 1);
 }
 
 TEST_CASE("database: one command or query that hangs is a problem until it ends")

@@ -55,6 +55,10 @@ struct replicated_client_options {
      *  - Empty: true if `ask_another_after` differs from its default.
      */
     std::optional<bool> hedges{};
+    /// If true, queries go to a follower first, so that a slow one delays no command on the leader.
+    /// They stay linearizable, and wait at most `ask_another_after` for a follower to connect. The
+    /// client learns of a new leader with each answer.
+    bool prefers_followers = false;
 };
 
 } // namespace perdure

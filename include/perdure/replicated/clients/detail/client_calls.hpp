@@ -58,7 +58,8 @@ public:
           hedge_delay_(o.ask_another_after),
           in_flight_max_(o.under_way_max),
           last_client_(random),
-          last_number_(random >> 1)
+          last_number_(random >> 1),
+          prefers_followers_(o.prefers_followers)
     {
     }
 
@@ -76,7 +77,7 @@ public:
         if (preferred_ == 0)
             preferred_ = leader;
         for (auto& [number, c] : in_flight_)
-            if (c.next_attempt == (time_point::max)())
+            if (c.next_attempt == (time_point::max)() || c.attempts == 0)
                 c.next_attempt = {};
     }
     void disconnected(member_id member)
@@ -240,7 +241,16 @@ private:
     template <class Send>
     error_code attempt(std::uint64_t number, call& c, time_point now, Send& send)
     {
-        auto const to = choose(c);
+        auto to = choose(c);
+        if (prefers_followers_ && c.what == kind::query && c.attempts == 0) {
+            auto const follower =
+                std::ranges::find_if(ready_, [this](member_id m) { return m != preferred_; });
+            c.next_attempt = c.deadline - timeout_ + (std::min)(hedge_delay_, timeout_ / 2);
+            if (follower != ready_.end())
+                to = *follower;
+            else if (now < c.next_attempt)
+                return {};
+        }
         c.next_attempt = (time_point::max)();
         if (to == 0)
             return {};
@@ -266,6 +276,7 @@ private:
     std::chrono::nanoseconds timeout_, hedge_delay_;
     std::size_t in_flight_max_;
     std::uint64_t last_client_, last_number_;
+    bool prefers_followers_;
     std::map<std::uint64_t, call> in_flight_;
     std::deque<std::pair<std::uint64_t, call>> queued_;
     std::vector<client_command> idle_sessions_; ///< Each with its last sequence number.
