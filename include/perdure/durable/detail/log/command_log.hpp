@@ -134,8 +134,8 @@ public:
 
     /// The forms that all copies read; null: those of this program.
     virtual command_forms const* readers() const { return nullptr; }
-    /// Whether all copies read a command_stamp. Empty: this log has no contact with any.
-    virtual std::optional<bool> allows_stamps() const { return !readers() || readers()->stamps; }
+    /// Whether all copies read a command_stamp.
+    virtual bool allows_stamps() const { return !readers() || readers()->stamps; }
     /// Whether commands may stay in memory until a snapshot covers them.
     virtual bool holds_commands_in_memory() const { return false; }
     /// Whether older commands normally leave memory without a snapshot, so that the log may be long.

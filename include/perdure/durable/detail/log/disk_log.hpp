@@ -191,9 +191,9 @@ public:
 
     // -- commands
 
-    std::optional<bool> allows_stamps() const override
+    bool allows_stamps() const override
     {
-        return copier_ ? std::optional(copier_->allows_stamps()) : std::nullopt;
+        return copier_ ? copier_->allows_stamps() : !had_primary_;
     }
     session_options sessions(session_options const& own) const override
     {
@@ -552,6 +552,7 @@ private:
     error_code continue_history(manifest const& stored, manifest& m, durable_report& report)
     {
         m.history = stored.history;
+        had_primary_ = !stored.epochs.empty();
         m.standbys_read_tombstones = stored.standbys_read_tombstones;
         if (!wal())
             return {};
@@ -670,7 +671,8 @@ private:
         missed_; ///< Why a record failed to apply. No later one is applied, or snapshots would lack it.
     position newest_snapshot_ = 1;
     position opened_at_ = 1;
-    position undecided_ = 1; ///< The first position that the owner has not heard of.
+    bool had_primary_ = false; ///< Before this opening, so standbys may exist.
+    position undecided_ = 1;   ///< The first position that the owner has not heard of.
     done_function closing_;
 
     // While it starts.
