@@ -451,7 +451,7 @@ private:
         // Standbys must read the earlier stamps anyway, and a silent one must not make SQL fail.
         if (parts().has_own_disk && database_.stamped()->has_stamps())
             return true;
-        return parts().log->allows_stamps().value_or(parts().manifest.epochs.empty());
+        return parts().log->allows_stamps();
     }
 
     error_code refuse(std::exception_ptr const& why)
