@@ -714,8 +714,8 @@ TEST_CASE("SQLite: a mistake undoes the whole migration, with its commits and pr
 
 TEST_CASE("SQLite: only the new commands of a group cannot write to an attached file")
 {
-    shop s("ATTACH ':memory:' AS other; CREATE TABLE other.old (v); CREATE TABLE other.a_node AS "
-           "SELECT 1");
+    shop s("ATTACH ':memory:' AS other; CREATE TABLE other.old (v);"
+           "CREATE VIRTUAL TABLE other.a USING rtree (id, x, y)");
     auto const insert = [&] { s.execute("INSERT INTO old VALUES (1)"); };
     CHECK(s.command(insert) == "ok");
     s.stamp->is_in_group = true;
@@ -724,10 +724,22 @@ TEST_CASE("SQLite: only the new commands of a group cannot write to an attached 
           "ALTER TABLE old ADD w", "CREATE TABLE other.more (v)", "PRAGMA other.user_version = 1"})
         CHECK_THAT(s.run(sql), Contains("attached file other"));
     CHECK_THAT(s.command(insert), Contains("attached file other"));
-    CHECK(s.run("INSERT INTO t (v) SELECT v FROM old") == "ok");
+    CHECK(s.run("INSERT INTO t (v) SELECT v FROM old, a") == "ok");
     s.stamps.set_stamp(std::nullopt);
     CHECK(s.command(insert) == "ok");
     CHECK(s.all("v", "old") == "1,1");
+}
+
+TEST_CASE("SQLite: with auto_vacuum, the file shrinks")
+{
+    shop s("PRAGMA auto_vacuum = FULL");
+    for (int const size : {900'000, 0}) {
+        s.run("REPLACE INTO t VALUES (1, zeroblob(" + std::to_string(size) + "))");
+        s.base.commit();
+        s.base.sync();
+        CHECK((std::filesystem::file_size(s / "state.sqlite") > 100'000) == (size != 0));
+        s.base.begin();
+    }
 }
 
 TEST_CASE("SQLite: adoption refuses damage, and names the calls that commands cannot make")

@@ -141,6 +141,7 @@ public:
                "checkpoint_fullfsync = ON; BEGIN EXCLUSIVE; ROLLBACK");
         sqlite3_wal_hook(db_.get(), &on_wal, &wal_pages_); // It replaces automatic checkpoints.
         refuse_page_limit();
+        list_attached_shadows();
         scope_.open(db_.get());
         has_stamps_ = has_noted_stamps_ =
             has_notes() && !own<int>("SELECT 1 FROM perdure_notes WHERE key = -2").empty();
@@ -356,6 +357,16 @@ private:
         check_command();
         end_command(true);
         commit();
+    }
+
+    void list_attached_shadows()
+    {
+        if (own<int>("SELECT 1 FROM pragma_database_list WHERE seq > 1").empty())
+            return;
+        for (auto const& [name] : own<std::string>(
+                 R"(SELECT name FROM pragma_table_list
+                    WHERE schema NOT IN ('main', 'temp') AND type = 'shadow' AND NOT wr)"))
+            guard_.attached_shadows.insert(name);
     }
 
     bool has_notes()

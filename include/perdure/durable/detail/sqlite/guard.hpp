@@ -50,6 +50,7 @@ public:
     bool may_have_sequences = false; ///< A table may use AUTOINCREMENT.
     bool may_have_temporaries = false;
     std::set<std::string, std::less<>> lasting_temporaries; ///< Those of sqlite_options::on_open.
+    std::set<std::string, std::less<>> attached_shadows; ///< Tables with rowids under virtual ones.
     std::set<std::string_view> clock_readers; ///< The date functions that got 'now' since forget().
     /// See command_scope. It replaces the program's own trace only once a statement needs it.
     std::pair<int (*)(unsigned, void*, void*, void*), void*> trace{};
@@ -135,7 +136,6 @@ private:
         sqlite3_trace_v2(db_, SQLITE_TRACE_STMT, trace.first, trace.second);
     }
 
-    /// A query may prepare a statement for a later command, so it gets no more rights than that.
     bool has_scope() const noexcept
     {
         return rules_ != rules::unstamped && running == author::command;
@@ -236,9 +236,8 @@ private:
             return SQLITE_OK;
         // An R*Tree prepares its writes even for a read. on_row() sees them if they run, and
         // SQLITE_IGNORE makes a DELETE report each row.
-        for (auto const* shadow : {"*_node", "*_rowid", "*_parent"})
-            if (sqlite3_strglob(shadow, table) == 0)
-                return action == SQLITE_DELETE ? SQLITE_IGNORE : SQLITE_OK;
+        if (attached_shadows.contains(table))
+            return action == SQLITE_DELETE ? SQLITE_IGNORE : SQLITE_OK;
         return refuse_attached(schema);
     }
 
