@@ -7,6 +7,7 @@
 #include <perdure/durable/detail/command_record.hpp>
 #include <perdure/replicated/client.hpp>
 #include <perdure/replicated/clients/detail/client_message.hpp>
+#include <perdure/replicated/clients/detail/member_probes.hpp>
 #include <perdure/replicated/message_codec.hpp>
 #include <perdure/replicated/peer_link.hpp>
 #include <perdure/replicated/replicated.hpp>
@@ -626,6 +627,18 @@ TEST_CASE("client: it leaves a lost member as quickly as a client that hedges", 
     };
     CAPTURE(what);
     CHECK(failover(false) <= failover(true) + 10);
+}
+
+TEST_CASE("client: only a running query stays at a member that cannot serve", "[replicated][core]")
+{
+    time_point const start(1s);
+    perdure::detail::member_probes probes(500ms);
+    probes.connected(1, start);
+    CHECK((probes.wait_for(1, 7, start) < start)); // An older member gets no extra time.
+    probes.enable(1, start + 40ms);
+    probes.responded(1, {.can_serve = false, .running = {7}}, start + 2s);
+    CHECK((probes.wait_for(1, 7, start) == start + 2540ms));
+    CHECK((probes.wait_for(1, 8, start) < start));
 }
 
 TEST_CASE("client: it cancels a query that nobody waits for", "[replicated][sim]")

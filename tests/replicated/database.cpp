@@ -11,7 +11,9 @@
 #include "support/temporary_directory.hpp"
 #include <perdure/durable.hpp>
 #include <perdure/replicated.hpp>
+#include <perdure/replicated/clients/detail/client_message.hpp>
 #include <perdure/replicated/found_group.hpp>
+#include <perdure/replicated/peer_link.hpp>
 #include <perdure/simulation/disk_files.hpp>
 #include <perdure/world/posix_files.hpp>
 
@@ -144,6 +146,18 @@ struct database_fixture {
             }
         return all;
     }
+};
+
+/// Its query waits for the brake.
+struct slow_table : table {
+    static inline std::mutex brake;
+    static inline std::atomic<int> reports = 0;
+    int report() const
+    {
+        std::lock_guard const lock(brake);
+        return ++reports;
+    }
+    static constexpr std::tuple queries{&slow_table::report};
 };
 
 /// A copy of one file, which has the bytes "ab".
@@ -440,6 +454,69 @@ TEST_CASE("database: a group begins with an existing one, and a stuck member lim
     CHECK(f.wait() == errc::overloaded);
     stuck.unlock();
     CHECK(f.read(second).size() == 91);
+}
+
+TEST_CASE("database: a member reports a client's slow query, and skips a cancelled one")
+{
+    namespace message = perdure::detail::client_message;
+    database_fixture f;
+    perdure::replicated<slow_table, insert> only(f.io, {.directory = f.directory / "1",
+                                                        .self = 1,
+                                                        .members = {{1, "127.0.0.1:0"}},
+                                                        .patience = 100s,
+                                                        .network = {.silence_max = 100s}});
+    only.async_open(f.done());
+    REQUIRE(!f.wait());
+    perdure::peer_link client(
+        f.io, {.self = 9, .peers = {{1, only.address()}}, .silence_max = 100s, .guest = true});
+    client.open();
+    auto const send = [&](std::vector<std::byte> const& bytes) {
+        f.run_until([&] { return !client.try_send(1, bytes); });
+    };
+    auto const query = [&](std::uint64_t number) {
+        perdure::memory_sink arguments;
+        perdure::portable_codec{}.encode(std::tuple<>(), arguments);
+        send(message::encode(
+            message::request{message::kind::query, number, {}, 0, arguments.bytes()}));
+    };
+    auto const cancel = [&](std::uint64_t number) {
+        send(perdure::detail::encode_fields(message::kind::cancel, number));
+    };
+    perdure::peer_message m;
+    auto const receive = [&](message::kind what) {
+        f.run_until([&] {
+            return client.try_receive(m) && m.bytes.front() == static_cast<std::byte>(what);
+        });
+        return std::span<std::byte const>(m.bytes).subspan(1);
+    };
+    auto const probe_until = [&](bool can_serve, rows const& running) {
+        f.run_until([&] {
+            send(perdure::detail::encode_fields(message::kind::probe, message::probe()));
+            auto const r =
+                message::decode_probe_response(receive(message::kind::probe_response)).value();
+            return r.can_serve == can_serve && r.running == running;
+        });
+    };
+
+    slow_table::reports = 0;
+    std::unique_lock stuck(slow_table::brake);
+    query(1);
+    probe_until(true, {1});
+    query(2);
+    SECTION("a command waits behind it")
+    {
+        only.async_execute(insert{1}, f.done());
+        probe_until(false, {1});
+    }
+    SECTION("it outlasts its cancellation") {}
+    cancel(2);
+    cancel(1);
+    probe_until(false, {});
+    stuck.unlock();
+    query(3);
+    CHECK(message::decode_answer(receive(message::kind::answer)).value().number == 3);
+    CHECK(slow_table::reports == 2);
+    probe_until(true, {});
 }
 
 TEST_CASE("database: a restarted leader sends a copy to the member that its next commit needs")

@@ -268,7 +268,8 @@ private:
                 // Another member's database may work.
                 self->answer(client, r, ec == errc::log_failed ? errc::unavailable : ec,
                              result->bytes());
-            });
+            },
+            [q] { return !q->cancelled; });
     }
 
     void answer(member_id client, client_message::request const& r, error_code ec,
