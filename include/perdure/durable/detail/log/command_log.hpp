@@ -134,7 +134,7 @@ public:
 
     /// The forms that all copies read; null: those of this program.
     virtual command_forms const* readers() const { return nullptr; }
-    /// Whether all copies read a command_stamp.
+    /// Whether all copies are known to read a command_stamp.
     virtual bool allows_stamps() const { return !readers() || readers()->stamps; }
     /// Whether commands may stay in memory until a snapshot covers them.
     virtual bool holds_commands_in_memory() const { return false; }
