@@ -165,8 +165,9 @@ private:
                             });
             }
         });
-        for (auto const end = simulator_.now() + 60s; ended != count; pass())
-            require(simulator_.now() < end, "an operation never completes;", statuses());
+        for (auto const end = simulator_.now() + 60s; ended != count && simulator_.now() < end;)
+            pass();
+        require(ended == count, "an operation never completes;", statuses());
         return failure;
     }
 
