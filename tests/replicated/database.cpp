@@ -11,7 +11,10 @@
 #include "support/temporary_directory.hpp"
 #include <perdure/durable.hpp>
 #include <perdure/replicated.hpp>
+#include <perdure/replicated/clients/detail/client_calls.hpp>
+#include <perdure/replicated/clients/detail/client_message.hpp>
 #include <perdure/replicated/found_group.hpp>
+#include <perdure/replicated/peer_link.hpp>
 #include <perdure/simulation/disk_files.hpp>
 #include <perdure/world/posix_files.hpp>
 
@@ -144,6 +147,18 @@ struct database_fixture {
             }
         return all;
     }
+};
+
+/// Its query waits for the brake.
+struct slow_table : table {
+    static inline std::mutex brake;
+    static inline std::atomic<int> reports = 0;
+    int report() const
+    {
+        std::lock_guard const lock(brake);
+        return ++reports;
+    }
+    static constexpr std::tuple queries{&slow_table::report};
 };
 
 /// A copy of one file, which has the bytes "ab".
@@ -442,6 +457,69 @@ TEST_CASE("database: a group begins with an existing one, and a stuck member lim
     CHECK(f.read(second).size() == 91);
 }
 
+TEST_CASE("database: a member reports a client's slow query, and skips a cancelled one")
+{
+    namespace message = perdure::detail::client_message;
+    database_fixture f;
+    perdure::replicated<slow_table, insert> only(f.io, {.directory = f.directory / "1",
+                                                        .self = 1,
+                                                        .members = {{1, "127.0.0.1:0"}},
+                                                        .patience = 100s,
+                                                        .network = {.silence_max = 100s}});
+    only.async_open(f.done());
+    REQUIRE(!f.wait());
+    perdure::peer_link client(
+        f.io, {.self = 9, .peers = {{1, only.address()}}, .silence_max = 100s, .guest = true});
+    client.open();
+    auto const send = [&](std::vector<std::byte> const& bytes) {
+        f.run_until([&] { return !client.try_send(1, bytes); });
+    };
+    auto const query = [&](std::uint64_t number) {
+        perdure::memory_sink arguments;
+        perdure::portable_codec{}.encode(std::tuple<>(), arguments);
+        send(message::encode(
+            message::request{message::kind::query, number, {}, 0, arguments.bytes()}));
+    };
+    auto const cancel = [&](std::uint64_t number) {
+        send(perdure::detail::encode_fields(message::kind::cancel, number));
+    };
+    perdure::peer_message m;
+    auto const receive = [&](message::kind what) {
+        f.run_until([&] {
+            return client.try_receive(m) && m.bytes.front() == static_cast<std::byte>(what);
+        });
+        return std::span<std::byte const>(m.bytes).subspan(1);
+    };
+    auto const probe_until = [&](bool can_serve, rows const& running) {
+        f.run_until([&] {
+            send(perdure::detail::encode_fields(message::kind::probe, message::probe()));
+            auto const r =
+                message::decode_probe_response(receive(message::kind::probe_response)).value();
+            return r.can_serve == can_serve && r.running == running;
+        });
+    };
+
+    slow_table::reports = 0;
+    std::unique_lock stuck(slow_table::brake);
+    query(1);
+    probe_until(true, {1});
+    query(2);
+    SECTION("a command waits behind it")
+    {
+        only.async_execute(insert{1}, f.done());
+        probe_until(false, {1});
+    }
+    SECTION("it outlasts its cancellation") {}
+    cancel(2);
+    cancel(1);
+    probe_until(false, {});
+    stuck.unlock();
+    query(3);
+    CHECK(message::decode_answer(receive(message::kind::answer)).value().number == 3);
+    CHECK(slow_table::reports == 2);
+    probe_until(true, {});
+}
+
 TEST_CASE("database: a restarted leader sends a copy to the member that its next commit needs")
 {
     database_ahead g;
@@ -468,6 +546,90 @@ TEST_CASE("database: one with other commands than the leader's log commits nothi
 
     g.restart_without_member_2();
     CHECK(g.at(1).status().chosen == g.last - 1);
+}
+
+TEST_CASE(
+    "database: other data is found at its command, outlasts restarts, and ends with a new copy")
+{
+    using simulated = database_ahead::simulated;
+    bool is_faulty = true;
+    std::string events;
+    simulated_group<> g;
+    g.install(3, [&](perdure::simulation::world const& w, perdure::replicated_options o) {
+        o.storage.on_event = [&](perdure::durable_event const& e) { events += e.detail; };
+        auto const spoil = [differs = is_faulty && o.self == 3](database_model::journal& data) {
+            if (differs && data.rows.back() == 13)
+                data.rows.back() = 99; // The result stays the same.
+        };
+        auto const m =
+            std::make_shared<simulated>(w, o, [spoil](perdure::state_use) { return table{spoil}; });
+        m->async_open([](error_code ec, auto const&) { CHECK(!ec); });
+        return m;
+    });
+    auto const add = [&](std::uint64_t from, std::uint64_t to) {
+        auto& first = *g.process_of<simulated>(1);
+        for (auto row = from; row <= to; ++row)
+            REQUIRE(!g.error_of([&](auto done) { first.async_execute(insert{row}, done); }));
+        return first.status().applied;
+    };
+    auto const views = [&] {
+        g.machines.run_for(10s);
+        rows all;
+        for (perdure::member_id id = 1; id != 4; ++id)
+            for (auto const& m : g.process_of<simulated>(id)->status().members)
+                all.push_back(m.differs);
+        return all;
+    };
+    auto const third_since = [](std::uint64_t at) { return rows{0, 0, at, 0, 0, at, at, at, 0}; };
+    CHECK(views() == third_since(0));
+    auto const spoiled = add(1, 13), last = add(14, 40);
+    CHECK(views() == third_since(spoiled));
+    CHECK_THAT(events,
+               Catch::Contains("member 3 has other data after command " + std::to_string(spoiled) +
+                               ", and had the same after command " + std::to_string(spoiled - 1)));
+
+    is_faulty = false;
+    for (auto const* machine : {"a", "b", "c"}) {
+        g.machines.kill(machine);
+        g.machines.restart(machine);
+    }
+    CHECK(views() == third_since(last));
+
+    g.machines.kill("c");
+    g.machines.wipe("c");
+    g.machines.restart("c");
+    CHECK(views() == third_since(0));
+    auto const read = [&](auto done) {
+        g.process_of<simulated>(3)->async_query(&table::rows, done);
+    };
+    CHECK(g.wait_for<rows>(read).second.at(12) == 13);
+}
+
+TEST_CASE("database: a client for reports waits briefly for a follower, and asks it first")
+{
+    using perdure::detail::client_calls;
+    client_calls calls({.prefers_followers = true}, 1);
+    perdure::detail::member_probes probes(500ms);
+    std::map<std::uint64_t, perdure::member_id> first_asked;
+    perdure::time_point now{};
+    auto const asked = [&](std::uint64_t call) {
+        auto const send = [&](std::uint64_t number, perdure::member_id to, auto const&) {
+            first_asked.emplace(number, to);
+            return error_code();
+        };
+        calls.step(now, probes, send, [](auto&&...) {});
+        return first_asked.contains(call) ? first_asked[call] : 0;
+    };
+    calls.welcomed(1, 1);
+    auto const alone = calls.add(client_calls::kind::query, now);
+    CHECK(asked(alone) == 0);
+    now += 500ms;
+    CHECK(asked(alone) == 1);
+    auto const report = calls.add(client_calls::kind::query, now);
+    CHECK(asked(report) == 0);
+    calls.welcomed(2, 1);
+    CHECK(asked(report) == 2);
+    CHECK(asked(calls.add(client_calls::kind::command, now)) == 1);
 }
 
 TEST_CASE("database: one command or query that hangs is a problem until it ends")
@@ -607,6 +769,13 @@ TEST_CASE("database: an offer arrives in any parts, and an opening finishes its 
     };
     CHECK(receive(bytes.size() - 3) == errc::truncated);
     CHECK(!restart().has_incoming());
+    loading->check = [](std::string const& path, auto const&) {
+        if (fs::file_size(path) == 2)
+            throw_if(errc::malformed, path);
+    };
+    CHECK(receive(bytes.size()) == errc::malformed);
+    CHECK(!restart().has_incoming());
+    loading->check = nullptr;
     REQUIRE(!receive(bytes.size()));
     CHECK(checkpoint == "0708");
     CHECK(!restart().find_received({1, 3}));

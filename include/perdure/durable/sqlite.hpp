@@ -11,6 +11,7 @@
 #include <cstdint>
 #include <optional>
 #include <sqlite3.h>
+#include <string>
 #include <string_view>
 #include <tuple>
 #include <utility>
@@ -24,6 +25,15 @@ inline error_code sqlite_error(int result) noexcept
     return detail::sqlite::code_of(result);
 }
 
+/// The value for sqlite_options::hash. A program that calls this needs a SQLite that was compiled
+/// with `SQLITE_ENABLE_PREUPDATE_HOOK`, and must leave that hook and SQLite's sessions alone.
+inline detail::sqlite::preupdate_calls const* sqlite_row_hash() noexcept
+{
+    static detail::sqlite::preupdate_calls const calls{
+        &sqlite3_preupdate_hook, &sqlite3_preupdate_old, &sqlite3_preupdate_new};
+    return &calls;
+}
+
 /** The base of a state whose data is a SQLite database: see docs/databases.md.
  *
  *      struct accounts : perdure::sqlite_state {
@@ -33,11 +43,20 @@ inline error_code sqlite_error(int result) noexcept
  *  execute(), value() and rows() take one statement, and keep up to 256 prepared. Arguments and
  *  columns are numbers, texts, vectors of `std::byte`, and optional ones for NULL.
  *
+ *  A failed command makes SQLite repeat the earlier ones of its batch. The next 4096 commands avoid
+ *  that with a savepoint each, which is slower. With virtual tables, all commands have one. Beyond
+ *  64 KiB, a savepoint uses a temporary file, unless `on_open` sets `PRAGMA temp_store = MEMORY`.
+ *
+ *  Change an FTS5 option, such as `rank`, only as the last step of a command, because SQLite does
+ *  not undo it in memory. With `sqlite3_hard_heap_limit64`, throw `std::bad_alloc` if your own call
+ *  to bind or read a value runs out of memory. A query may see commands that you started after it.
+ *
  *  @par Errors         These functions throw `boost::system::system_error` with a sqlite_error():
  *                      that of SQLite, `SQLITE_AUTH` for SQL that perdure refuses, `SQLITE_RANGE`
  *                      for a wrong number of arguments or columns, and `SQLITE_MISMATCH` for a
  *                      column that does not fit its type. Damage is errc::malformed, except for
- *                      `SQLITE_CORRUPT_VTAB`.
+ *                      `SQLITE_CORRUPT_VTAB`. The member then checks all virtual tables, and stops
+ *                      if one is damaged, or is neither a full-text index nor an R*Tree.
  *  @par Thread safety  Use the database only in `apply` and in queries, which run one at a time.
  */
 class sqlite_state {
@@ -48,10 +67,12 @@ public:
     /// A new database has no tables.
     sqlite_state() : database_(sqlite_options()) {}
     /// Touches no file.
+    /// @throws std::invalid_argument for an unknown sqlite_options::format.
     explicit sqlite_state(sqlite_options options) : database_(std::move(options)) {}
 
     /// The connection, for SQLite's own functions. It changes when a member installs a copy. Leave
     /// its authorizer and its commit, update and WAL hooks alone, and close your blob handles.
+    /// perdure also takes the trace hook once a command uses `BEGIN`, a savepoint or a key pragma.
     sqlite3* db() const { return database_.handle(); }
 
     /// Runs a statement. For INSERT, UPDATE and DELETE, it returns the number of changed rows.
@@ -61,6 +82,10 @@ public:
         rows<>(sql, arguments...);
         return sqlite3_changes64(db());
     }
+
+    /// Runs all statements of a text, such as a migration file, and throws at the first error. It
+    /// ignores their rows, and skips `VACUUM`, which cannot run in a transaction.
+    void execute_script(std::string const& sql) { database_.run_script(sql); }
 
     /// The only column of the first row. Empty if that is NULL, or there is no row.
     template <class T, class... Arguments>

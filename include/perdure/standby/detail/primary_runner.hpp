@@ -106,6 +106,7 @@ public:
     }
 
     bool allows_tombstones() const noexcept override { return core_.allows_tombstones(); }
+    bool allows_stamps() const noexcept override { return core_.allows_stamps(); }
     void proposed(std::span<std::byte const> record) override { core_.on_proposed(record); }
 
     void logged(error_code ec, position first, std::size_t count) override

@@ -10,6 +10,7 @@
 #include <perdure/durable/detail/database/database_files.hpp>
 #include <perdure/durable/detail/database/database_image.hpp>
 #include <perdure/durable/detail/database/database_notes.hpp>
+#include <perdure/durable/detail/database/query_switch.hpp>
 #include <perdure/durable/detail/log/decided_command.hpp>
 #include <perdure/durable/embedded_database.hpp>
 
@@ -23,6 +24,7 @@
 #include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 namespace perdure::detail {
 
@@ -64,6 +66,13 @@ public:
         bool is_refused = false;             ///< See refused_clients.
     };
 
+    /// See command_log::hashed.
+    struct hashed {
+        position at = 0;
+        std::uint64_t hash = 0;
+        bool is_first = false;
+    };
+
     applied_database(durable_types const& types, database_types const& own,
                      session_options const& limits)
         : types_(types), state_(types, limits), database_(own.database_of(state_.value()))
@@ -74,6 +83,7 @@ public:
     ~applied_database() { close(); }
 
     client_sessions const& sessions() const noexcept { return state_.sessions(); }
+    stamped_database const* stamped() const noexcept { return command_.stamped(); }
     /// Whether it has commands that the log has not given yet.
     bool is_ahead() const noexcept { return chain_.last < header_.applied.last; }
     /// The commands that the log has given, and those that the database has.
@@ -81,13 +91,19 @@ public:
     command_chain const& committed() const noexcept { return header_.applied; }
     bool is_transaction_full() const noexcept
     {
-        return commands_ >= commands_max || bytes_ + command_.results().size() >= bytes_max;
+        return commands_ >= commands_max || bytes_ + command_.results().size() >= bytes_max ||
+               (commands_ != 0 && stamped() && stamped()->must_commit());
     }
+
+    embedded_database::file_check const& copy_check() const noexcept { return copy_check_; }
+    /// Those since the last call.
+    std::vector<hashed> take_hashes() noexcept { return std::exchange(hashes_, {}); }
 
     /// Returns nothing if perdure has never used the database.
     std::optional<database_header> open(database_files& disk, bool is_new = false)
     {
         is_open_ = true;
+        directory_ = disk.directory();
         database_.open(disk.files(), disk.directory(), is_new);
         notes_ = database_.notes();
         auto const stored = notes_.extract(database_header::key);
@@ -143,6 +159,7 @@ public:
         results_end_ = 0;
         notes_.erase(notes_.begin(), notes_.upper_bound(from.last));
         state_.load({.sessions = std::move(sessions)}, from.last + 1);
+        note_hash(true);
     }
 
     /// Leaves a transaction open.
@@ -162,9 +179,9 @@ public:
         command.archives = &archives_;
         if (out.is_new) {
             if (commands_++ == 0)
-                database_.begin();
+                command_.despite_interruptions([this](bool) { database_.begin(); });
             bytes_ += c.record.size();
-            command_.run(command);
+            command_.run(command, stamp_of(c.record));
         } else {
             auto const result = result_at(c.at);
             out.noted_bytes = result.bytes.size();
@@ -181,21 +198,25 @@ public:
             notes_.clear();
         }
         describe_sessions(c, out);
+        note_hash(!out.is_new);
         return out;
     }
 
     /// Returns the code of the exception of `read`.
-    error_code query(shared_function<void(any_state const&)> const& read)
+    error_code query(shared_function<void(any_state const&)> const& read, query_switch& stop)
     {
         if (is_ahead()) // Its history is not proven.
             return errc::unavailable;
         error_code thrown;
         database_.run_query([&] {
+            if (!stop.begin(database_))
+                return;
             try {
                 read(state_.value());
             } catch (...) {
                 thrown = code_of(std::current_exception(), errc::query_threw);
             }
+            stop.end();
         });
         return thrown;
     }
@@ -207,19 +228,28 @@ public:
             release_copy();
         if (commands_ == 0)
             return;
-        if (!command_.results().empty()) {
-            database_.put_note(chain_.last, as_text(command_.results()));
+        if (!command_.results().empty())
             note_keys_.push_back(chain_.last);
-        }
         // More notes go than come, and no transaction pays for all.
-        for (int i = 0; i != 4 && !note_keys_.empty() && note_keys_.front() <= saved_; ++i) {
-            header_.erased = note_keys_.front();
-            database_.erase_note(header_.erased);
-            note_keys_.pop_front();
-        }
+        auto kept = note_keys_.begin();
+        for (int i = 0; i != 4 && kept != note_keys_.end() && *kept <= saved_; ++i)
+            header_.erased = *kept++;
         header_.applied = chain_;
-        database_.put_note(database_header::key, as_text(header_.encode()));
-        database_.commit();
+        auto const header = header_.encode();
+        command_.despite_interruptions([&](bool is_repeated) {
+            // SQLite may report an interruption after it has committed.
+            if (is_repeated && database_.notes()[database_header::key] == as_text(header))
+                return;
+            if (is_repeated)
+                command_.repeat_transaction(state_.value());
+            if (!command_.results().empty())
+                database_.put_note(chain_.last, as_text(command_.results()));
+            for (auto key = note_keys_.begin(); key != kept; ++key)
+                database_.erase_note(*key);
+            database_.put_note(database_header::key, as_text(header));
+            database_.commit();
+        });
+        note_keys_.erase(note_keys_.begin(), kept);
         command_.on_committed();
         commands_ = bytes_ = 0;
     }
@@ -234,7 +264,8 @@ public:
     /// Directly after release_copy() and sync(). Its exception leaves this object usable.
     std::shared_ptr<frozen_database> freeze()
     {
-        return frozen_ = std::make_shared<frozen_database>(database_.freeze());
+        return frozen_ =
+                   std::make_shared<frozen_database>(database_.freeze(), copy_check_, directory_);
     }
     void release_copy() noexcept
     {
@@ -253,6 +284,12 @@ private:
         database_.put_note(database_header::key, as_text(header_.encode()));
         database_.commit();
         database_.sync();
+    }
+
+    void note_hash(bool is_first)
+    {
+        if (auto const hash = database_.data_hash(); hash != 0 && !is_ahead())
+            hashes_.push_back({chain_.last, hash, is_first});
     }
 
     noted_result result_at(position at)
@@ -299,6 +336,9 @@ private:
     durable_types types_;
     applied_state<durable_types> state_;
     embedded_database& database_;
+    embedded_database::file_check copy_check_ = database_.copy_check();
+    std::string directory_;
+    std::vector<hashed> hashes_;
     bool is_open_ = false;
     std::shared_ptr<frozen_database> frozen_;
 

@@ -9,6 +9,7 @@
 
 #include <perdure/detail/bad_value.hpp>
 #include <perdure/detail/fifo.hpp>
+#include <perdure/durable/detail/commands/random_stream.hpp>
 #include <perdure/durable/detail/database/applied_database.hpp>
 #include <perdure/durable/detail/database/arriving_offer.hpp>
 #include <perdure/durable/detail/database/database_driver.hpp>
@@ -24,6 +25,7 @@
 
 #include <algorithm>
 #include <atomic>
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <exception>
@@ -39,7 +41,7 @@ namespace perdure::detail {
 
 /* Runs an applied_database beside the loop, as one queue of tasks.
  *
- *     decided() -> task -> the database commits -> the core's hold ends -> take_result() -> the caller
+ *     decided() -> task -> the database commits -> the core's hold ends -> apply() -> the caller
  *
  * A snapshot is a task too. So it sees exactly the commands that the log has decided before it, however
  * many of them still wait. Only an opening's replay runs on the loop, as for all states.
@@ -68,16 +70,19 @@ public:
             throw_bad_value("snapshot_options::trial_load", "set",
                             "the snapshots of a database hold no object to load");
         options.trials.every = 0;
+        loading_->check = database_.copy_check();
         types.new_state = [loading = loading_](state_use) -> any_state* {
             return new database_image(loading);
         };
+        if (database_.stamped() && database_.stamped()->wants_stamps())
+            offer_stamps(types);
     }
 
     // -- opening
 
-    void prepare(durable_report& report, bool follows, done_function done) override
+    void prepare(bool follows, done_function const& done) override
     {
-        report_ = &report;
+        report_ = &parts().recovery.report;
         has_others_ = follows || !parts().has_own_disk;
         auto const& o = parts().options;
         loading_->files.emplace(world_.blocking_files(), o.directory, world_.entropy());
@@ -86,10 +91,10 @@ public:
         wal_format::log_id const id{world_.entropy(), world_.entropy() | 1};
         add({.work = [this, in = state_directory(o.directory), log = o.log, id,
                       salt = world_.entropy()] { recovery_.prepare_founding(in, log, id, salt); },
-             .done = std::move(done)});
+             .done = done});
     }
 
-    void inspect(bool has_manifest, done_function done) override
+    void inspect(bool has_manifest, done_function const& done) override
     {
         log_id_ = parts().log->local_id();
         database_recovery::facts const f{.log = log_id_,
@@ -99,7 +104,13 @@ public:
                                          .is_unused =
                                              !has_manifest && report_->log.recovered.empty(),
                                          .random = world_.entropy()};
-        add({.work = [this, f] { recovery_.inspect(f); }, .done = std::move(done)});
+        add({.work = [this, f] { recovery_.inspect(f); },
+             .done =
+                 [this, done](error_code ec) {
+                     if (!ec && database_.stamped())
+                         report_->warnings = database_.stamped()->warnings();
+                     done(ec);
+                 }});
     }
 
     void resume(durable_image* loaded, position next, done_function done) override
@@ -112,9 +123,9 @@ public:
                     acknowledged_data_lost; // So a member takes it for damaged, and fetches another.
             }
         if (loaded) {
-            clients = loaded->sessions.size();
-            keys = loaded->sessions.keys().usage();
-            refused = loaded->sessions.refused();
+            clients_ = loaded->sessions.size();
+            keys_ = loaded->sessions.keys().usage();
+            refused_ = loaded->sessions.refused();
         }
         auto const reached = std::make_shared<position>();
         add({.work =
@@ -179,7 +190,23 @@ public:
 
     // -- commands and queries
 
+    std::size_t clients() const noexcept override { return clients_; }
+    key_usage keys() const override { return keys_; }
+    bool awaits_session(client_command const& c) const override
+    {
+        return c.sequence != 1 && refused_.contains(c.client);
+    }
     bool is_overloaded() const override { return backlog_ > backlog_max; }
+
+    void stamp(std::vector<std::byte>& record) override
+    {
+        if (!seeds_ || !do_copies_read_stamps())
+            return;
+        command_stamp made{.time = parts().stamped({}, false).time,
+                           .is_in_group = !parts().has_own_disk};
+        seeds_->fill(made.seed);
+        made.prepend_to(record);
+    }
 
     void proposed(std::span<std::byte const> record) override
     {
@@ -209,7 +236,7 @@ public:
         });
     }
 
-    std::exception_ptr take_result(decided_command const& c, any_command* own) override
+    std::exception_ptr apply(decided_command const& c, any_command* own) override
     {
         auto const& b = *batches_.front();
         if (b.outcomes.empty()) { // The database has closed.
@@ -229,18 +256,32 @@ public:
         return out.thrown;
     }
 
-    void query(shared_function<void(any_state const&)> read, done_function done) override
+    void query(shared_function<void(any_state const&)> read, done_function done,
+               shared_function<bool()> is_wanted) override
     {
-        auto const thrown = std::make_shared<error_code>();
-        add({.work = [this, read = std::move(read), thrown] { *thrown = database_.query(read); },
-             .done = [thrown, done = std::move(done)](error_code ec) { done(ec ? ec : *thrown); },
-             .is_query = true});
+        auto const q = std::make_shared<running_query>();
+        q->is_wanted = std::move(is_wanted);
+        add({.work = [this, read = std::move(read),
+                      q] { q->thrown = database_.query(read, q->stop); },
+             .done =
+                 [q, done = std::move(done)](error_code ec) {
+                     // An interrupted query may have ignored its error, and returned half a result.
+                     if (!ec)
+                         ec = q->stop.is_off() ? error_code(asio::error::operation_aborted)
+                                               : q->thrown;
+                     done(ec);
+                 },
+             .query = q.get()});
     }
 
     // -- snapshots
 
-    void install(durable_image&& fetched, position at) override
+    snapshot_kind usual_snapshot() const noexcept override { return snapshot_kind::checkpoint; }
+
+    void install(durable_image&& fetched, position at,
+                 shared_function<void()> const& replacing) override
     {
+        replacing();
         ++installations_;
         last_decided_ = at;
         found_ = {};
@@ -257,14 +298,14 @@ public:
         host.owner->then([this, at, count](error_code halted) {
             if (halted || is_closing_)
                 return;
-            clients = count;
+            clients_ = count;
             changed(at);
             parts().log->arrived(at, 0);
             host.core->on_progress(at, true);
         });
     }
 
-    void save(durable_snapshots& to, durable_image image,
+    void save(durable_snapshots& to, durable_image image, bool may_be_ahead, bool /*is_large*/,
               durable_snapshots::saved_function done) override
     {
         auto const s = std::make_shared<saving>();
@@ -272,6 +313,7 @@ public:
         s->image.saved = &s->contents;
         s->image.complete = (std::max)(last_decided_, parts().state.reached()) + 1;
         s->is_own = &to == parts().snapshots.get();
+        s->image.is_checkpoint = may_be_ahead && s->is_own;
         s->done = std::move(done);
         noted_bytes_ = 0;
         if (is_copying_ && (is_offering_ || !s->image.is_checkpoint))
@@ -343,16 +385,20 @@ public:
 
     // -- the end
 
-    void close(done_function done) override
+    void close(done_function const& done) override
     {
         is_closing_ = true;
-        add({.done = std::move(done)});
+        add({.done = done});
     }
 
     void abandon() override
     {
         loading_->has_ended = is_abandoned_ = true;
         stall_alarm_.reset(); // A job may keep this object beyond the life of the loop.
+        callers_alarm_.reset();
+        for (auto const& t : running_)
+            if (t.query)
+                t.query->stop.turn_off();
         {
             std::lock_guard const lock(mutex_);
             database_.close();
@@ -368,12 +414,20 @@ private:
     /// A longer job would delay the results of its first commands.
     static constexpr std::size_t commands_a_job = 1024;
 
+    static constexpr std::chrono::milliseconds callers_checked_every{100};
+
+    struct running_query {
+        shared_function<bool()> is_wanted{};
+        query_switch stop{};
+        error_code thrown{};
+    };
+
     struct task {
         shared_function<void()> work{}; ///< Runs off the loop. Empty: the database closes.
         done_function done{};
         std::size_t commands = 0;
-        position needs = 0; ///< It waits for command_log::stored.
-        bool is_query = false;
+        position needs = 0;             ///< It waits for command_log::stored.
+        running_query* query = nullptr; ///< `done` owns it.
     };
 
     struct batch {
@@ -395,7 +449,6 @@ private:
         durable_snapshots::saved_function done;
     };
 
-    state_parts<durable_types>& parts() const noexcept { return *host.parts; }
     std::string name() const { return loading_->files->directory() + ": "; }
     static database_image const* image_in(durable_image const& image) noexcept
     {
@@ -403,6 +456,27 @@ private:
     }
 
     // -- on the loop
+
+    void offer_stamps(durable_types& types)
+    {
+        random_seed first{};
+        store_little(first.data(), world_.entropy());
+        store_little(first.data() + 8, world_.entropy());
+        seeds_.emplace(first);
+        types.forms = [others = types.forms] {
+            auto forms = others();
+            forms.stamps = true;
+            return forms;
+        };
+    }
+
+    bool do_copies_read_stamps() const
+    {
+        // Standbys must read the earlier stamps anyway, and a silent one must not make SQL fail.
+        if (parts().has_own_disk && database_.stamped()->has_stamps())
+            return true;
+        return parts().log->allows_stamps();
+    }
 
     error_code refuse(std::exception_ptr const& why)
     {
@@ -463,12 +537,12 @@ private:
     {
         changed(at);
         noted_bytes_ += out.noted_bytes;
-        clients = out.clients;
-        keys = out.keys;
+        clients_ = out.clients;
+        keys_ = out.keys;
         if (out.client && out.is_refused)
-            refused.add(*out.client, at, parts().options.sessions.clients);
+            refused_.add(*out.client, at, parts().options.sessions.clients);
         else if (out.client)
-            refused.remove(*out.client);
+            refused_.remove(*out.client);
         parts().report_result(at, out.digest, out.is_new ? out.ec : errc::result_forgotten, true);
     }
 
@@ -528,7 +602,7 @@ private:
         for (std::size_t n = 0; !waiting_.empty() && n < commands_a_job; waiting_.pop_front()) {
             auto& next = waiting_.front();
             bool const fits = running_.empty() || (n != 0 && next.commands != 0) ||
-                              (next.is_query && running_.back().is_query);
+                              (next.query && running_.back().query);
             if (!fits || next.needs > stored)
                 break;
             n += next.commands;
@@ -538,8 +612,22 @@ private:
             return;
         is_busy_ = true;
         begin_stall_watch();
+        if (running_.front().query)
+            watch_callers();
         world_.file_job([this](any_files&, error_code& ec) { ec = run_job(); },
                         [self = shared_from_this()](error_code ec) { self->end_job(ec); });
+    }
+
+    /// Ends the job's queries whose callers have given up, because commands wait behind them.
+    void watch_callers()
+    {
+        for (auto const& t : running_)
+            if (t.query->is_wanted && !t.query->is_wanted())
+                t.query->stop.turn_off();
+        if (!callers_alarm_)
+            callers_alarm_.emplace(world_);
+        callers_alarm_->set(after(world_.now(), callers_checked_every),
+                            [this] { watch_callers(); });
     }
 
     void begin_stall_watch()
@@ -575,6 +663,11 @@ private:
         if (!alive || is_abandoned_)
             return;
         end_stall_watch();
+        if (running_.front().query)
+            callers_alarm_->cancel();
+        if (!ec)
+            for (auto const& h : database_.take_hashes())
+                parts().log->hashed(h.at, h.hash, h.is_first);
         if (auto const fault = std::exchange(fault_, nullptr); fault && report_)
             ec = refuse(fault);
         else if (fault)
@@ -683,16 +776,20 @@ private:
     bool is_offering_ = false;               ///< During save_for_member().
     std::shared_ptr<served_snapshot> offer_; ///< While its checkpoint is reported.
     fifo<task> waiting_;
+    std::optional<random_stream> seeds_;    ///< Empty unless the database wants stamps.
     fifo<std::vector<std::byte>> proposed_; ///< A disk_log decides them without their bytes.
     fifo<std::shared_ptr<batch>> batches_;  ///< The core has borrowed them.
     std::size_t backlog_ = 0;               ///< Their memory.
     std::uint64_t noted_bytes_ = 0;         ///< Of the results since the last snapshot.
+    std::size_t clients_ = 0;
+    refused_clients refused_;
+    key_usage keys_;
     position last_decided_ = 0;
     command_chain found_;   ///< The commands that the database had at the opening.
     command_chain decided_; ///< It grows only while it is behind `found_`.
     std::uint64_t installations_ = 0;
     time_point stalls_at_ = (time_point::max)(); ///< If the present job has not ended by then.
-    std::optional<alarm<any_world>> stall_alarm_;
+    std::optional<alarm<any_world>> stall_alarm_, callers_alarm_;
 };
 
 } // namespace perdure::detail

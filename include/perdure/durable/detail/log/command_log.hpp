@@ -6,6 +6,7 @@
 
 #include <perdure/detail/latency_histogram.hpp>
 #include <perdure/detail/shared_function.hpp>
+#include <perdure/durable/detail/commands/command_forms.hpp>
 #include <perdure/durable/detail/directory/manifest.hpp>
 #include <perdure/durable/detail/durable_types.hpp>
 #include <perdure/durable/detail/log/decided_command.hpp>
@@ -133,6 +134,8 @@ public:
 
     /// The forms that all copies read; null: those of this program.
     virtual command_forms const* readers() const { return nullptr; }
+    /// Whether all copies are known to read a command_stamp.
+    virtual bool allows_stamps() const { return !readers() || readers()->stamps; }
     /// Whether commands may stay in memory until a snapshot covers them.
     virtual bool holds_commands_in_memory() const { return false; }
     /// Whether older commands normally leave memory without a snapshot, so that the log may be long.
@@ -154,6 +157,8 @@ public:
     virtual void applied(position, std::uint64_t /*result*/, std::uint64_t /*state*/) {}
     /// The state has reached a position by a snapshot, or while it was not whole.
     virtual void arrived(position, std::uint64_t /*state*/) {}
+    /// See embedded_database::data_hash. The first is that of an opened or replaced database.
+    virtual void hashed(position, std::uint64_t /*hash*/, bool /*is_first*/) {}
 
     // -- snapshots
 

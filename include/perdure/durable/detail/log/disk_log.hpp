@@ -46,6 +46,8 @@ public:
     virtual error_code refusal() const = 0;
     /// Whether the other machines can read records with tombstones.
     virtual bool allows_tombstones() const noexcept { return false; }
+    /// The same for a command_stamp.
+    virtual bool allows_stamps() const noexcept { return false; }
     /// A command is on its way to the disk.
     virtual void proposed(std::span<std::byte const> record) = 0;
     /// The next `count` commands are on disk, or have failed. disk_log::settle() commits them.
@@ -189,6 +191,10 @@ public:
 
     // -- commands
 
+    bool allows_stamps() const override
+    {
+        return copier_ ? copier_->allows_stamps() : !had_primary_;
+    }
     session_options sessions(session_options const& own) const override
     {
         auto limits = own;
@@ -546,6 +552,7 @@ private:
     error_code continue_history(manifest const& stored, manifest& m, durable_report& report)
     {
         m.history = stored.history;
+        had_primary_ = !stored.epochs.empty();
         m.standbys_read_tombstones = stored.standbys_read_tombstones;
         if (!wal())
             return {};
@@ -664,7 +671,8 @@ private:
         missed_; ///< Why a record failed to apply. No later one is applied, or snapshots would lack it.
     position newest_snapshot_ = 1;
     position opened_at_ = 1;
-    position undecided_ = 1; ///< The first position that the owner has not heard of.
+    bool had_primary_ = false; ///< Before this opening, so standbys may exist.
+    position undecided_ = 1;   ///< The first position that the owner has not heard of.
     done_function closing_;
 
     // While it starts.

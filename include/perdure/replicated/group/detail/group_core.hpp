@@ -217,8 +217,8 @@ public:
             changes_.on_refused(byte_reader(body).u64(), next_);
         else if (what == kind::clock)
             clock_.on_reading(from, body, now);
-        else if (what == kind::results)
-            on_results(from, body);
+        else if (what == kind::results || what == kind::data_hash)
+            on_results(from, what, body);
         else if (what == kind::results_ask)
             results_.on_request(from, body, next_);
         else if (what == kind::announcement)
@@ -231,8 +231,10 @@ public:
     {
         announce(peer);
         clock_.on_connected(peer);
+        results_.hashes().report_again();
         refresh(now);
         quiescence_.on_connected(peer);
+        replica_.on_connected(peer);
         if (!beginning_.begun())
             return;
         replica_.reachable(peer, true, now);
@@ -258,6 +260,20 @@ public:
         voters_.on_disconnected(peer, now);
         refresh(now);
         quiescence_.on_disconnected(peer, now);
+        replica_.on_disconnected(peer);
+    }
+    /// The send queue has taken a message with entries, which ends at this byte of its channel.
+    void on_queued(member_id to, message const& m, std::uint64_t end)
+    {
+        replica_.on_queued(to, m, end);
+    }
+    /// The send queue had no room for it.
+    void on_dropped(member_id to, message const& m) { replica_.on_dropped(to, m); }
+    /// The bytes of that channel that the socket has taken, and those of an incomplete incoming
+    /// message. Report them before each step that sends regular heartbeats.
+    void on_progress(member_id peer, std::uint64_t written, std::size_t arriving, time_point now)
+    {
+        replica_.on_progress(peer, written, arriving, now);
     }
     /// See peer_listener::peer_idle.
     void on_idle(member_id peer, idle_point at, time_point now)
@@ -447,11 +463,15 @@ public:
                                           : "not open");
         if (auto const as_of = quiescence_.as_of(now); takes_part() && as_of > replica_.as_of())
             s.age = now - as_of;
+        auto const& measured =
+            is_quiescent_ ? quiescence_.measured() : replica_.connections().measured();
         for (auto& m : s.members) {
-            if (auto const d = results_.differing().find(m.id); d != results_.differing().end())
-                m.differs = d->second;
+            if (auto const at = results_.differs(m.id); at != 0)
+                m.differs = at;
             m.reachable = m.reachable && !voters_.is_outdated(m.id);
             m.older = m.id != options_.self && settings_.is_older(m.id);
+            m.round_trip = measured.round_trip(m.id);
+            m.late = measured.is_late(m.id, options_.consensus.election_timeout);
             m.caught_up = s.leader != 0 && !voters_.fault_of(m.id, now);
             m.can_stop = s.leader != 0 && voters_.are_quorum(replica_.members(), m.id, now);
         }
@@ -471,7 +491,7 @@ private:
         return effects_.closes && takes_part() ? 3 : 0;
     }
 
-    /// It exceeds that of the options under overload; see process_heartbeats.
+    /// It exceeds that of the options while responses are late; see adaptive_timeout.
     std::chrono::nanoseconds election_timeout() const
     {
         return replica_.options().election_timeout;
@@ -603,10 +623,11 @@ private:
             next_.control.push_back({from, group_message::encode_refusal(c->number)});
     }
 
-    void on_results(member_id from, bytes body)
+    void on_results(member_id from, kind what, bytes body)
     {
-        if (results_.on_results(from, body, next_) && options_.stops_when_different &&
-            results_.is_outvoted())
+        bool const is_new = what == kind::results ? results_.on_results(from, body, next_)
+                                                  : results_.on_hash(from, body, next_);
+        if (is_new && options_.stops_when_different && results_.is_outvoted())
             fail({errc::wrong_type, "the results of this member differ from those of a majority",
                   true});
     }
