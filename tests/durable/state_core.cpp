@@ -53,9 +53,9 @@ struct recorded_core : state_core {
 
     std::string effects()
     {
-        static constexpr std::array names{"",         "apply",   "reject",  "drop",    "complete",
-                                          "read",     "flushed", "install", "barrier", "changed",
-                                          "may_save", "yield",   "close"};
+        static constexpr std::array names{"",         "apply",    "reject",  "drop",
+                                          "complete", "read",     "flushed", "barrier",
+                                          "changed",  "may_save", "yield",   "close"};
         std::string all;
         for (auto e = step(); e.what != effect::none; e = step()) {
             all += std::string(all.empty() ? "" : " ") + names.at(static_cast<std::size_t>(e.what));
