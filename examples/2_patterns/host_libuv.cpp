@@ -94,6 +94,7 @@ struct service {
     perdure::durable<counter, long> departures{loop.get_executor(), {.directory = "departures"}};
     perdure::heartbeats self{loop.get_executor(), node(1)};
     perdure::heartbeats peer{loop.get_executor(), node(2)}; // Usually in another process.
+    perdure::loop_thread::join_guard joins{loop};           // In case of an exception.
 
     void start()
     {

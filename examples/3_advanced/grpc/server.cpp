@@ -159,14 +159,12 @@ int main(int argc, char** argv)
         return perdure::directory_backend(perdure::posix_files<>(), "backup");
     };
     perdure::backup copy(loop.get_executor(), state, storage, {.history = history});
+    perdure::loop_thread::join_guard const joins(loop);
     //]
-    int status = 0;
     try {
         serve(state, copy, "127.0.0.1:2641" + id, stop_signals);
     } catch (std::exception const& e) {
         std::cerr << "member " << id << ": " << e.what() << '\n';
-        status = 1;
+        return 1;
     }
-    loop.join(); // Now this thread may destroy the state and its backup.
-    return status;
 }

@@ -23,10 +23,10 @@ namespace perdure {
  *
  *      perdure::loop_thread loop;
  *      perdure::durable<counter, long> total(loop.get_executor(), {.directory = "total"});
+ *      perdure::loop_thread::join_guard const joins(loop); // After the objects.
  *      total.async_open(asio::use_future).get();
  *      total.async_execute(1, asio::use_future).get(); // On any thread.
  *      total.async_close(asio::use_future).get();
- *      loop.join(); // Now this thread may read and destroy `total`.
  *
  *  Handlers without an executor run on this thread, so they must not wait for a future of the same
  *  loop. An exception that leaves a handler ends the process, as on any std::thread.
@@ -37,6 +37,21 @@ namespace perdure {
 class loop_thread {
 public:
     using executor_type = asio::io_context::executor_type; ///< It needs no strand.
+
+    /// Ends a loop at the end of a scope, even after an exception. Declare it after the objects on
+    /// that loop and before their first operation, so that none is destroyed while the loop uses it.
+    class join_guard {
+    public:
+        /// The loop must outlive this object.
+        [[nodiscard]] explicit join_guard(loop_thread& loop) noexcept : loop_(loop) {}
+        join_guard(join_guard const&) = delete;
+        join_guard& operator=(join_guard const&) = delete;
+        /// Ends the loop as join() does, so it must not run on the loop's thread.
+        ~join_guard() { loop_.end(); }
+
+    private:
+        loop_thread& loop_;
+    };
 
     /// Starts the thread, which sleeps while the loop is idle.
     /// @throws std::system_error if the system has no thread left.
