@@ -8,14 +8,22 @@
 #include <perdure/durable/durable.hpp>
 #include <perdure/wal/basic_wal.hpp>
 #include <perdure/world/faulty_calls.hpp>
+#include <perdure/world/loop_thread.hpp>
 #include <perdure/world/system_world.hpp>
 
+#include <boost/asio/bind_cancellation_slot.hpp>
+#include <boost/asio/bind_executor.hpp>
+#include <boost/asio/cancellation_signal.hpp>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/strand.hpp>
+#include <boost/asio/use_future.hpp>
 
 #include <chrono>
+#include <future>
 #include <memory>
 #include <optional>
+#include <stdexcept>
+#include <vector>
 
 namespace asio = boost::asio;
 using namespace std::chrono_literals;
@@ -26,6 +34,10 @@ struct counter {
     int total = 0;
     int apply(int by) { return total += by; }
     void serialize(auto& archive, unsigned) { archive& total; }
+};
+
+struct impatient_counter : counter {
+    static constexpr bool cancellable_waits = true, exactly_once = true;
 };
 
 } // namespace
@@ -41,8 +53,6 @@ TEST_CASE("an operation reports the executor of its object")
     CHECK(log.async_append("text", ask_executor()) == strand);
     CHECK(state.async_execute(1, ask_executor()) == strand);
 }
-
-#if __has_include(<boost/asio/cancel_after.hpp>)
 
 using perdure::error_code;
 
@@ -75,7 +85,110 @@ struct slow_disk {
     }
 };
 
+struct stalled_state : slow_disk {
+    std::optional<perdure::basic_durable<impatient_counter, int, world_type>> state;
+    asio::cancellation_signal signal;
+    error_code const aborted = asio::error::operation_aborted;
+
+    stalled_state()
+    {
+        state.emplace(world, perdure::durable_options{.directory = directory.path()});
+        state->async_open(handler());
+        REQUIRE(wait() == error_code());
+        faults->hold(perdure::system_call::fdatasync);
+    }
+    ~stalled_state() { faults->release(); }
+
+    auto cancellable() { return asio::bind_cancellation_slot(signal.slot(), handler()); }
+};
+
 } // namespace
+
+TEST_CASE_METHOD(stalled_state, "a cancelled command takes effect once, and in its order")
+{
+    state->async_execute_once("key", 1, cancellable());
+    if (GENERATE(false, true)) { // Otherwise the cancellation comes before the command starts.
+        signal.emit(asio::cancellation_type::total);
+        CHECK(!wait(10ms));
+    }
+    signal.emit(GENERATE(asio::cancellation_type::terminal, asio::cancellation_type::partial));
+    CHECK(!outcome); // Never inline.
+    CHECK(wait() == aborted);
+    CHECK(state->under_way() == 1);
+
+    std::vector<int> results;
+    auto const note = [&](error_code, int result) { results.push_back(result); };
+    state->async_execute(10, asio::bind_cancellation_slot(signal.slot(), note));
+    state->async_execute_once("key", 1, note);
+    state->async_query([](counter const& c) { return -c.total; }, note);
+    state->async_close(handler());
+    faults->release();
+    CHECK(wait() == error_code());
+    signal.emit(asio::cancellation_type::terminal); // Too late.
+    io.restart();
+    io.poll();
+    CHECK(results == std::vector{11, 1, -11});
+}
+
+TEST_CASE_METHOD(stalled_state, "a cancellable wait ends on its own executor, and releases it")
+{
+    asio::io_context other;
+    state->async_execute(1, asio::bind_executor(other, cancellable()));
+    auto expected = aborted;
+    SECTION("by a cancellation")
+    {
+        signal.emit(asio::cancellation_type::terminal);
+    }
+    SECTION("by its result")
+    {
+        faults->release();
+        expected = {};
+    }
+    SECTION("by the end of the state")
+    {
+        faults->release();
+        state.reset();
+    }
+    for (int i = 0; i != 20'000 && !other.stopped(); ++i) {
+        REQUIRE(!wait(1ms));
+        other.poll();
+    }
+    CHECK(other.stopped());
+    CHECK(outcome == expected);
+}
+
+TEST_CASE("a join_guard ends the loop before an exception destroys its objects")
+{
+    temporary_directory directory;
+    std::future<perdure::position> pending;
+    auto const serve = [&] {
+        perdure::loop_thread loop;
+        perdure::durable<impatient_counter, int> state(loop.get_executor(),
+                                                       {.directory = directory.path()});
+        perdure::loop_thread::join_guard const joins(loop);
+        state.async_open(asio::use_future).get();
+        CHECK(state.async_execute(2, asio::use_future).get() == 2);
+        pending = state.async_changed(1000, asio::use_future);
+        state.async_execute(1, [](error_code, int) {});
+        throw std::domain_error("the server fails");
+    };
+    CHECK_THROWS_AS(serve(), std::domain_error);
+    // If the state had ended first, the loop would have delivered operation_aborted.
+    CHECK_THROWS_AS(pending.get(), std::future_error);
+}
+
+#if __has_include(<boost/asio/cancel_after.hpp>)
+
+TEST_CASE_METHOD(stalled_state, "cancel_after ends the wait for a command, if its state allows it")
+{
+    state->async_execute(1, asio::cancel_after(1ms, handler()));
+    CHECK(wait() == aborted);
+
+    faults->release();
+    state->async_execute(10, asio::cancel_after(1h, handler()));
+    CHECK(wait() == error_code());
+    CHECK(state->state().total == 11);
+}
 
 TEST_CASE_METHOD(slow_disk, "cancel_after ends the wait for an append, and the record is written")
 {

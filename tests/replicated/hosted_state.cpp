@@ -10,6 +10,8 @@
 #include <perdure/standby/primary.hpp>
 #include <perdure/standby/standby.hpp>
 
+#include <boost/asio/bind_cancellation_slot.hpp>
+#include <boost/asio/cancellation_signal.hpp>
 #include <boost/asio/io_context.hpp>
 
 #include <algorithm>
@@ -104,6 +106,9 @@ struct notes {
     void apply(std::string_view text) { all += text; }
     void serialize(auto& archive, unsigned) { archive& all; }
 };
+struct impatient_notes : notes {
+    static constexpr bool cancellable_waits = true;
+};
 
 struct watched_sale {
     long cents = 0;
@@ -174,6 +179,33 @@ TEST_CASE("hosted state: a decoded command may point into its bytes", "[durable]
     n.async_execute(std::string_view("first"), [](error_code) {});
     m.run(n.async_execute(std::string_view("other")));
     CHECK(n.state().all == "firstother");
+}
+
+TEST_CASE("hosted state: a cancelled command outlives its caller's memory", "[replicated][sim]")
+{
+    three_machines m;
+    // A new group waits for all its members, and then encodes the command again.
+    using member =
+        basic_replicated<impatient_notes, std::string_view, simulation::world, view_codec>;
+    member one(m.world(1), m.member(1)), two(m.world(2), m.member(2)),
+        three(m.world(3), m.member(3));
+    m.run(one.async_open());
+    std::string text = "first";
+    asio::cancellation_signal signal;
+    std::optional<error_code> outcome;
+    one.async_execute(
+        std::string_view(text),
+        asio::bind_cancellation_slot(signal.slot(), [&](error_code ec) { outcome = ec; }));
+    signal.emit(asio::cancellation_type::terminal);
+    m.pass();
+    REQUIRE(outcome == error_code(asio::error::operation_aborted));
+    CHECK(one.state().all.empty());
+    std::ranges::fill(text, '?');
+
+    m.run(two.async_open());
+    m.run(three.async_open());
+    m.run(one.async_execute(std::string_view("other")));
+    CHECK(one.state().all == "firstother");
 }
 
 TEST_CASE("hosted state: it keeps its host through snapshots and replays", "[durable][sim]")

@@ -7,10 +7,16 @@
 // HTTP with Boost.Beast. Nothing here is about perdure.
 
 #include <boost/asio/awaitable.hpp>
+#include <boost/asio/bind_cancellation_slot.hpp>
+#include <boost/asio/cancellation_signal.hpp>
+#include <boost/asio/io_context.hpp>
 #include <boost/asio/ip/tcp.hpp>
+#include <boost/asio/steady_timer.hpp>
+#include <boost/asio/use_awaitable.hpp>
 
 #include <chrono>
 #include <functional>
+#include <memory>
 #include <set>
 #include <string>
 #include <vector>
@@ -46,6 +52,27 @@ private:
     asio::ip::tcp::acceptor acceptor_;
     std::function<asio::awaitable<response>(request)> answer_;
     int under_way_ = 0;
+};
+
+/// Cancels one operation after a time. Since Boost 1.86, asio::cancel_after does the same.
+class time_limit {
+public:
+    time_limit(asio::io_context& io, std::chrono::seconds time) : timer_(io, time)
+    {
+        timer_.async_wait([signal = signal_](boost::system::error_code ec) {
+            if (!ec)
+                signal->emit(asio::cancellation_type::terminal);
+        });
+    }
+    auto token() const
+    {
+        return asio::bind_cancellation_slot(signal_->slot(), asio::use_awaitable);
+    }
+
+private:
+    std::shared_ptr<asio::cancellation_signal> signal_ =
+        std::make_shared<asio::cancellation_signal>();
+    asio::steady_timer timer_;
 };
 
 /// Sends a POST with an Idempotency-Key, and returns the status of the response.

@@ -157,7 +157,9 @@ private:
         }
 
         if (is("POST", "stock", 2)) {
-            result.text = co_await shop_.async_execute_once<restock>(r.key, name, count);
+            command const delivery = restock{name, count};
+            time_limit const limit(io_, 5s); // After the 503, the client repeats its key elsewhere.
+            result.text = co_await shop_.async_execute_once(r.key, delivery, limit.token());
         } else if (is("GET", "stock", 1)) {
             result.text = std::to_string(co_await shop_.async_query(&shop::left, name));
         } else if (is("POST", "orders", 2)) {

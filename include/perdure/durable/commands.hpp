@@ -7,6 +7,7 @@
 #include <perdure/detail/hide_qt_macros.hpp>
 // Qt's macros are hidden until the end of this file.
 
+#include <perdure/durable/detail/commands/cancellable_wait.hpp>
 #include <perdure/durable/detail/commands/made_command.hpp>
 #include <perdure/durable/detail/durable_types_of.hpp>
 #include <perdure/durable/record.hpp>
@@ -40,8 +41,12 @@ concept command_identity = std::convertible_to<T const&, std::string_view> ||
  *  basic_replicated_client.
  *
  *  Each of these classes says when a command counts, and which errors it adds. Handlers run on
- *  their associated executor, else on get_executor(), and never inline. A command cannot be
- *  cancelled, because it is already in flight.
+ *  their associated executor, else on get_executor(), and never inline.
+ *
+ *  @par Per-operation cancellation  None, unless State::cancellable_waits is true. Then terminal
+ *                      and partial: the wait ends with operation_aborted, and the outcome is
+ *                      unknown. The command continues, and keeps its place in the order and its
+ *                      memory. async_execute_once can repeat it safely.
  *
  *  @par Thread safety  As that of the derived class.
  */
@@ -57,6 +62,10 @@ class basic_commands {
                       std::is_default_constructible_v<apply_result<State, Command>>,
                   "the result of apply needs a default constructor, because a failed command "
                   "completes with an empty result: add one, or return a std::optional");
+    static_assert(!detail::has_cancellable_waits<State> ||
+                      !detail::applies_original_commands<State>,
+                  "State cannot have both cancellable_waits and applies_original_commands, because "
+                  "a cancelled command outlives its caller's memory");
 
     /// Rvalues that GCC 12 may destroy twice go to separate overloads, which warn.
     using command_argument =
@@ -83,8 +92,10 @@ public:
      *
      *  @returns  a deferred operation
      *  @par Completion signature  execute_signature
-     *  @par Errors                It had no effect: cannot_encode (its type threw), or the code that it threw; closed: not open. apply_threw,
-     *                             or the code that `apply` threw: see state_machine.
+     *  @par Errors                It had no effect: cannot_encode (its type threw), or the code that it threw; closed: not open.
+     *                             apply_threw, or the code that `apply` threw: the outcome is unknown, unless
+     *                             State::apply_is_strong; see state_machine. operation_aborted: the outcome is unknown.
+     *  @par Per-operation cancellation  terminal, partial, if State::cancellable_waits: the wait ends. Otherwise none.
      */
     template <class Made = Command, class... Args>
         requires detail::makes_command<Made, Command, execute_signature, Args...>
@@ -189,6 +200,16 @@ private:
     struct start_command {
         using waiter = detail::waiting_command<State, Command, Codec>;
 
+        static waiter& make(auto handler, asio::any_io_executor const& home, Command& command)
+        {
+            if constexpr (detail::has_cancellable_waits<State>)
+                return detail::make_waiter<waiter>(
+                    detail::cancellable_wait<execute_signature>(std::move(handler), home), home,
+                    &command);
+            else
+                return detail::make_waiter<waiter>(std::move(handler), home, &command);
+        }
+
         template <class Identity>
         void operator()(auto handler, std::shared_ptr<Engine> const& by, Identity identity,
                         Command const& command) const
@@ -202,11 +223,10 @@ private:
             detail::call_scope const scope(*by);
             if (!scope)
                 return;
-            auto& waiting =
-                detail::make_waiter<waiter>(std::move(handler), by->executor(), &command);
+            auto& waiting = make(std::move(handler), by->executor(), command);
             if constexpr (std::same_as<Identity, std::string>)
                 waiting.set_key(std::move(identity));
-            if (scope.is_queued())
+            if (scope.is_queued() || detail::has_cancellable_waits<State>)
                 waiting.detach_from_caller();
             if constexpr (std::same_as<Identity, client_command>)
                 detail::hand_over(scope, by, waiting,

@@ -35,6 +35,9 @@ namespace perdure {
  *  only where nothing was changed yet says so with `apply_is_strong`; then only the one caller is told, and all goes on. What is
  *  thrown must follow from state and command; so std::bad_alloc, which does not, always ends it.
  *
+ *  Unless `apply` is strong, errc::apply_threw leaves the outcome unknown. Later commands that were in flight get it too, but they
+ *  are in the log, and take effect in the next successful opening. The same holds after std::bad_alloc, even if `apply` is strong.
+ *
  *  For snapshots the state must also be serializable by Boost.Serialization or own_bytes. A large one is saved on another thread, while `state()` and
  *  questions may read it: so saving must not change it, and reading must not fill caches. It may say more:
  *
@@ -44,6 +47,7 @@ namespace perdure {
  *  | `S::replay_is_idempotent`          | true: applying commands again that the state already holds, in their order, comes to the same state |
  *  | `s.view()`, `s.load_slices(ar)`    | a slice_generator that owns an immutable view: snapshots are encoded elsewhere |
  *  | `S::apply_is_strong`               | true: an `apply` that throws has changed nothing              |
+ *  | `S::cancellable_waits`             | true: a cancellation, such as `asio::cancel_after`, ends the wait for a command, whose outcome is then unknown: see basic_commands |
  *  | `S::exactly_once`                  | true: `async_execute_once` remembers results, which are then serializable too |
  *  | `S::compares_commands`             | true, with `exactly_once`: a command whose idempotency key came with other bytes before fails with errc::key_reused |
  *  | `S::fingerprint(c)`                | with `compares_commands`: a static function that returns the `std::string` to compare instead. Write one if a retry may have other bytes, because commands hold a time, a new id or an unordered container. Keep its results the same in upgrades |

@@ -159,7 +159,7 @@ public:
     error_code outcome() const override { return std::get<0>(result); }
 
     /// Replaces the command with a decoded copy, because it may point to the caller's memory.
-    /// Call it before the command waits in a start_queue.
+    /// Call it before the command waits in a start_queue, or if its caller may leave first.
     void detach_from_caller()
     {
         if constexpr (!is_archived || !is_plain_command<Command>) {
