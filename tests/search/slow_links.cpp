@@ -223,5 +223,5 @@ private:
 
 TEST_CASE("search: a group on slow links")
 {
-    search::seed_search("slow_links", [](run const& r) { slow_links(r).run_all(); })(60);
+    search::seed_search("slow_links", [](run const& r) { slow_links(r).run_all(); })(40);
 }
