@@ -141,6 +141,30 @@ TEST_CASE("slow links: a group replaces its leader under load", "[replicated][si
     CHECK(g.traffic_until(bytes) / bytes < 2.3);
 }
 
+TEST_CASE("slow links: a member catches up from one source", "[replicated][sim]")
+{
+    constexpr std::size_t bytes = 8'000'000;
+    slow_group g(4'000'000, 60ms);
+    g.machines.kill(g.name(g.follower));
+    g.submit(g.leader, 80, bytes / 80);
+    g.traffic_until(bytes);
+    g.machines.restart(g.name(g.follower));
+    g.machines.run_for(100ms);
+    CHECK(g.traffic_until(bytes) / bytes < 1.3);
+}
+
+TEST_CASE("slow links: short pauses of a process do not delay a failover", "[replicated][sim]")
+{
+    slow_group g(10'000'000, 2ms);
+    for (int i = 0; i != 10; ++i) {
+        g.machines.freeze(g.name(g.leader));
+        g.machines.run_for(70ms);
+        g.machines.thaw(g.name(g.leader));
+        g.machines.run_for(110ms);
+    }
+    CHECK(g.failover() < 470);
+}
+
 TEST_CASE("slow links: distant members keep their leader, and name the round trip",
           "[replicated][sim]")
 {

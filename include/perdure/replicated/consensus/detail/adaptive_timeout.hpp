@@ -8,6 +8,7 @@
 #include <perdure/replicated/consensus/ballot.hpp>
 
 #include <algorithm>
+#include <array>
 #include <chrono>
 #include <cstdint>
 #include <utility>
@@ -47,9 +48,11 @@ public:
         return p != peers_.end() && needed_by(p->second, configured) > configured;
     }
 
-    void on_response(member_id from, duration round_trip)
+    /// @param is_loaded  false if the connection carries too little to explain a delay
+    void on_response(member_id from, duration round_trip, bool is_loaded = true)
     {
         auto& p = peers_[from];
+        p.is_loaded = p.is_loaded || is_loaded;
         p.fastest = (std::min)(p.fastest, round_trip);
         p.next_fastest = (std::min)(p.next_fastest, round_trip);
         p.fastest_lately = (std::min)(p.fastest_lately, round_trip);
@@ -58,6 +61,7 @@ public:
     void on_waiting(member_id id, duration so_far)
     {
         auto& p = peers_[id];
+        p.is_loaded = true;
         if (p.fastest_lately == none)
             p.fastest_lately = (std::max)(so_far, p.round_trip);
     }
@@ -78,7 +82,7 @@ public:
         for (auto& [id, p] : peers_) {
             if (p.fastest_lately != none) {
                 p.round_trip = std::exchange(p.fastest_lately, none);
-                needed = (std::max)(needed, needed_by(p, configured));
+                needed = (std::max)(needed, take_need(p, configured));
             }
             if (ends_window) // A route may have become longer for good.
                 p.fastest = std::exchange(p.next_fastest, none);
@@ -94,9 +98,11 @@ private:
 
     struct peer {
         duration round_trip{0};
-        duration fastest = none;        ///< The round trip without queues.
-        duration next_fastest = none;   ///< Since this window began.
-        duration fastest_lately = none; ///< Since the last tick.
+        duration fastest = none;         ///< The round trip without queues.
+        duration next_fastest = none;    ///< Since this window began.
+        duration fastest_lately = none;  ///< Since the last tick.
+        bool is_loaded = false;          ///< Since the last tick.
+        std::array<duration, 4> needs{}; ///< Of the last measurements.
     };
 
     static duration margin_for(duration queueing, duration configured)
@@ -108,6 +114,17 @@ private:
         auto const distance = 5 * (std::min)(p.round_trip, growth_max * configured);
         return (std::max)(distance > configured ? distance : duration(0),
                           margin_for(p.round_trip - p.fastest, configured));
+    }
+
+    // Without load, a late response more likely shows a pause of a process. It gets no margin until
+    // the delay has lasted, or failover would be slow on every busy machine.
+    static duration take_need(peer& p, duration configured)
+    {
+        std::shift_right(p.needs.begin(), p.needs.end(), 1);
+        p.needs[0] = needed_by(p, configured);
+        if (std::exchange(p.is_loaded, false))
+            return p.needs[0];
+        return (std::max)(std::ranges::min(p.needs), 3 * p.round_trip);
     }
 
     duration value_{0};

@@ -40,12 +40,25 @@ public:
     void on_response(member_view const& me, message const& m, following& follower,
                      replicated_log& log, outbox& out, time_point now)
     {
+        // A second stream would bring the same entries, over the same link. The leader's takes
+        // over, because only that one can end with a sync.
+        if (m.from == log.promised().member && !m.entries.empty())
+            streamer_ = m.from;
+        if (m.from == streamer_ && m.entries.empty())
+            streamed_ticks_ = 0;
+        if (streamed_ticks_ != 0 && m.from != streamer_ && !m.entries.empty())
+            return;
         auto const* const source = source_ticks_ != 0 ? me.heartbeats.find(source_) : nullptr;
         if (source && m.from != source_ && m.snapshot != 0 && me.is_active(*source, now))
             return follower.ask(source_, me.applied.index, log, out);
         if (source && m.from == source_)
             source_ticks_ = m.snapshot > me.applied.index ? 0 : source_patience;
+        auto const chosen = log.chosen();
         follower.learned(m, me.applied.index, log, out);
+        if (log.chosen() > chosen && me.connections.is_connected(m.from)) {
+            streamer_ = m.from;
+            streamed_ticks_ = m.chosen > log.chosen() ? ticks_per_election_timeout : 0;
+        }
         if (out.next().fetch != 0)
             source_ = out.next().fetch_from;
     }
@@ -76,6 +89,8 @@ public:
             --source_ticks_;
         if (supplied_ticks_ != 0)
             --supplied_ticks_;
+        if (streamed_ticks_ != 0 && !me.connections.is_arriving(streamer_))
+            --streamed_ticks_;
         auto const applied = me.applied.index;
         if (std::exchange(applied_at_tick_, applied) != applied || me.role.leading() ||
             group == 0 || me.is_stalled || !held_request_.empty())
@@ -83,6 +98,8 @@ public:
         // Another source would only send the same entries. Accepts fill no holes, though.
         if (me.log.whole() && (supplied_ticks_ != 0 || me.is_receiving(now)))
             return;
+        if (streamed_ticks_ != 0)
+            return follower.ask(streamer_, applied, me.log, out);
         follower.stuck(applied, me.heartbeats, me.log, out, group);
         // All members that this one knows may have been replaced.
         if (auto const peer = std::exchange(unknown_peer_, 0);
@@ -114,6 +131,8 @@ private:
     unsigned source_ticks_ = 0;   // for so long it is preferred
     std::size_t next_source_ = 0; // selects it after a failure
     unsigned supplied_ticks_ = 0; // for so long it relies on the leader
+    member_id streamer_ = 0;      // has sent the last committed entries
+    unsigned streamed_ticks_ = 0; // for so long it relies on that member for the rest
     log_index applied_at_tick_ = 0;
     member_id unknown_peer_ = 0; // sends heartbeats and is ahead, but is not in the configuration
     bool is_backlogged_ = false;

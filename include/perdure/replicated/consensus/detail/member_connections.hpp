@@ -79,8 +79,8 @@ public:
         auto* const t = find(from);
         if (!t || r.heartbeat_sent_at > now || r.heartbeat_sent_at < now - std::chrono::hours(24))
             return;
+        measured_.on_response(from, now - r.heartbeat_sent_at, t->is_loaded());
         t->on_response(r.round);
-        measured_.on_response(from, now - r.heartbeat_sent_at);
         // The leader's links to its quorum may be slower than all links of this member.
         if (from == leader.member && r.known_leader == leader && r.is_settled_leader)
             measured_.raise_to(2 * std::clamp(r.since_quorum_contact, duration(0), timeout()),

@@ -94,12 +94,17 @@ public:
     std::optional<std::chrono::nanoseconds> take_wait()
     {
         auto const heard_at = std::exchange(heard_at_, std::nullopt);
-        if (!asked_at_ || heard_at <= asked_at_)
+        if (!asked_at_ || heard_at <= asked_at_ || !is_loaded())
             return std::nullopt;
+        return *heard_at - *asked_at_;
+    }
+    /// Whether enough entries were on their way to delay the next response.
+    bool is_loaded() const
+    {
         auto bytes = received_ + arriving_;
-        for (auto const& s : sent_)
-            bytes += s.bytes;
-        return bytes < load_bytes_min ? std::nullopt : std::optional(*heard_at - *asked_at_);
+        for (auto s = sent_.begin(); s != sent_.end() && bytes < load_bytes_min; ++s)
+            bytes += s->bytes;
+        return bytes >= load_bytes_min;
     }
 
 private:
