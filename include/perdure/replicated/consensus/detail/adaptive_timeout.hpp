@@ -124,7 +124,7 @@ private:
         p.needs[0] = needed_by(p, configured);
         if (std::exchange(p.is_loaded, false))
             return p.needs[0];
-        return (std::max)(std::ranges::min(p.needs), 3 * p.round_trip);
+        return (std::max)((std::ranges::min)(p.needs), 3 * p.round_trip);
     }
 
     duration value_{0};
