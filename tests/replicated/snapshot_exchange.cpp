@@ -2,6 +2,8 @@
 // SPDX-License-Identifier: BSL-1.0
 
 #include "support/catch.hpp"
+#include "support/simulated_group.hpp"
+#include "support/unsteady_link.hpp"
 #include <perdure/durable/archive_command_codec.hpp>
 #include <perdure/durable/detail/durable_types_of.hpp>
 #include <perdure/replicated/group/detail/snapshot_exchange.hpp>
@@ -344,4 +346,101 @@ TEST_CASE("snapshot exchange: a part that is damaged, or of another file, is not
     CHECK(reaching == 7); // The sender need not keep its log for the first snapshot.
     fetcher->stop_fetching();
     machines.run_for(100ms);
+}
+
+TEST_CASE("part window: it repeats a request only after proof of its loss", "[replicated][core]")
+{
+    using offsets = std::vector<std::uint64_t>;
+    detail::part_window window(1, 3);
+    time_point now{1h};
+    auto const requests = [&] {
+        offsets all;
+        while (auto const offset = window.next_request(now))
+            all.push_back(*offset);
+        return all;
+    };
+    auto const answer = [&](std::uint64_t offset, std::chrono::milliseconds delay) {
+        window.on_answer(offset, now += delay);
+        if (offset == window.received())
+            window.advance(1, 100, now);
+        return requests();
+    };
+    CHECK(requests() == offsets{0});
+    CHECK(answer(0, 60ms) == offsets{1, 2});
+    CHECK(answer(1, 60ms) == offsets{3});
+    CHECK(answer(2, 1ms) == offsets{4, 5});
+    CHECK(answer(3, 10s).empty()); // A slow link narrows the window.
+    CHECK(window.probe(now) == 6);
+    CHECK(answer(5, 1ms) == offsets{4});
+    CHECK(answer(6, 1ms).empty());
+    CHECK(answer(4, 60ms) == offsets{5, 6});
+    window.on_reconnected();
+    CHECK(requests() == offsets{5});
+}
+
+namespace {
+
+/// Three members, of which the third has just got an empty disk.
+struct replacement : simulated_group<> {
+    using member = basic_replicated<cells, std::uint32_t, simulation::world>;
+
+    replacement(unsteady_link const& l, std::uint32_t cell_count)
+        : simulated_group(1, l.options()), link(l), count(cell_count)
+    {
+        install(3, [](simulation::world const& w, replicated_options o) {
+            o.consensus.bytes_kept = 0;
+            auto m = std::make_shared<member>(w, std::move(o));
+            m->async_open([](error_code, replicated_report const&) {});
+            return m;
+        });
+        machines.run_for(5s);
+        machines.kill("c");
+        machines.wipe("c");
+        machines.run_for(5s);
+        for (std::uint32_t key = 0; key != count; ++key)
+            at(1).async_execute(key, [](error_code ec) { CHECK(!ec); });
+        machines.run_for(2s);
+        save();
+        machines.run_for(20s);
+        machines.restart("c");
+        machines.run_for(1ms);
+    }
+    member& at(member_id id) const { return *process_of<member>(id); }
+    void save() const
+    {
+        for (member_id const id : {1U, 2U})
+            at(id).async_snapshot([](error_code, snapshot_info const&) {});
+    }
+    double share()
+    {
+        return link.share(machines, "c", std::uint64_t{400'000} * count,
+                          [&] { return at(3).state().values.size() == count; });
+    }
+
+    unsteady_link link;
+    std::uint32_t count;
+};
+
+} // namespace
+
+TEST_CASE("snapshot exchange: a transfer fills the link, and outlasts its connections",
+          "[replicated][sim]")
+{
+    auto const is_steady = GENERATE(true, false);
+    CAPTURE(is_steady);
+    replacement g({2'000'000, 120ms, is_steady ? 60s : 3s, 6s}, 20);
+    g.machines.after(2s, [&] {
+        CHECK(g.at(3).state().values.empty());
+        CHECK(g.at(3).status().members.at(2).role == member_role::joining);
+        g.at(1).async_execute(0, [](error_code) {});
+    });
+    g.machines.after(8s, [&] { g.save(); });     // The sender has a newer one after the outage.
+    CHECK(g.share() > (is_steady ? 0.7 : 0.45)); // One part at a time would reach 0.5 at best.
+    CHECK(g.machines.run_until(
+        [&] { return g.at(3).status().members.at(2).role == member_role::voter; }, 3s));
+}
+
+TEST_CASE("snapshot exchange: 100 Mbit/s and 60 ms, with a reset every 6 s", "[.transfer_rate]")
+{
+    CHECK(replacement({12'500'000, 60ms, 6s, 150ms}, 400).share() > 0.7);
 }

@@ -107,7 +107,8 @@ inline replicated_status status_of(replica_core const& r, replica_options const&
         one.length = r.log().length();
         one.reachable = open;
         bool is_stalled = r.is_stalled();
-        if (m.id == o.self && members.index != 0 && m.disk != r.log().disk() &&
+        // An empty member knows only the list in its options, which gives it no vote.
+        if (m.id == o.self && (members.index == 0 || m.disk != r.log().disk()) &&
             m.role == member_role::voter)
             one.role = member_role::joining;
         if (m.id != o.self) {

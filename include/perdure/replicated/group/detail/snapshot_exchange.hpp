@@ -13,8 +13,10 @@
 #include <perdure/durable/detail/durable_image.hpp>
 #include <perdure/durable/detail/snapshots/snapshot_trials.hpp>
 #include <perdure/error.hpp>
+#include <perdure/replicated/group/detail/fetch_patience.hpp>
 #include <perdure/replicated/group/detail/group_message.hpp>
 #include <perdure/replicated/group/options.hpp>
+#include <perdure/replicated/link/detail/part_window.hpp>
 #include <perdure/snapshot/detail/exchanged_snapshots.hpp>
 #include <perdure/snapshot/report.hpp>
 #include <perdure/time.hpp>
@@ -31,15 +33,17 @@
 
 namespace perdure::detail {
 
-/* Transfers snapshots between members, from file to file. A member fetches one, and serves one.
+/* Transfers snapshots between members, from file to file. A member fetches one at a time.
  *
  * This is Raft's InstallSnapshot, except that the receiver requests each part, and so sets the pace.
+ * Several requests are in flight, and both sides keep their place when a connection is lost.
  * The files of a database bypass both stores: see database_offer.
  *
  * Invariants:
  * 1. Parts are kept only during a fetch, and begin with the first byte.
  * 2. At most one snapshot is being opened for others.
  * 3. No member's request displaces another's, because a member repeats it only after a long timeout.
+ * 4. A member gets all parts from the file with which it began, as long as that can be read.
  */
 template <class World>
 class snapshot_exchange : public driver<snapshot_exchange<World>, World> {
@@ -58,7 +62,7 @@ public:
         std::weak_ptr<database_driver> database; ///< Empty for other states.
     };
 
-    /// @param timeout  the time that the other side may be silent
+    /// @param timeout  the time that the other side may be silent at least: see fetch_patience
     snapshot_exchange(World world, std::shared_ptr<store_type> store, durable_codec codec,
                       std::shared_ptr<snapshot_trials> trials, std::chrono::nanoseconds timeout,
                       calls c)
@@ -72,22 +76,45 @@ public:
     }
 
     /// Releases a snapshot that nobody fetches any more, and ends a fetch that has timed out.
-    void expire(time_point now)
+    /// @param has_other_sender  a member besides source() answers
+    void expire(time_point now, bool has_other_sender)
     {
-        BOOST_ASSERT(has_parts() ? fetching() : received_ == 0);
-        if (now >= release_at_)
+        BOOST_ASSERT(has_parts() ? fetching() : window_.received() == 0);
+        readers_.erase_if([now](auto const& r) { return now >= r.second.release_at; });
+        if (readers_.empty())
             served_ = nullptr;
-        if (from_ != 0 && now >= fetch_deadline_) {
+        if (!awaits_part())
+            return;
+        if (has_parts() && !has_other_sender)
+            patience_.on_no_other_sender(now);
+        if (patience_.has_ended(now)) {
+            given_up_ = from_;
             stop_fetching();
             calls_.fetched(nullptr);
+        } else if (has_parts() && patience_.take_probe(now)) {
+            request_part(window_.probe(now));
         }
+    }
+
+    void on_connected(member_id peer)
+    {
+        if (peer != from_)
+            return;
+        window_.on_reconnected();
+        request_parts();
+    }
+    /// The last parts may be lost, even if all were sent.
+    void on_disconnected(member_id peer)
+    {
+        if (auto const r = readers_.find(peer); r != readers_.end() && r->second.was_sent_all)
+            keep_for(peer, r->second.file, false);
     }
 
     /// Why this member could not store or load the last snapshot. Each error is returned once.
     error_code take_failure() noexcept { return std::exchange(failure_, {}); }
 
     /// Whether expire() still has something to end.
-    bool is_busy() const noexcept { return from_ != 0 || served_ || opening_; }
+    bool is_busy() const noexcept { return from_ != 0 || served_ || !readers_.empty() || opening_; }
 
     // -- fetching
 
@@ -96,40 +123,52 @@ public:
         stop_fetching();
         from_ = from;
         reaching_ = reaching;
-        request_part();
+        window_ = part_window(snapshot_part_bytes, parts_max);
+        patience_.wait(world_.now_with_suspend());
+        request_parts();
     }
+    member_id source() const noexcept { return from_; }
     bool fetching() const noexcept { return from_ != 0; }
     void stop_fetching()
     {
+        if (has_parts())
+            patience_.on_parts_gone();
         from_ = 0;
         discard_parts();
     }
 
     void on_part(member_id from, group_message::checked_part const& p)
     {
-        if (from_ != 0 && from == from_ && crc32c(p.part.bytes) != p.checksum)
-            return request_part();
-        on_part(from, p.part, p.digest);
+        if (from != from_ || crc32c(p.part.bytes) == p.checksum)
+            return on_part(from, p.part, p.digest);
+        window_.on_answer(p.part.offset, world_.now_with_suspend());
+        request_parts();
     }
     /// Two files of one index and size can differ, for example in the order of a hash map. `digest`
     /// tells them apart. Releases up to 0.3.0 send none.
     void on_part(member_id from, group_message::snapshot_part const& p, std::uint64_t digest = 0)
     {
-        if (from_ == 0 || from != from_)
+        if (from != from_ && from == given_up_ && p.offset == 0)
+            patience_.on_late_part();
+        if (from_ == 0 || from != from_ || window_.has_all())
             return;
+        auto const now = world_.now_with_suspend();
+        window_.on_answer(p.offset, now);
         if (has_parts() && (p.index != index_ || p.size != size_ || digest != digest_)) {
             // The sender has a newer one by now, and need only keep its log after that.
             reaching_ = (std::max)(reaching_, p.index);
             discard_parts();
+            patience_.wait(now);
         }
-        if (p.offset != received_)
-            return received_ == 0 ? request_part() : void(); // Otherwise it is a duplicate.
+        if (p.offset != window_.received())
+            return request_parts();
         if (!has_parts())
             begin(p);
         digest_ = digest;
-        received_ += p.bytes.size();
-        fetch_deadline_ = (time_point::max)(); // The local disk has no timeout.
-        bool const last = received_ == size_;
+        window_.advance(p.bytes.size(), size_, now);
+        patience_.on_part(now);
+        awaits_disk_ = true;
+        bool const last = window_.has_all();
         if (to_database_)
             return to_database_(p.bytes, last);
         incoming_->add(p.bytes, next_request());
@@ -155,34 +194,45 @@ public:
     }
 
 private:
+    static constexpr std::size_t parts_max = 64; ///< In flight. They fill 1 Gbit/s at 130 ms.
+
     using opened = typename store_type::opened;
     struct request {
         group_message::snapshot_ask ask{};
         bool may_wait = false;
     };
+    /// A member that fetches from here.
+    struct reader {
+        std::shared_ptr<served_snapshot> file{};
+        time_point release_at{};
+        bool was_sent_all = false;
+    };
 
     /// @param may_wait  If no snapshot is suitable, the request waits for a new one.
     void serve(member_id to, group_message::snapshot_ask const& a, bool may_wait)
     {
-        if (!can_serve(a))
+        auto const r = readers_.find(to);
+        bool const continues =
+            a.offset != 0 && r != readers_.end() && is_suitable(r->second.file->info, a);
+        if (!continues && !can_serve(a))
             return open(to, a, may_wait);
-        auto const offset = a.offset < served_->info.raw_size ? a.offset : 0;
-        // A pause of the receiver's disk must not cost it all parts.
-        bool const lasts = offset + snapshot_part_bytes < served_->info.raw_size;
-        release_at_ = after(world_.now_with_suspend(), (lasts ? 10 : 1) * timeout_);
+        auto const served = continues ? r->second.file : served_;
+        auto const offset = a.offset < served->info.raw_size ? a.offset : 0;
+        keep_for(to, served, offset + snapshot_part_bytes >= served->info.raw_size);
         auto const bytes = new_shared<std::vector<std::byte>>(snapshot_part_bytes);
         world_.file_job(
-            [served = served_, bytes, offset](auto&, error_code& ec) {
+            [served, bytes, offset](auto&, error_code& ec) {
                 bytes->resize(served->read(offset, *bytes, ec));
                 return crc32c(*bytes);
             },
-            on_loop([this, to, a, may_wait, offset, bytes,
-                     served = served_](error_code ec, std::uint32_t checksum) {
+            on_loop([this, to, a, may_wait, offset, bytes, served](error_code ec,
+                                                                   std::uint32_t checksum) {
                 auto const& of = served->info;
                 group_message::checked_part const p{
                     of.digest.low, checksum, {of.position, of.raw_size, offset, *bytes}};
                 if (!ec)
                     return calls_.send(to, a.wants_check ? encode(p) : encode(p.part));
+                readers_.erase_if([&](auto const& each) { return each.second.file == served; });
                 if (served_ && served_ != served)
                     return serve(to, a, may_wait);
                 served_ = nullptr;
@@ -191,21 +241,38 @@ private:
             }));
     }
 
-    void request_part()
+    /// A pause of the receiver's disk or link must not cost it all parts.
+    void keep_for(member_id member, std::shared_ptr<served_snapshot> file, bool was_sent_all)
     {
-        fetch_deadline_ = after(world_.now_with_suspend(), timeout_);
-        calls_.send(from_, encode(group_message::snapshot_ask{
-                               .reaching = reaching_, .offset = received_, .wants_check = true}));
+        auto const time = (was_sent_all ? 1 : fetch_patience::timeouts_max) * timeout_;
+        readers_[member] = {std::move(file), after(world_.now_with_suspend(), time), was_sent_all};
     }
 
+    void request_parts()
+    {
+        if (!awaits_part())
+            return;
+        while (auto const offset = window_.next_request(world_.now_with_suspend()))
+            request_part(*offset);
+    }
+    void request_part(std::uint64_t offset)
+    {
+        calls_.send(from_, encode(group_message::snapshot_ask{
+                               .reaching = reaching_, .offset = offset, .wants_check = true}));
+    }
+
+    /// Only this wait has a timeout. The local disk has none.
+    bool awaits_part() const noexcept { return fetching() && !awaits_disk_ && !window_.has_all(); }
     bool has_parts() const noexcept { return incoming_ || to_database_; }
 
     shared_function<void()> next_request()
     {
         return [weak = this->weak_from_this(), attempt = attempt_] {
-            if (auto const self = weak.lock();
-                self && self->attempt_ == attempt && self->received_ != self->size_)
-                self->request_part();
+            if (auto const self = weak.lock(); self && self->attempt_ == attempt) {
+                self->awaits_disk_ = false;
+                self->patience_.wait(self->world_.now_with_suspend());
+                self->request_parts();
+            }
         };
     }
 
@@ -260,7 +327,8 @@ private:
     void discard_parts()
     {
         ++attempt_;
-        received_ = 0;
+        window_.restart();
+        awaits_disk_ = false;
         to_database_ = nullptr;
         if (incoming_)
             std::exchange(incoming_, nullptr)->cancel();
@@ -324,21 +392,23 @@ private:
     error_code failure_;
     member_id from_ = 0; ///< 0: nothing is fetched.
     log_index reaching_ = 0;
-    log_index index_ = 0;        ///< The last entry of the snapshot that arrives.
-    std::uint64_t size_ = 0;     ///< Its size in bytes.
-    std::uint64_t digest_ = 0;   ///< Of the sender's file.
-    std::uint64_t received_ = 0; ///< The bytes that have arrived.
+    log_index index_ = 0;      ///< The last entry of the snapshot that arrives.
+    std::uint64_t size_ = 0;   ///< Its size in bytes.
+    std::uint64_t digest_ = 0; ///< Of the sender's file.
     std::shared_ptr<typename store_type::arriving> incoming_; ///< Null before the first part.
     database_driver::part_function to_database_;              ///< It takes the parts of an offer.
     std::uint64_t attempt_ = 0; ///< Results with another number are stale.
-    time_point fetch_deadline_{};
+    part_window window_{snapshot_part_bytes, parts_max};
+    fetch_patience patience_{timeout_};
+    member_id given_up_ = 0; ///< The last sender that was silent for too long.
+    bool awaits_disk_ = false;
 
-    std::shared_ptr<served_snapshot> served_; ///< It stays open while members fetch it.
+    std::shared_ptr<served_snapshot> served_; ///< For members that begin.
+    id_map<member_id, reader> readers_;
     bool opening_ = false;
     log_index whole_ = 0; ///< The last stored snapshot without effects of later entries.
     id_map<member_id, request> awaits_opening_; ///< They came while `opening_` was set.
     id_map<member_id, group_message::snapshot_ask> awaits_snapshot_; ///< No stored one is suitable.
-    time_point release_at_{};
 };
 
 } // namespace perdure::detail

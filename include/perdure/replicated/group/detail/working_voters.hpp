@@ -83,6 +83,13 @@ public:
         return r && at != disconnected_at_.end() && r->asked <= at->second;
     }
 
+    /// Whether another member responds to heartbeats.
+    bool answers(member_id id, time_point now) const
+    {
+        auto const* const r = replica_.others().find(id);
+        return r && r->reachable && !is_outdated(id) && r->asked >= now - options_.election_timeout;
+    }
+
     /// Why the group cannot rely on this member; null if it can.
     /// @param probe  null: judge by the recent commands.
     char const* fault_of(member_id id, time_point now, probe_demand const* probe = nullptr) const
@@ -99,8 +106,7 @@ public:
                 return "is catching up";
         } else {
             auto const* const r = replica_.others().find(id);
-            if (!r || !r->reachable || is_outdated(id) ||
-                r->asked < now - options_.election_timeout || (probe && r->asked < probe->began))
+            if (!r || !answers(id, now) || (probe && r->asked < probe->began))
                 return "does not answer";
             if (r->is_stalled)
                 return "has a stalled or full disk";
