@@ -190,7 +190,7 @@ private:
             core_.refresh(now);
             if (core_.owes_wall_time(now))
                 core_.send_wall_time(wall_milliseconds(parts_.options.storage), now);
-            exchange_->expire(now);
+            exchange_->expire(now, exchange_->fetching() && has_other_sender(now));
             admin_->step(now);
             recall_commit();
         }
@@ -402,6 +402,13 @@ private:
 
     // -- snapshots in transfer
 
+    bool has_other_sender(time_point now) const
+    {
+        return std::ranges::any_of(core_.consensus().others().reports(), [&](auto const& r) {
+            return r.id != exchange_->source() && core_.voters().answers(r.id, now);
+        });
+    }
+
     void begin_exchanging()
     {
         typename snapshot_exchange<World>::calls c;
@@ -493,6 +500,8 @@ private:
     {
         sender_.forget(who);
         core_.on_connected(who, parts_.now());
+        if (exchange_)
+            exchange_->on_connected(who);
         run_later();
     }
     void peer_disconnected(member_id who) override
@@ -500,6 +509,8 @@ private:
         sender_.forget(who);
         core_.on_disconnected(who, parts_.now());
         clients_->disconnected(who);
+        if (exchange_)
+            exchange_->on_disconnected(who);
         wake();
     }
     void peer_unreachable(member_id who) override

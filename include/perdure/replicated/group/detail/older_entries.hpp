@@ -223,9 +223,9 @@ private:
                 f->reached = r->chosen;
                 f->advanced_at = now;
             }
-            // A large snapshot takes long to load.
+            // A large snapshot takes long to load, and its transfer outlasts a lost connection.
             bool const lasts = r && r->chosen < (std::max)(f->snapshot, replica_.log().base()) &&
-                               r->asked >= now - 10 * timeout &&
+                               r->asked >= now - 100 * timeout &&
                                f->advanced_at >= now - 200 * timeout && f->snapshots_left > 0;
             f = lasts ? f + 1 : fetches_.erase(f);
         }
