@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: BSL-1.0
 
 #include "standby/journals.hpp"
+#include "support/unsteady_link.hpp"
 #include <perdure/replicated/peer_link.hpp>
 #include <perdure/simulation/disk_files.hpp>
 #include <perdure/wal/basic_wal.hpp>
@@ -806,4 +807,91 @@ TEST_CASE("standby: both sides list the problems of their certificates", "[stand
     files->end = std::chrono::sys_seconds(1s);
     m.cluster.run_for(3s);
     CHECK(m.at(0)->state()->problems().at(0).text.starts_with("has an expired certificate"));
+}
+
+namespace {
+
+/// A command adds so many bytes.
+struct ballast {
+    std::string bytes;
+    std::uint64_t apply(std::uint64_t const& size) { return bytes.append(size, 'x').size(); }
+    void serialize(auto& archive, unsigned) { archive& bytes; }
+};
+/// Its record is just as long.
+struct ballast_codec {
+    static std::vector<std::byte> encode(std::uint64_t size)
+    {
+        return std::vector<std::byte>(size, std::byte{1});
+    }
+    static std::optional<std::uint64_t> decode(std::span<std::byte const> b) { return b.size(); }
+};
+
+/// A primary with a snapshot of so many megabytes, and an empty standby that has just started.
+struct new_standby : machines<ballast, ballast_codec> {
+    static constexpr std::uint64_t megabyte = 1'000'000;
+
+    new_standby(unsteady_link const& link, int megabytes) : machines(1, 2, link.options())
+    {
+        leading.wait_for = standbys::none;
+        leading.kept_bytes_max = 100;
+        storage.log.segment_bytes = 1 << 20;
+        start();
+        REQUIRE(opened(0));
+        cluster.kill("b");
+        cluster.wipe("b");
+        grow(megabytes);
+        cluster.restart("b");
+        cluster.run_for(1ms);
+    }
+    /// Ends with a snapshot.
+    void grow(int count, std::uint64_t size = megabyte)
+    {
+        for (int i = 0; i != count; ++i)
+            REQUIRE(!execute(0, size));
+        bool is_saved = false;
+        at(0)->own->async_snapshot([&](error_code ec, snapshot_info const&) { is_saved = !ec; });
+        REQUIRE(wait([&] { return is_saved; }));
+    }
+    bool has_all() const { return at(1)->copy->status().last == at(0)->own->applied(); }
+};
+
+} // namespace
+
+TEST_CASE("standby: a copy outlasts its connections, and the primary's later snapshots",
+          "[standby][sim]")
+{
+    // Neither the snapshot nor the records after it fit between two outages.
+    unsteady_link const link{1'250'000, 60ms, 4s, 3s};
+    new_standby m(link, 5);
+    m.cluster.run_for(500ms);
+    m.grow(50, m.megabyte / 10);
+    m.grow(1, 1);
+    CHECK(link.share(m.cluster, "b", 10 * m.megabyte, [&] { return m.has_all(); }) > 0.4);
+    CHECK(m.at(1)->state()->state().bytes.size() == 10 * m.megabyte + 1);
+    CHECK(m.at(1)->report.state.commands_replayed == 51); // It has kept the first snapshot.
+}
+
+TEST_CASE("standby: a long record on a slow link is sent once, and neither side is away",
+          "[standby][sim]")
+{
+    unsteady_link const link{1'250'000, 60ms, 60s, 0s};
+    new_standby m(link, 0);
+    REQUIRE(m.opened(1));
+    m.cluster.run_for(1s);
+    REQUIRE(!m.execute(0, 3 * m.megabyte));
+    bool was_away = false;
+    auto const share = link.share(m.cluster, "b", 3 * m.megabyte, [&] {
+        was_away = was_away || !m.at(1)->copy->status().following ||
+                   !m.at(0)->lead->status().standbys.front().following;
+        return m.has_all();
+    });
+    CHECK(share > 0.9);
+    CHECK(!was_away);
+}
+
+TEST_CASE("standby: 100 Mbit/s and 60 ms, with a reset every 6 s", "[.transfer_rate]")
+{
+    unsteady_link const link{12'500'000, 60ms, 6s, 150ms};
+    new_standby m(link, 160);
+    CHECK(link.share(m.cluster, "b", 160 * m.megabyte, [&] { return m.has_all(); }) > 0.7);
 }

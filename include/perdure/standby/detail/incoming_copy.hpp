@@ -4,16 +4,16 @@
 #ifndef PERDURE_STANDBY_DETAIL_INCOMING_COPY_HPP
 #define PERDURE_STANDBY_DETAIL_INCOMING_COPY_HPP
 
+#include <perdure/replicated/link/detail/part_window.hpp>
 #include <perdure/standby/detail/message.hpp>
 #include <perdure/time.hpp>
 #include <perdure/wal/position.hpp>
 
 #include <boost/assert.hpp>
 
-#include <algorithm>
+#include <cstddef>
 #include <cstdint>
-#include <utility>
-#include <vector>
+#include <optional>
 
 namespace perdure::detail {
 
@@ -26,17 +26,26 @@ public:
         restart, ///< The primary has begun again with another snapshot.
     };
 
-    /// Requests the next part, and stops waiting for later ones.
-    void ask_again()
+    /// Call it until it returns nothing.
+    std::optional<standby_format::copy_ask> next_request(time_point now)
     {
-        asked_offset_ = offset_;
-        requests_.push_back({.file = file_, .offset = offset_});
+        auto const offset = has_snapshot_ ? std::nullopt : window_.next_request(now);
+        return offset ? std::optional(request(*offset, now)) : std::nullopt;
     }
+    /// The request that finds out whether a silent primary has lost the earlier ones.
+    standby_format::copy_ask probe(time_point now) { return request(window_.probe(now), now); }
+    void on_reconnected() noexcept { window_.on_reconnected(); }
 
-    verdict take(standby_format::copy_part const& m)
+    verdict take(standby_format::copy_part const& m, time_point now)
     {
         BOOST_ASSERT(!has_snapshot_);
-        if (m.file != file_ || m.offset != offset_ || m.offset > m.size ||
+        waits_since_ = now;
+        if (m.file != file_)
+            return verdict::skip;
+        if (m.offset != window_.received())
+            window_.on_answer(m.offset, now);
+        // A malformed part is no answer, because an immediate request would only get it again.
+        if (m.offset != window_.received() || m.offset > m.size ||
             m.bytes.size() > m.size - m.offset || (m.bytes.empty() && m.size != 0))
             return verdict::skip;
         bool const begins_file = m.offset == 0, begins_all = begins_file && m.file == 0;
@@ -45,19 +54,15 @@ public:
         snapshot_ = m.snapshot;
         from_ = m.from;
         whole_ = m.whole;
-        offset_ += m.bytes.size();
-        if (offset_ != m.size) {
-            ask_ahead(m);
-            return verdict::write;
+        advanced_at_ = now;
+        window_.on_answer(m.offset, now);
+        window_.advance(m.bytes.size(), m.size, now);
+        if (window_.received() == m.size) {
+            has_snapshot_ = ++file_ == m.files;
+            window_.begin_next_file();
         }
-        offset_ = 0;
-        has_snapshot_ = ++file_ == m.files;
-        if (!has_snapshot_)
-            ask_again();
         return verdict::write;
     }
-
-    std::vector<standby_format::copy_ask> take_requests() { return std::exchange(requests_, {}); }
 
     /// Whether all parts have come.
     bool has_snapshot() const noexcept { return has_snapshot_; }
@@ -66,28 +71,28 @@ public:
     /// Whether the snapshot and the records up to `last` make a consistent state.
     bool is_whole(position last) const noexcept { return has_snapshot_ && last >= whole_; }
 
-    time_point waits_since{}; ///< The last request or answer.
+    /// The time of the last request or answer.
+    time_point waits_since() const noexcept { return waits_since_; }
+    /// When the last useful part came.
+    std::optional<time_point> advanced_at() const noexcept { return advanced_at_; }
 
 private:
-    static constexpr std::uint64_t parts_ahead = 4;
+    /// A primary may drop further requests: see primary_core::queued_parts_max.
+    static constexpr std::size_t parts_max = 5;
 
-    /// Keeps some parts in flight while this one is written.
-    void ask_ahead(standby_format::copy_part const& m)
+    standby_format::copy_ask request(std::uint64_t offset, time_point now)
     {
-        asked_offset_ = (std::max)(asked_offset_, m.offset);
-        while (asked_offset_ + m.bytes.size() < m.size &&
-               asked_offset_ < m.offset + parts_ahead * m.bytes.size()) {
-            asked_offset_ += m.bytes.size();
-            requests_.push_back({.file = file_, .offset = asked_offset_});
-        }
+        waits_since_ = now;
+        return {.file = file_, .offset = offset};
     }
 
-    std::uint32_t file_ = 0; ///< With offset_, the part that comes next.
-    std::uint64_t offset_ = 0, asked_offset_ = 0;
+    std::uint32_t file_ = 0; ///< The file that the window is in.
+    part_window window_{standby_format::copy_part::bytes_max, parts_max};
+    time_point waits_since_{};
+    std::optional<time_point> advanced_at_;
     std::uint64_t snapshot_ = 0;
     bool has_snapshot_ = false;
     position from_ = 1, whole_ = 0;
-    std::vector<standby_format::copy_ask> requests_;
 };
 
 } // namespace perdure::detail

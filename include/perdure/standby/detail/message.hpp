@@ -12,6 +12,7 @@
 #include <perdure/wal/position.hpp>
 
 #include <algorithm>
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <span>
@@ -80,8 +81,10 @@ struct welcome {
 /// Asks for a part of the newest snapshot's files.
 struct copy_ask {
     static constexpr kind type = kind::copy_ask;
+    /// A primary keeps a copy that does not advance for this long.
+    static constexpr std::chrono::minutes timeout{1};
     std::uint64_t session = 0;
-    std::uint32_t file = 0; ///< From 0; with offset 0 of file 0 a copy begins anew.
+    std::uint32_t file = 0; ///< From 0.
     std::uint64_t offset = 0;
     static void fields(auto& io, auto& m) { io(m.session, m.file, m.offset); }
 };
@@ -89,6 +92,7 @@ struct copy_ask {
 /// A part of a file.
 struct copy_part {
     static constexpr kind type = kind::copy_part;
+    static constexpr std::size_t bytes_max = 1 << 20; ///< Only a file's last part has fewer.
     std::uint64_t session = 0;
     std::uint32_t file = 0;
     std::uint32_t files = 0; ///< How many there are.

@@ -219,6 +219,7 @@ public:
         if (!s)
             return;
         part.whole = last_; // The snapshot may have the effects of all these records.
+        copies_[to.member] = {part.from, part.whole, s->heard};
         ++s->queued_parts;
         send(to, traffic::copy_part, standby_format::encode(part));
     }
@@ -264,6 +265,13 @@ public:
         return at != standbys_.end() && at->second.session == of.session && at->second.has_snapshot;
     }
 
+    /// The log must keep the records from here on for this standby's copy; 0: none.
+    position needed_by_copy(member_id of) const
+    {
+        auto const at = copies_.find(of);
+        return at == copies_.end() ? 0 : at->second.next;
+    }
+
     primary_status status(time_point now, bool has_lease) const
     {
         primary_status out{epochs_.newest(), last_, settled_, {}, refusal(now, has_lease)};
@@ -297,7 +305,17 @@ private:
     static constexpr std::size_t queued_parts_max = 4;
     static constexpr std::size_t batch_bytes = 1 << 18;
     /// Once it has all parts of a copy, a standby is silent until they are on its disk.
-    static constexpr std::chrono::minutes copy_timeout{1};
+    static constexpr auto copy_timeout = standby_format::copy_ask::timeout;
+    /// So many bytes in flight may hold up a heartbeat on a slow link.
+    static constexpr std::size_t keepalive_bytes = 1 << 14;
+
+    /// A standby between the first part of a copy and catching up. It changes its session after a
+    /// lost connection, and after it has opened the copy. A trim then would cost it another copy.
+    struct copy_progress {
+        position next = 1;  ///< The first record that it has not written.
+        position whole = 0; ///< See standby_format::copy_part.
+        time_point advanced_at{};
+    };
 
     struct standby {
         std::uint64_t session = 0; ///< 0: it must send a hello.
@@ -466,6 +484,13 @@ private:
         s.match = (std::min)(m.last, last_);
         count_.on_disk(from, s.match);
         hear(from, s, m.asked, now);
+        auto const copy = copies_.find(from);
+        if (copy == copies_.end())
+            return;
+        if (auto& c = copy->second; s.match >= c.whole && s.next > last_)
+            copies_.erase(copy);
+        else if (m.taken >= c.next && m.taken <= last_)
+            c = {m.taken + 1, c.whole, now};
     }
 
     /// Silence changes nothing: it is no consent, and a lost machine must not weaken the sessions.
@@ -510,6 +535,8 @@ private:
         next_heartbeat_ = after(now, settings_.beat);
         for (auto const id : settings_.members)
             standbys_.try_emplace(id);
+        std::erase_if(copies_,
+                      [now](auto const& c) { return now - c.second.advanced_at >= copy_timeout; });
         for (auto& [id, s] : standbys_) {
             if (s.session == 0) {
                 announce_epoch(id);
@@ -517,6 +544,8 @@ private:
             }
             send({id, s.session}, traffic::heartbeat,
                  record_batch(s.next).message(s.session, s.asked, s.known));
+            if (s.in_flight_bytes >= keepalive_bytes) // It overtakes records, so it claims none.
+                send({id, s.session}, traffic::keepalive, record_batch(1).message(s.session, 0, 0));
             // A standby that never returns must not make the log fill the disk.
             auto const silent = now - s.heard;
             if (silent >= away_after() && !s.reading)
@@ -588,6 +617,7 @@ private:
     record_cache cache_;
     copy_count count_;
     std::map<member_id, standby> standbys_;
+    std::map<member_id, copy_progress> copies_;
     std::map<member_id, time_point> followed_at_; ///< When each last followed, in any session.
     primary_effects effects_, reported_;
 };

@@ -31,8 +31,9 @@ struct primary_effects {
         records,
         copy_part, ///< This one and the next use another channel, so that heartbeats pass them.
         repair_answer,
+        keepalive, ///< A heartbeat on that other channel, so that it passes long records.
     };
-    /// Answer with on_sent(), unless it is a heartbeat.
+    /// Answer with on_sent(), unless it is a heartbeat or a keepalive.
     struct message {
         standby_session_id to;
         traffic kind;

@@ -127,6 +127,8 @@ private:
         std::optional<basic_log_follower<World>> reader;
         std::shared_ptr<snapshot_sender<World>> snapshot;
         std::uint64_t readers = 0; ///< Identifies the present reader.
+        basic_log_hold<World> after_copy{};
+        position held_from = 0; ///< By `after_copy`; 0: nothing.
     };
 
     struct no_records final : repair_copy {
@@ -298,12 +300,23 @@ private:
             has_failed |= !read_log(r);
         // After the reads, so that a new reader holds the log before its snapshot lets go.
         for (auto& [id, s] : sources_) {
+            hold_for_copy(id, s);
             if (s.reader && !core_.needs_reader(s.reader_of))
                 s.reader.reset();
             if (s.snapshot && !core_.needs_snapshot(s.snapshot_of))
                 s.snapshot.reset();
         }
         return has_failed;
+    }
+
+    void hold_for_copy(member_id id, source& s)
+    {
+        auto const from = wal() ? core_.needed_by_copy(id) : 0;
+        if (std::exchange(s.held_from, from) == from)
+            return;
+        error_code ignored; // The standby gets another copy if its records are gone.
+        s.after_copy = from == 0 ? basic_log_hold<World>()
+                                 : wal()->hold(from, "standby " + std::to_string(id), ignored);
     }
 
     /// After an error, the next primary learns it from its standbys.
@@ -336,8 +349,8 @@ private:
 
     void send(primary_effects::message const& m)
     {
-        if (m.kind == traffic::heartbeat) {
-            link_->try_send(m.to.member, m.bytes);
+        if (m.kind == traffic::heartbeat || m.kind == traffic::keepalive) {
+            link_->try_send(m.to.member, m.bytes, std::uint8_t{m.kind == traffic::keepalive});
             return;
         }
         bool const is_bulk = m.kind == traffic::copy_part || m.kind == traffic::repair_answer;
@@ -381,8 +394,12 @@ private:
         if (!core_.needs_snapshot(r.to))
             return; // A hello came after the request.
         auto& s = sources_[r.to.member];
-        bool const starts = r.part.file == 0 && r.part.offset == 0;
-        if (r.needs_snapshot || !s.snapshot || (starts && !s.snapshot->is_preparing()))
+        bool const is_new = r.needs_snapshot || !s.snapshot || s.snapshot->has_failed();
+        if (is_new && (r.part.file != 0 || r.part.offset != 0)) {
+            core_.on_read_failed(r.to); // Other files would not fit the standby's parts.
+            return this->run_later();
+        }
+        if (is_new)
             s.snapshot = std::make_shared<snapshot_sender<World>>(
                 world_.apart(), state_, core_.first(),
                 "copy for standby " + std::to_string(r.to.member));

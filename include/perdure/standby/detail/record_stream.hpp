@@ -33,9 +33,15 @@ public:
     standby_format::follow begin(position last, time_point now) noexcept
     {
         written_ = received_ = last;
-        asked_ = 0;
-        return {0, last + 1, stamp(now)};
+        return resume(now);
     }
+    /// Returns the request for the records after those that have come, written or not.
+    standby_format::follow resume(time_point now) noexcept
+    {
+        asked_ = 0;
+        return {0, next(), stamp(now)};
+    }
+    position next() const noexcept { return received_ + 1; }
 
     /// Whether records before this message were lost with a connection.
     bool has_gap(standby_format::records const& m) const noexcept

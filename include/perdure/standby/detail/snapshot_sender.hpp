@@ -67,6 +67,7 @@ public:
                     snapshot_files::read_part((*files)[what.file], what.offset, part_bytes, ec);
             },
             [this, bytes, what, on_part = std::move(on_part)](error_code ec) {
+                has_failed_ = has_failed_ || ec;
                 if (ec)
                     return;
                 auto const& of = (*files_)[what.file].of;
@@ -82,17 +83,17 @@ public:
             });
     }
 
-    /// It still looks for a snapshot. That may take longer than the standby waits before it asks again.
-    bool is_preparing() const noexcept { return on_part_ != nullptr; }
+    /// Whether a part could not be read. A new sender verifies the files again.
+    bool has_failed() const noexcept { return has_failed_; }
 
 private:
     using open_files = std::vector<snapshot_files::open_file<any_files>>;
 
-    static constexpr std::size_t part_bytes = 1 << 20;
+    static constexpr std::size_t part_bytes = standby_format::copy_part::bytes_max;
 
     void prepare(bool may_take, bool is_new = false)
     {
-        BOOST_ASSERT(is_preparing());
+        BOOST_ASSERT(on_part_);
         struct result {
             open_files files;
             position from = 0;
@@ -148,6 +149,7 @@ private:
     standby_format::copy_ask asked_{};
     part_function on_part_; ///< For `asked_`, while it prepares.
     position from_ = 0;
+    bool has_failed_ = false;
     std::shared_ptr<open_files> files_; ///< Null until they were found.
     basic_log_hold<World> hold_;
 };

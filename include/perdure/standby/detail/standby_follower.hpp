@@ -114,6 +114,15 @@ public:
 
     void on_connection(std::optional<time_point> since) { session_.connected_since(since); }
 
+    /// A new connection has begun, so the requests in flight are lost.
+    void on_connected()
+    {
+        if (!session_.is(stage::copying))
+            return;
+        copy_->on_reconnected();
+        request_parts();
+    }
+
     void on_hello_sent(std::uint64_t session)
     {
         is_hello_queued_ = false;
@@ -272,7 +281,6 @@ public:
             return;
         session_.enter(stage::copying);
         session_.hear(now_);
-        copy_->ask_again();
         request_parts();
     }
     void on_copy_log_opened()
@@ -282,7 +290,7 @@ public:
     }
     void on_copy_appended(position expected, error_code ec, position logged)
     {
-        if (copy_ && session_.is(stage::following))
+        if (copies_records())
             confirm(expected, ec, logged);
     }
     void on_copy_closed()
@@ -354,6 +362,11 @@ private:
     std::chrono::nanoseconds tick_interval() const { return settings_.silence_max / 5; }
     bool follows() const noexcept { return mode_ == mode::running && !failure_; }
     bool streams() const noexcept { return session_.is(stage::following) && !copy_; }
+    /// Whether a copy has its snapshot, and its log is open for the records after that.
+    bool copies_records() const noexcept
+    {
+        return copy_ && (session_.is(stage::following) || session_.is(stage::greeting));
+    }
     bool has_diverged() const noexcept { return state_ && state_->last > welcome_.common; }
     void note(error_code ec, std::string detail)
     {
@@ -418,18 +431,22 @@ private:
         // The primary must hear from us while a long message arrives, or it drops our records.
         if (session_.silence(now_) >= tick_interval())
             stream_.report_soon();
-        if (session_.is(stage::copying) &&
-            session_.is_overdue(copy_->waits_since, now_, std::chrono::seconds(30))) {
-            copy_->ask_again();
-            request_parts();
-        }
+        if (!session_.is(stage::copying))
+            return;
+        // Primaries up to 0.5 do not report that they have given up a copy.
+        if (auto const at = copy_->advanced_at(); at && session_.has_lost_connection(*at) &&
+                                                  now_ - *at >= standby_format::copy_ask::timeout)
+            return greet();
+        if (session_.is_overdue(copy_->waits_since(), now_, std::chrono::seconds(30)))
+            say(copy_->probe(now_));
     }
 
     void greet()
     {
         if (!follows())
             return;
-        drop_copy();
+        if (!copies_records()) // The welcome shows whether such a copy can continue.
+            drop_copy();
         session_.begin(now_);
         // A hello says where the log ends, so the last append that is in flight greets again.
         if (appends_ != 0 || std::exchange(is_hello_queued_, true))
@@ -471,6 +488,11 @@ private:
     void take(standby_format::welcome const& m, standby_effect::shared_bytes const&)
     {
         session_.hear(now_);
+        // Equal epochs prove the same life of the same primary, whose log only grows.
+        if (copy_ && m.log == welcome_.log && m.epochs == welcome_.epochs &&
+            m.first <= stream_.next())
+            return follow(stream_.resume(now_));
+        drop_copy();
         if (state_ && state_->log != m.log)
             return fail(errc::wrong_log, "the log in " + directory_ +
                                              " is another one than the primary's; name another "
@@ -534,15 +556,14 @@ private:
     }
     void request_parts()
     {
-        copy_->waits_since = now_;
-        for (auto const& request : copy_->take_requests())
-            say(request);
+        while (auto const request = copy_->next_request(now_))
+            say(*request);
     }
 
     void take(standby_format::copy_part const& m, standby_effect::shared_bytes const& owner)
     {
         session_.hear(now_);
-        auto const verdict = copy_->take(m);
+        auto const verdict = copy_->take(m, now_);
         if (verdict == incoming_copy::verdict::restart)
             return begin_copy();
         request_parts();
@@ -559,12 +580,13 @@ private:
 
     // -- following
 
-    void follow(position after)
+    void follow(position after) { follow(stream_.begin(after, now_)); }
+    void follow(standby_format::follow const& request)
     {
         session_.enter(stage::following);
         session_.hear(now_);
         session_.reset_backoff();
-        say(stream_.begin(after, now_));
+        say(request);
     }
 
     void take(standby_format::records const& m, standby_effect::shared_bytes const& owner)

@@ -227,7 +227,17 @@ private:
     void connect(bool has_log)
     {
         error_code ec;
-        link_.emplace(world_, options_.network);
+        auto network = options_.network;
+        network.on_event = [report = std::move(network.on_event), connected = this->on_loop([this] {
+            follower().on_connected();
+            this->run_later();
+        })](peer_link_event const& e) mutable {
+            if (e.kind == peer_link_event_kind::connected)
+                connected();
+            if (report)
+                report(e);
+        };
+        link_.emplace(world_, std::move(network));
         link_->open(ec);
         if (ec)
             return follower().fail(ec, "listening at " + options_.network.listen);

@@ -59,6 +59,7 @@ public:
     {
         connected_since_ = since.value_or((time_point::max)());
     }
+    bool has_lost_connection(time_point since) const noexcept { return connected_since_ > since; }
     std::chrono::nanoseconds silence(time_point now) const noexcept { return now - heard_; }
 
     /// Whether the standby must send a hello now.
@@ -68,7 +69,9 @@ public:
             return false;
         if (stage_ == stage::greeting)
             return silence(now) >= silence_max_ / 5;
-        if (silence(now) >= silence_max_ && (is_disowned_ || connected_since_ > heard_))
+        // A copy repeats its own requests, and the primary keeps its files only in this session.
+        bool const may_have_lost = stage_ != stage::copying && has_lost_connection(heard_);
+        if (silence(now) >= silence_max_ && (is_disowned_ || may_have_lost))
             return true;
         return stage_ == stage::repairing && is_overdue(heard_, now, std::chrono::hours(1));
     }
@@ -79,7 +82,7 @@ public:
     {
         if (now - asked < silence_max_)
             return false;
-        if (connected_since_ > asked)
+        if (has_lost_connection(asked))
             return true;
         if (now - asked < (std::min)(answer_timeout_, limit))
             return false;
