@@ -190,7 +190,7 @@ private:
             core_.refresh(now);
             if (core_.owes_wall_time(now))
                 core_.send_wall_time(wall_milliseconds(parts_.options.storage), now);
-            exchange_->expire(now, exchange_->fetching() && has_other_sender(now));
+            watch_transfers(now);
             admin_->step(now);
             recall_commit();
             if (core_.consensus().is_heartbeat_due(now))
@@ -412,11 +412,15 @@ private:
 
     // -- snapshots in transfer
 
-    bool has_other_sender(time_point now) const
+    void watch_transfers(time_point now)
     {
-        return std::ranges::any_of(core_.consensus().others().reports(), [&](auto const& r) {
-            return r.id != exchange_->source() && core_.voters().answers(r.id, now);
-        });
+        bool has_other_sender = false;
+        if (auto const source = exchange_->source()) {
+            exchange_->on_arriving(peers_.arriving(source, group_message::bulk_channel), now);
+            for (auto const& r : core_.consensus().others().reports())
+                has_other_sender |= r.id != source && core_.voters().answers(r.id, now);
+        }
+        exchange_->expire(now, has_other_sender);
     }
 
     void begin_exchanging()
