@@ -440,6 +440,20 @@ TEST_CASE("snapshot exchange: a transfer fills the link, and outlasts its connec
         [&] { return g.at(3).status().members.at(2).role == member_role::voter; }, 3s));
 }
 
+TEST_CASE("snapshot exchange: one part may take longer than the timeout", "[replicated][sim]")
+{
+    CHECK(replacement({50'000, 20ms, 60s, 0s}, 1).share() > 0.75);
+}
+
+TEST_CASE("snapshot exchange: the other member replaces a sender that is lost", "[replicated][sim]")
+{
+    replacement g({1'000'000, 20ms, 60s, 0s}, 5);
+    g.machines.run_for(1500ms);
+    REQUIRE(g.at(3).state().values.empty());
+    g.machines.crash(g.name(GENERATE(1U, 2U)));
+    CHECK(g.machines.run_until([&] { return g.at(3).state().values.size() == g.count; }, 15s));
+}
+
 TEST_CASE("snapshot exchange: 100 Mbit/s and 60 ms, with a reset every 6 s", "[.transfer_rate]")
 {
     CHECK(replacement({12'500'000, 60ms, 6s, 150ms}, 400).share() > 0.7);

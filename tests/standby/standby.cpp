@@ -868,6 +868,7 @@ TEST_CASE("standby: a copy outlasts its connections, and the primary's later sna
     m.grow(1, 1);
     CHECK(link.share(m.cluster, "b", 10 * m.megabyte, [&] { return m.has_all(); }) > 0.4);
     CHECK(m.at(1)->state()->state().bytes.size() == 10 * m.megabyte + 1);
+    REQUIRE(m.opened(1));
     CHECK(m.at(1)->report.state.commands_replayed == 51); // It has kept the first snapshot.
 }
 

@@ -20,7 +20,7 @@
 
 namespace {
 
-/// Gives the tag [chosen] to the cases of a source file. Returns whether it has any.
+/// Gives the tag [chosen] to the cases of a source file, except hidden ones. Returns whether it has any.
 bool choose_cases_of(std::string const& file)
 {
     bool found = false;
@@ -32,7 +32,7 @@ bool choose_cases_of(std::string const& file)
         auto& info = const_cast<Catch::TestCaseInfo&>(test.getTestCaseInfo());
         auto& tags = info.tags;
 #endif
-        if (std::string_view(info.lineInfo.file).ends_with('/' + file)) {
+        if (std::string_view(info.lineInfo.file).ends_with('/' + file) && !info.isHidden()) {
             tags.emplace_back("chosen");
             found = true;
         }

@@ -30,7 +30,8 @@ public:
         waits_since_ = has_choice_since_ = now;
         probe_after_ = timeout_ / 2;
     }
-    void on_part(time_point now) noexcept
+    /// A part has come, or more bytes of one.
+    void on_progress(time_point now) noexcept
     {
         extra_ += now - waits_since_;
         wait(now);

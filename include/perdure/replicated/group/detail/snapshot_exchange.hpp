@@ -96,6 +96,16 @@ public:
         }
     }
 
+    /// Reports the incomplete message of source(), because one part may take longer than a timeout.
+    void on_arriving(std::span<std::byte const> message, time_point now)
+    {
+        if (std::exchange(arriving_bytes_, message.size()) == message.size() || message.empty())
+            return;
+        auto const what = static_cast<group_message::kind>(message.front());
+        if (what == group_message::kind::checked_part || what == group_message::kind::snapshot_part)
+            patience_.on_progress(now);
+    }
+
     void on_connected(member_id peer)
     {
         if (peer != from_)
@@ -166,7 +176,7 @@ public:
             begin(p);
         digest_ = digest;
         window_.advance(p.bytes.size(), size_, now);
-        patience_.on_part(now);
+        patience_.on_progress(now);
         awaits_disk_ = true;
         bool const last = window_.has_all();
         if (to_database_)
@@ -401,6 +411,7 @@ private:
     part_window window_{snapshot_part_bytes, parts_max};
     fetch_patience patience_{timeout_};
     member_id given_up_ = 0; ///< The last sender that was silent for too long.
+    std::size_t arriving_bytes_ = 0;
     bool awaits_disk_ = false;
 
     std::shared_ptr<served_snapshot> served_; ///< For members that begin.
