@@ -369,13 +369,14 @@ TEST_CASE("part window: it repeats a request only after proof of its loss", "[re
     CHECK(answer(0, 60ms) == offsets{1, 2});
     CHECK(answer(1, 60ms) == offsets{3});
     CHECK(answer(2, 1ms) == offsets{4, 5});
-    CHECK(answer(3, 10s).empty()); // A slow link narrows the window.
-    CHECK(window.probe(now) == 6);
-    CHECK(answer(5, 1ms) == offsets{4});
-    CHECK(answer(6, 1ms).empty());
-    CHECK(answer(4, 60ms) == offsets{5, 6});
+    CHECK(answer(3, 500ms) == offsets{6});
+    CHECK(answer(4, 10s).empty()); // Unlike a pause, a slow link narrows the window.
+    CHECK(window.probe(now) == 7);
+    CHECK(answer(6, 1ms) == offsets{5});
+    CHECK(answer(7, 1ms).empty());
+    CHECK(answer(5, 60ms) == offsets{6, 7});
     window.on_reconnected();
-    CHECK(requests() == offsets{5});
+    CHECK(requests() == offsets{6});
 }
 
 namespace {

@@ -18,7 +18,8 @@ namespace perdure::detail {
 /* Decides which parts of a file a receiver requests (a sliding window with go-back-N).
  *
  * The window has as many parts as arrive in one and a half of the shortest round trip. That fills
- * a fast link, and builds no long queue on a slow one, where heartbeats would wait in it.
+ * a fast link, and builds no long queue on a slow one, where heartbeats would wait in it. The highest
+ * recent count applies, so that a pause of a busy machine does not close the window.
  *
  * The sender answers in order. So an answer proves that earlier requests without one are lost,
  * and no timer has to guess that. After a loss the window begins again with one part.
@@ -59,8 +60,10 @@ public:
             return;
         if (!r->is_repeated) // Otherwise this may answer the earlier request.
             round_trip_ = (std::min<std::chrono::nanoseconds>)(round_trip_, now - r->sent_at);
-        if (offset > received_)
+        if (offset > received_) { // The sender's queue may have overflowed.
             arrivals_.clear();
+            peak_ = 0;
+        }
         in_flight_.erase(in_flight_.begin(), r + 1);
     }
     /// The part at received() is accepted. @param size  of the whole file
@@ -73,6 +76,10 @@ public:
         if (arrivals_.size() == parts_max_)
             arrivals_.erase(arrivals_.begin());
         arrivals_.push_back(now);
+        if (arrivals_.size() >= peak_ || now - peak_at_ > peak_lifetime) {
+            peak_ = arrivals_.size();
+            peak_at_ = now;
+        }
     }
 
     /// The requests in flight were lost with their connection.
@@ -96,6 +103,7 @@ public:
 
 private:
     static constexpr std::chrono::milliseconds jitter{10}; ///< Of the two loops and disks.
+    static constexpr std::chrono::seconds peak_lifetime{3};
 
     struct request {
         std::uint64_t offset = 0;
@@ -105,7 +113,7 @@ private:
 
     std::size_t width() const noexcept
     {
-        return arrivals_.empty() ? 1 : (std::max<std::size_t>)(arrivals_.size(), 2);
+        return arrivals_.empty() ? 1 : (std::max<std::size_t>)(peak_, 2);
     }
     std::vector<request>::iterator find(std::uint64_t offset)
     {
@@ -126,6 +134,8 @@ private:
     std::uint64_t requested_ = 0; ///< No byte from here on was ever requested.
     std::vector<request> in_flight_;
     std::vector<time_point> arrivals_;
+    std::size_t peak_ = 0; ///< Their highest recent number.
+    time_point peak_at_{};
     std::chrono::nanoseconds round_trip_ = std::chrono::seconds(2); ///< The shortest so far.
 };
 
