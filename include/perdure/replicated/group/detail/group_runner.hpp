@@ -190,7 +190,7 @@ private:
             core_.refresh(now);
             if (core_.owes_wall_time(now))
                 core_.send_wall_time(wall_milliseconds(parts_.options.storage), now);
-            exchange_->expire(now);
+            watch_transfers(now);
             admin_->step(now);
             recall_commit();
             if (core_.consensus().is_heartbeat_due(now))
@@ -411,6 +411,17 @@ private:
 
     // -- snapshots in transfer
 
+    void watch_transfers(time_point now)
+    {
+        bool has_other_sender = false;
+        if (auto const source = exchange_->source()) {
+            exchange_->on_arriving(peers_.arriving(source, group_message::bulk_channel), now);
+            for (auto const& r : core_.consensus().others().reports())
+                has_other_sender |= r.id != source && core_.voters().answers(r.id, now);
+        }
+        exchange_->expire(now, has_other_sender);
+    }
+
     void begin_exchanging()
     {
         typename snapshot_exchange<World>::calls c;
@@ -501,12 +512,16 @@ private:
     void peer_connected(member_id who, std::uint64_t /*boot*/) override
     {
         core_.on_connected(who, parts_.now());
+        if (exchange_)
+            exchange_->on_connected(who);
         run_later();
     }
     void peer_disconnected(member_id who) override
     {
         core_.on_disconnected(who, parts_.now());
         clients_->disconnected(who);
+        if (exchange_)
+            exchange_->on_disconnected(who);
         wake();
     }
     void peer_unreachable(member_id who) override
