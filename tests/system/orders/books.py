@@ -19,23 +19,17 @@ import sys
 import tempfile
 import threading
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 
 EXAMPLE = pathlib.Path(__file__).resolve().parents[3] / "examples/3_advanced/orders"
-sys.path.append(str(EXAMPLE))
+sys.path.extend([str(EXAMPLE), str(EXAMPLE.parents[2] / "tests/support")])
 from bank import Bank  # type: ignore[import-not-found]  # noqa: E402
+from operating import wait_until  # noqa: E402
 
 # Its own loopback address, so that the ports are free.
 HOST = f"127.{os.getpid() // 250 % 250 + 1}.{os.getpid() % 250}.2"
 STOCK = 1_000_000
 CUSTOMERS = 3
-
-
-def wait_until(what: str, holds: Callable[[], object], extra_seconds: float = 0) -> None:
-    end = time.monotonic() + 120 + extra_seconds
-    while not holds():
-        assert time.monotonic() < end, f"still not so: {what}"
-        time.sleep(0.1)
 
 
 def ask(node: int, method: str, path: str, key: str = "", timeout: float = 3) -> tuple[int, str]:

@@ -14,37 +14,13 @@ import time
 from collections.abc import Iterator
 from typing import Any
 
-from books import EXAMPLE, HOST, Shop, wait_until
+from books import EXAMPLE, HOST, Shop
+from operating import certify, create_authority, run_tool, trust, wait_until
 
 BACKUP = "s3://snapshots/orders"
 PROMETHEUS_PORT = 9090
 ABOUT_THE_BANK = {"WorkflowsStuck", "BreakerOpen"}  # It fails half of the time, so these come and go.
 HEALTHY, UNWELL, DOWN, NOBODY_ANSWERS = range(4)  # The exit codes of `health`.
-NEW_KEY = "-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes"
-
-
-def openssl(arguments: str) -> None:
-    done = subprocess.run(["openssl", *arguments.split()], capture_output=True, text=True)
-    assert done.returncode == 0, done.stderr
-
-
-def create_authority(name: str) -> None:
-    openssl(f"req -x509 {NEW_KEY} -days 3650 -subj /CN={name} -keyout {name}.key -out {name}.pem")
-
-
-def certify(holder: int | str, authority: str, days: int = 365) -> None:
-    """The holder is a member's id, or "operator". With 0 days, the certificate expires at once."""
-    role = holder if holder == "operator" else f"member:{holder}"
-    pathlib.Path("role.cnf").write_text(f"subjectAltName = URI:perdure:{role}\n")
-    openssl(f"req {NEW_KEY} -subj /CN=node{holder} -keyout node.key -out node.csr")
-    openssl(f"x509 -req -in node.csr -CA {authority}.pem -CAkey {authority}.key -days {days} -extfile role.cnf -out node.pem")
-    for file in "node.key", "node.pem":
-        os.renames(file, f"tls-{holder}/{file}")
-
-
-def trust(holder: int | str, *authorities: str) -> None:
-    pathlib.Path("both.pem").write_text("".join(pathlib.Path(f"{name}.pem").read_text() for name in authorities))
-    os.renames("both.pem", f"tls-{holder}/members.pem")
 
 
 @contextlib.contextmanager
@@ -125,12 +101,8 @@ class Deployment(Shop):
         self.expect(HEALTHY)
 
     def tool(self, name: str, arguments: str) -> tuple[int, str]:
-        env = {"PERDURE_CTL_AT": ",".join(f"{HOST}:{7000 + node}" for node in self.members), "TMPDIR": str(self.work),
-               "PERDURE_CTL_CERTIFICATE": "tls-operator/node.pem", "PERDURE_CTL_KEY": "tls-operator/node.key",
-               "PERDURE_CTL_AUTHORITIES": "tls-operator/members.pem"}
-        done = subprocess.run([self.build / "tools" / name, *arguments.split()], env=env | self.s3, text=True, timeout=600,
-                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
-        return done.returncode, done.stdout
+        addresses = [f"{HOST}:{7000 + node}" for node in self.members]
+        return run_tool(self.build / "tools" / name, arguments, addresses, TMPDIR=str(self.work), **self.s3)
 
     def ctl(self, arguments: str, exits_with: int = 0) -> str:
         code, output = self.tool("perdure-ctl", arguments)

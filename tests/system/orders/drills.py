@@ -21,8 +21,9 @@ import time
 from collections.abc import Callable, Iterator
 from typing import NamedTuple
 
-from books import HOST, ask, cleaned_up, under_load, wait_until
-from deployment import BACKUP, DOWN, HEALTHY, NOBODY_ANSWERS, UNWELL, Deployment, certify, create_authority, prometheus, trust
+from books import HOST, ask, cleaned_up, under_load
+from deployment import BACKUP, DOWN, HEALTHY, NOBODY_ANSWERS, UNWELL, Deployment, prometheus
+from operating import certify, create_authority, trust, wait_until
 
 UNREACHABLE = "MemberUnreachable member_unreachable"
 LEADERLESS = f"{UNREACHABLE} NoLeader no_leader no_progress PeerHung"

@@ -16,7 +16,8 @@ import tempfile
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-from books import EXAMPLE, HOST, Shop, ask, cleaned_up, wait_until
+from books import EXAMPLE, HOST, Shop, ask, cleaned_up
+from operating import wait_until
 
 
 def raw(request: str, body: bytes = b"") -> str:

@@ -22,7 +22,8 @@ from collections.abc import Iterator
 from typing import Any
 
 import yaml  # type: ignore[import-untyped]
-from books import EXAMPLE, HOST, Shop, ask, cleaned_up, under_load, wait_until
+from books import EXAMPLE, HOST, Shop, ask, cleaned_up, under_load
+from operating import wait_until
 
 OBJECTS = {(o["kind"], o["metadata"]["name"]): o["spec"] for o in yaml.safe_load_all((EXAMPLE / "kubernetes.yaml").read_text())}
 SET, BUDGET, CLIENTS = (OBJECTS[kind, "orders"] for kind in ("StatefulSet", "PodDisruptionBudget", "Service"))
