@@ -4,6 +4,7 @@ if(NOT PERDURE_BUILD_EXAMPLES)
 endif()
 
 add_subdirectory(failover)
+add_subdirectory(network)
 add_subdirectory(orders)
 add_subdirectory(store)
 
