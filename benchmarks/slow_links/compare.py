@@ -1,0 +1,106 @@
+# Copyright (c) 2026 The perdure authors
+# SPDX-License-Identifier: BSL-1.0
+"""Measures groups of perdure and etcd on slow links, with default options and TLS, and prints Markdown. All rows take about 15 minutes.
+A row fails only if it cannot be measured."""
+
+import concurrent.futures
+import contextlib
+import functools
+import inspect
+import itertools
+import os
+import pathlib
+import sys
+import time
+import traceback
+from collections.abc import Callable
+from typing import NamedTuple
+
+import situations
+from command import in_own_process, parser_of, programs_in
+from etcd import Etcd
+from hosts import run
+from service import CLIENT, Service
+from situations import Figures
+
+Row = tuple[int | str, ...]
+SYSTEMS = {"perdure": Service, "etcd": Etcd}
+
+
+class Table(NamedTuple):
+    situation: Callable[..., Figures]
+    parameters: list[str]
+    rows: list[Row]
+    concurrent: int = 1  # Groups that mostly wait can share the machine.
+    systems: tuple[str, ...] = tuple(SYSTEMS)
+
+    def names(self, row: Row) -> list[str]:
+        """The words that choose a row, such as large, large-100 and large-100-64."""
+        return list(itertools.accumulate([self.situation.__name__, *map(str, row)], lambda a, b: f"{a}-{b}"))
+
+
+RATES_AND_CALLERS: list[Row] = list(itertools.product([10, 100, 1000], [1, 64]))
+TABLES = [Table(situations.small, ["Mbit/s", "callers"], RATES_AND_CALLERS),
+          Table(situations.large, ["Mbit/s", "callers"], RATES_AND_CALLERS, systems=("perdure",)),
+          Table(situations.overload, ["Mbit/s"], [(10,)], concurrent=2),
+          Table(situations.distance, ["round trip in ms"], [(100,), (300,), (500,)], concurrent=6),
+          Table(situations.transfer, ["state in MB"], [(200,)]),
+          Table(situations.failover, ["leader"], [("killed",), ("frozen",)], concurrent=4)]
+
+
+def measure(programs: pathlib.Path, callers: str, table: Table, row: Row, system: str) -> Figures:
+    with contextlib.closing(SYSTEMS[system](programs)) as group:
+        group.found()
+        leader = group.leader()
+        host = {"client": CLIENT, "leader": leader, "follower": group.others(leader)[0]}[callers]
+        with group.putting(host, situations.LIGHT):  # A client connects, and finds the leader.
+            group.expect_progress(host)
+        situations.drain(group)
+        return table.situation(group, host, *row)
+
+
+def try_measure(work: Callable[[], Figures]) -> Figures:
+    try:
+        return in_own_process(work)
+    except AssertionError:
+        traceback.print_exc()
+        return {}
+
+
+def print_table(table: Table, results: dict[tuple[Row, str], Figures]) -> None:
+    columns = list(max(results.values(), key=len)) or ["result"]
+    headings = [*table.parameters, "system", *columns]
+    print(f"\n### {table.situation.__name__}\n\n{inspect.getdoc(table.situation)}\n")
+    print("|", " | ".join(headings), "|\n" + "|---" * len(headings) + "|")
+    for (row, system), figures in results.items():
+        print("|", " | ".join([*map(str, row), system, *(figures.get(column, "**failed**") for column in columns)]), "|")
+
+
+def main() -> None:
+    names = dict.fromkeys(name for table in TABLES for row in table.rows for name in table.names(row))
+    parser = parser_of("benchmarks/slow_links/compare.sh", __doc__, "row", names)
+    parser.add_argument("--only", choices=SYSTEMS, help="measures only this system")
+    parser.add_argument("--callers", choices=["client", "leader", "follower"], default="client", help="the process that makes the calls")
+    asked = parser.parse_intermixed_args()
+    chosen = [(table, [(row, system) for row in table.rows for system in table.systems
+                       if asked.only in (None, system) and set(asked.names or names) & set(table.names(row))]) for table in TABLES]
+    if not any(cases for _, cases in chosen):
+        parser.error(f"{asked.only} has none of these rows")
+    programs = programs_in(asked.programs, parser, "network_wire", "network_lists")
+
+    congestion = pathlib.Path("/proc/sys/net/ipv4/tcp_congestion_control").read_text().strip()
+    print(f"{time.strftime('%Y-%m-%d')}, {os.cpu_count()} cores with a load of {os.getloadavg()[0]:.1f}, TCP with {congestion}, "
+          f"etcd {run('etcd --version').split()[2]}, callers in the {asked.callers}.")
+    complete = True
+    for table, cases in chosen:
+        work = [functools.partial(measure, programs, asked.callers, table, *case) for case in cases]
+        with concurrent.futures.ThreadPoolExecutor(table.concurrent) as pool:
+            results = dict(zip(cases, pool.map(try_measure, work)))
+        if results:
+            print_table(table, results)
+        complete &= all(results.values())
+    sys.exit(0 if complete else 1)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,185 @@
+# Copyright (c) 2026 The perdure authors
+# SPDX-License-Identifier: BSL-1.0
+"""The measurements. Each gets a new group of three members, and returns its figures by the headings of their columns.
+
+compare.py prints the first comment of each above its table.
+"""
+
+import concurrent.futures
+import signal
+import statistics
+import threading
+import time
+
+from etcd import Etcd
+from history import Call
+from hosts import BYTES_IN_MBIT, HOSTS
+from operating import wait_until
+from service import CLIENT, Group, Load
+
+Figures = dict[str, str]
+LIGHT = Load(callers=20, size=10, interval=0.1)
+
+
+class Meter:
+    """Counts from its construction."""
+
+    def __init__(self, group: Group) -> None:
+        self.group = group
+        self.before = {member: group.status(member) for member in group.members}
+        self.sent = group.network.sent(group.members, group.members)
+        self.began = time.monotonic()
+
+    def seconds(self) -> float:
+        return time.monotonic() - self.began
+
+    def elections(self) -> int:
+        return max(self.group.status(member).elections - before.elections for member, before in self.before.items())
+
+    def copies(self) -> int:
+        """The commands that the followers have applied, together. Each had to cross the wire once."""
+        return sum(sorted(self.group.status(member).puts - before.puts for member, before in self.before.items())[:-1])
+
+    def traffic(self) -> int:
+        return self.group.network.sent(self.group.members, self.group.members) - self.sent
+
+    def calls(self) -> list[Call]:
+        return [call for call in self.group.calls if call.began >= self.began]
+
+    def failed(self) -> str:
+        return f"{sum(call.outcome != 'ok' for call in self.calls())} of {len(self.calls())}"
+
+    def latency(self) -> str:
+        times = [call.ended - call.began for call in self.calls() if call.outcome == "ok"]
+        return f"{statistics.median(times) * 1000:.1f} ms" if times else "no call succeeds"
+
+
+def drain(group: Group) -> str:
+    """Waits until the members agree and the wire is nearly idle. Returns how long that took."""
+    began = time.monotonic()
+    while (seconds := time.monotonic() - began) < 150:
+        meter = Meter(group)
+        time.sleep(0.5)
+        states = [*meter.before.values(), *map(group.status, group.members)]
+        if meter.traffic() < 50_000 and all(s.is_whole and s.puts == states[0].puts for s in states):
+            return f"{seconds:.0f} s"
+    return "**not in 150 s**"
+
+
+def apply_load(group: Group, host: int, load: Load, seconds: float) -> Meter:
+    meter = Meter(group)
+    with group.putting(host, load):
+        time.sleep(seconds)
+    return meter
+
+
+def small(group: Group, host: int, mbit: int, callers: int) -> Figures:
+    """Commands of 10 B, for 3 s. Each host sends at the given rate. Headers outweigh such commands, so repeated entries show as more
+    bytes between the members for each copy than without a limit. The size of batches changes that figure too."""
+    free = apply_load(group, host, Load(callers, 10), 1)
+    drain(group)
+    usual = free.traffic() / free.copies()
+    group.network.cards(HOSTS, mbit)
+    meter = apply_load(group, host, Load(callers, 10), 3)
+    drained = drain(group)
+    return {"elections": str(meter.elections()), "bytes a copy": f"{meter.traffic() / max(meter.copies(), 1):.0f}",
+            "without a limit": f"{usual:.0f}", "median call": meter.latency(), "failed calls": meter.failed(), "drained after": drained}
+
+
+def large(group: Group, host: int, mbit: int, callers: int) -> Figures:
+    """Commands of 3 MB, for 20 s, or 3 s at the highest rate. Each host sends at the given rate. All bytes between the members count as
+    repeated, except one copy of each applied command for each follower. etcd's default options refuse such commands."""
+    load = Load(callers, 3_000_000, slots=20)
+    group.network.cards(HOSTS, mbit)
+    meter = apply_load(group, host, load, 20 if mbit < 1000 else 3)
+    drained = drain(group)
+    return {"elections": str(meter.elections()), "repeated": f"{1 - meter.copies() * load.size / meter.traffic():.2f}",
+            "between members": f"{meter.traffic() / 1e6:.0f} MB", "from the client": f"{group.network.sent([CLIENT], HOSTS) / 1e6:.0f} MB",
+            "median call": meter.latency(), "failed calls": meter.failed(), "drained after": drained}
+
+
+def overload(group: Group, host: int, mbit: int) -> Figures:
+    """For a minute, commands of 25 kB arrive twice as fast as the leader can send them to both followers. First copies are those that
+    the followers apply in that minute, as a share of the leader's link. TCP's headers leave at most 0.96."""
+    rate, size = mbit * BYTES_IN_MBIT, 25_000
+    group.network.cards(group.members, mbit)
+    before = apply_load(group, host, LIGHT, 3).latency()
+    meter = Meter(group)
+    with group.putting(host, Load(callers=15 * rate // size, size=size, interval=size / rate, slots=60_000)):  # More than can be waiting.
+        time.sleep(60)
+        share = meter.copies() * size / meter.seconds() / rate
+    drained = drain(group)
+    return {"elections": str(meter.elections()), "first copies": f"{share:.2f}",
+            "repeated": f"{1 - meter.copies() * size / meter.traffic():.2f}", "failed calls": meter.failed(), "drained after": drained,
+            "median call before": before, "afterwards": apply_load(group, host, LIGHT, 3).latency()}
+
+
+def distance(group: Group, host: int, milliseconds: int) -> Figures:
+    """The round trip between all members of a lightly loaded group rises at once. The calls are those of the second minute."""
+    with group.putting(host, LIGHT):
+        meter = Meter(group)
+        group.network.link(group.members, group.members, delay=milliseconds / 2000)
+        time.sleep(60)
+        early, meter = meter.elections(), Meter(group)
+        time.sleep(60)
+    return {"elections in the first minute": str(early), "in the second": str(meter.elections()),
+            "median call": meter.latency(), "failed calls": meter.failed()}
+
+
+def transfer(group: Group, _host: int, megabytes: int) -> Figures:
+    """An empty member catches up at 100 Mbit/s and a round trip of 60 ms, and its connections are reset every 6 s. The time runs from
+    its start until it has applied everything."""
+    group.fill(megabytes)
+    drain(group)
+    leader = group.leader()
+    new, puts = group.others(leader)[0], group.status(leader).puts
+    group.lose(new)
+    group.network.cards(group.members, 100)
+    group.network.link([new], group.others(new), delay=0.03)
+    sent, began, ended = group.network.sent(group.members, [new]), time.monotonic(), threading.Event()
+
+    def reset() -> int:
+        count = 0
+        while not ended.wait(6):
+            count += group.network.reset(new) != 0
+        return count
+
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        resets = pool.submit(reset)
+        try:
+            group.start(new)
+            while not (arrived := group.status(new).puts >= puts) and time.monotonic() < began + 60:
+                time.sleep(0.1)
+        finally:
+            ended.set()
+    seconds = time.monotonic() - began
+    return {"share of the link's rate": f"{megabytes * 8 / seconds / 100:.2f}" if arrived else "",
+            "time": f"{seconds:.1f} s" if arrived else "**not in 60 s**", "resets": str(resets.result()),
+            "sent to it": f"{(group.network.sent(group.members, [new]) - sent) / 1e6:.0f} MB"}
+
+
+def failover(group: Group, host: int, fault: str) -> Figures:
+    """The leader fails seven times on a fast network, while a call begins every 20 ms. The time runs until the first later call
+    succeeds. The callers of etcd ask a follower, and so do those of perdure unless they use a client."""
+    times = []
+    for _ in range(7):
+        leader = group.leader()
+        follower = group.others(leader)[0]
+        caller = CLIENT if host == CLIENT else follower
+        if isinstance(group, Etcd):
+            group.entrance = follower
+        with group.putting(caller, Load(callers=250, size=10, interval=0.02)):
+            time.sleep(3)
+            leader = group.leader()
+            if fault == "killed":
+                group.kill(leader)
+            else:
+                group.processes[leader].send_signal(signal.SIGSTOP)
+            began = time.monotonic()
+            wait_until("a call succeeds", lambda: group.writes(caller, began))
+            times.append(min(call.ended for call in group.writes(caller, began)) - began)
+            if fault == "killed":
+                group.start(leader)
+            else:
+                group.processes[leader].send_signal(signal.SIGCONT)
+    return {"median": f"{statistics.median(times):.2f} s", "least": f"{min(times):.2f} s", "most": f"{max(times):.2f} s"}
