@@ -44,8 +44,8 @@ TABLES = [Table(situations.small, ["Mbit/s", "callers"], RATES_AND_CALLERS),
           Table(situations.large, ["Mbit/s", "callers"], RATES_AND_CALLERS, systems=("perdure",)),
           Table(situations.overload, ["Mbit/s"], [(10,)], concurrent=2),
           Table(situations.distance, ["round trip in ms"], [(100,), (300,), (500,)], concurrent=6),
-          Table(situations.transfer, ["state in MB"], [(200,)]),
-          Table(situations.failover, ["leader"], [("killed",), ("frozen",)], concurrent=4)]
+          Table(situations.transfer, ["state in MB"], [(150,)]),
+          Table(situations.failover, ["leader"], [("killed",), ("frozen",)], concurrent=2)]
 
 
 def measure(programs: pathlib.Path, callers: str, table: Table, row: Row, system: str) -> Figures:
@@ -59,9 +59,9 @@ def measure(programs: pathlib.Path, callers: str, table: Table, row: Row, system
         return table.situation(group, host, *row)
 
 
-def try_measure(work: Callable[[], Figures]) -> Figures:
+def try_measure(work: Callable[[], Figures], keep: bool) -> Figures:
     try:
-        return in_own_process(work)
+        return in_own_process(work, keep)
     except AssertionError:
         traceback.print_exc()
         return {}
@@ -95,7 +95,7 @@ def main() -> None:
     for table, cases in chosen:
         work = [functools.partial(measure, programs, asked.callers, table, *case) for case in cases]
         with concurrent.futures.ThreadPoolExecutor(table.concurrent) as pool:
-            results = dict(zip(cases, pool.map(try_measure, work)))
+            results = dict(zip(cases, pool.map(try_measure, work, itertools.repeat(asked.keep))))
         if results:
             print_table(table, results)
         complete &= all(results.values())

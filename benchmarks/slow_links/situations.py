@@ -99,18 +99,19 @@ def large(group: Group, host: int, mbit: int, callers: int) -> Figures:
 
 
 def overload(group: Group, host: int, mbit: int) -> Figures:
-    """For a minute, commands of 25 kB arrive twice as fast as the leader can send them to both followers. First copies are those that
-    the followers apply in that minute, as a share of the leader's link. TCP's headers leave at most 0.96."""
+    """For a minute, commands of 25 kB arrive twice as fast as the leader can send them to both followers. First copies are that minute's
+    traffic between the members less the repeated share, as a part of one link's rate. TCP's headers leave at most 0.96."""
     rate, size = mbit * BYTES_IN_MBIT, 25_000
     group.network.cards(group.members, mbit)
     before = apply_load(group, host, LIGHT, 3).latency()
     meter = Meter(group)
     with group.putting(host, Load(callers=15 * rate // size, size=size, interval=size / rate, slots=60_000)):  # More than can be waiting.
         time.sleep(60)
-        share = meter.copies() * size / meter.seconds() / rate
+        used = meter.traffic() / meter.seconds() / rate
     drained = drain(group)
-    return {"elections": str(meter.elections()), "first copies": f"{share:.2f}",
-            "repeated": f"{1 - meter.copies() * size / meter.traffic():.2f}", "failed calls": meter.failed(), "drained after": drained,
+    needed = meter.copies() * size / meter.traffic()
+    return {"elections": str(meter.elections()), "first copies": f"{used * needed:.2f}",
+            "repeated": f"{1 - needed:.2f}", "failed calls": meter.failed(), "drained after": drained,
             "median call before": before, "afterwards": apply_load(group, host, LIGHT, 3).latency()}
 
 
@@ -168,16 +169,16 @@ def failover(group: Group, host: int, fault: str) -> Figures:
         caller = CLIENT if host == CLIENT else follower
         if isinstance(group, Etcd):
             group.entrance = follower
-        with group.putting(caller, Load(callers=250, size=10, interval=0.02)):
+        with group.putting(caller, Load(callers=200, size=10, interval=0.02)):
             time.sleep(3)
-            leader = group.leader()
+            leader, began = group.leader(), time.monotonic()
             if fault == "killed":
                 group.kill(leader)
             else:
                 group.processes[leader].send_signal(signal.SIGSTOP)
-            began = time.monotonic()
-            wait_until("a call succeeds", lambda: group.writes(caller, began))
-            times.append(min(call.ended for call in group.writes(caller, began)) - began)
+            failed = time.monotonic()
+            wait_until("a call succeeds", lambda: group.writes(caller, failed))
+            times.append(min(call.ended for call in group.writes(caller, failed)) - began)
             if fault == "killed":
                 group.start(leader)
             else:

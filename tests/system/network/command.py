@@ -37,6 +37,7 @@ def parser_of(command: str, description: str | None, noun: str, names: Iterable[
     parser.add_argument("names", nargs="*", type=known, metavar=noun.upper(), help=f"only these: {' '.join(names)}")
     parser.add_argument("--programs", type=pathlib.Path, metavar="DIR",
                         help="takes the programs from there, relative to the checkout, and compiles nothing")
+    parser.add_argument("--keep", action="store_true", help="keeps the logs, with all calls and events, even if nothing fails")
     return parser
 
 
@@ -52,7 +53,7 @@ def programs_in(given: pathlib.Path | None, parser: argparse.ArgumentParser, *na
     return directory
 
 
-def in_new_directory(work: Callable[[], Result]) -> Result:
+def in_new_directory(work: Callable[[], Result], keep: bool) -> Result:
     directory = tempfile.mkdtemp(prefix="perdure-network-")
     try:
         with contextlib.chdir(directory):
@@ -60,11 +61,14 @@ def in_new_directory(work: Callable[[], Result]) -> Result:
     except Exception as error:
         error.add_note(f"The logs are in {directory}")
         raise
-    shutil.rmtree(directory)
+    if keep:
+        print(f"The logs are in {directory}", file=sys.stderr)
+    else:
+        shutil.rmtree(directory)
     return result
 
 
-def in_own_process(work: Callable[[], Result]) -> Result:
-    """Gives `work` a process, which may become a host, and a directory, which stays after a failure."""
+def in_own_process(work: Callable[[], Result], keep: bool) -> Result:
+    """Gives `work` a process, which may become a host, and a directory, which stays after a failure or with `keep`."""
     with concurrent.futures.ProcessPoolExecutor(1, max_tasks_per_child=1) as pool:
-        return pool.submit(in_new_directory, work).result()
+        return pool.submit(in_new_directory, work, keep).result()

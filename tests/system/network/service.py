@@ -116,7 +116,7 @@ class Group(abc.ABC):
 
     def fill(self, megabytes: int) -> None:
         count, leader, now = megabytes * 10, self.leader(), time.monotonic()
-        with self.putting(leader, Load(2, 100_000, calls=count, slots=count)):
+        with self.putting(leader, Load(4, 100_000, calls=count, slots=count)):
             wait_until("the state is filled", lambda: sum(c.began >= now for c in self.calls) == count, extra_seconds=megabytes)
         assert len(self.writes(leader, now)) == count, "a call fails without any fault"
 

@@ -143,8 +143,8 @@ def main() -> None:
     parser.add_argument("--numeric", action="store_true", help="members have IP addresses in place of names")
     asked = parser.parse_intermixed_args()
     programs = programs_in(asked.programs, parser, "network_wire", "network_lists", "perdure-ctl")
-    in_own_process(functools.partial(controls, programs))
-    in_own_process(functools.partial(soak, programs, asked))
+    in_own_process(functools.partial(controls, programs), keep=False)
+    in_own_process(functools.partial(soak, programs, asked), asked.keep)
 
 
 if __name__ == "__main__":
