@@ -88,7 +88,7 @@ class Etcd(Group):
                     answer = self.call(connection, "kv/put", key=key, value=value)
                     self.calls.append(Call(host, "put", began, time.monotonic(), "ok" if answer else "unknown"))
                     if not answer:
-                        stopped.wait(1)
+                        stopped.wait(load.back_off)
 
         with concurrent.futures.ThreadPoolExecutor(load.callers) as pool:
             callers = [pool.submit(caller) for _ in range(load.callers)]

@@ -43,6 +43,11 @@ class Meter:
     def traffic(self) -> int:
         return self.group.network.sent(self.group.members, self.group.members) - self.sent
 
+    def needed(self, host: int, size: int) -> float:
+        """The share of first copies in the traffic. Callers in a follower need a third copy, for the leader."""
+        forwards = host != CLIENT and self.group.status(host).leader != host
+        return self.copies() * (1.5 if forwards else 1) * size / self.traffic()
+
     def calls(self) -> list[Call]:
         return [call for call in self.group.calls if call.began >= self.began]
 
@@ -79,7 +84,7 @@ def small(group: Group, host: int, mbit: int, callers: int) -> Figures:
     free = apply_load(group, host, Load(callers, 10), 1)
     drain(group)
     usual = free.traffic() / free.copies()
-    group.network.cards(HOSTS, mbit)
+    group.network.cards(HOSTS, up=mbit)
     meter = apply_load(group, host, Load(callers, 10), 3)
     drained = drain(group)
     return {"elections": str(meter.elections()), "bytes a copy": f"{meter.traffic() / max(meter.copies(), 1):.0f}",
@@ -89,11 +94,11 @@ def small(group: Group, host: int, mbit: int, callers: int) -> Figures:
 def large(group: Group, host: int, mbit: int, callers: int) -> Figures:
     """Commands of 3 MB, for 20 s, or 3 s at the highest rate. Each host sends at the given rate. All bytes between the members count as
     repeated, except one copy of each applied command for each follower. etcd's default options refuse such commands."""
-    load = Load(callers, 3_000_000, slots=20)
-    group.network.cards(HOSTS, mbit)
+    load = Load(callers, 3_000_000, interval=0.02, slots=20, back_off=10)  # Encoding refused commands would occupy the processors.
+    group.network.cards(HOSTS, up=mbit)
     meter = apply_load(group, host, load, 20 if mbit < 1000 else 3)
     drained = drain(group)
-    return {"elections": str(meter.elections()), "repeated": f"{1 - meter.copies() * load.size / meter.traffic():.2f}",
+    return {"elections": str(meter.elections()), "repeated": f"{1 - meter.needed(host, load.size):.2f}",
             "between members": f"{meter.traffic() / 1e6:.0f} MB", "from the client": f"{group.network.sent([CLIENT], HOSTS) / 1e6:.0f} MB",
             "median call": meter.latency(), "failed calls": meter.failed(), "drained after": drained}
 
@@ -102,16 +107,15 @@ def overload(group: Group, host: int, mbit: int) -> Figures:
     """For a minute, commands of 25 kB arrive twice as fast as the leader can send them to both followers. First copies are that minute's
     traffic between the members less the repeated share, as a part of one link's rate. TCP's headers leave at most 0.96."""
     rate, size = mbit * BYTES_IN_MBIT, 25_000
-    group.network.cards(group.members, mbit)
+    group.network.cards(group.members, up=mbit)
     before = apply_load(group, host, LIGHT, 3).latency()
     meter = Meter(group)
     with group.putting(host, Load(callers=15 * rate // size, size=size, interval=size / rate, slots=60_000)):  # More than can be waiting.
         time.sleep(60)
         used = meter.traffic() / meter.seconds() / rate
     drained = drain(group)
-    needed = meter.copies() * size / meter.traffic()
-    return {"elections": str(meter.elections()), "first copies": f"{used * needed:.2f}",
-            "repeated": f"{1 - needed:.2f}", "failed calls": meter.failed(), "drained after": drained,
+    return {"elections": str(meter.elections()), "first copies": f"{used * meter.copies() * size / meter.traffic():.2f}",
+            "repeated": f"{1 - meter.needed(host, size):.2f}", "failed calls": meter.failed(), "drained after": drained,
             "median call before": before, "afterwards": apply_load(group, host, LIGHT, 3).latency()}
 
 
@@ -135,7 +139,7 @@ def transfer(group: Group, _host: int, megabytes: int) -> Figures:
     leader = group.leader()
     new, puts = group.others(leader)[0], group.status(leader).puts
     group.lose(new)
-    group.network.cards(group.members, 100)
+    group.network.cards([new], up=100, down=100)
     group.network.link([new], group.others(new), delay=0.03)
     sent, began, ended = group.network.sent(group.members, [new]), time.monotonic(), threading.Event()
 

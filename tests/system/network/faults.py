@@ -125,7 +125,8 @@ class Strike:
     @fault
     def wiped_slow_link(self) -> None:
         self.service.lose(self.victim)
-        self.network.link([self.victim], self.others, delay=0.005, mbit=20)
+        self.network.link([self.victim], self.others, delay=0.005)
+        self.network.cards([self.victim], up=20, down=20)
         self.service.start(self.victim)
         self.service.leader()
 

@@ -5,7 +5,6 @@
 As a program, it exits with 77 if this machine cannot provide such hosts.
 """
 
-import contextlib
 import ctypes
 import fcntl
 import itertools
@@ -110,23 +109,23 @@ class Network:
         assert answer, "the wire has ended"
         return answer
 
-    def one_way(self, senders: Iterable[int], receivers: Iterable[int], delay: float = 0, loss: float = 0, mbit: float = 0) -> None:
-        """Gives each path a delay in seconds, a share of lost packets, and a rate. A rate of 0 is no limit."""
+    def one_way(self, senders: Iterable[int], receivers: Iterable[int], delay: float = 0, loss: float = 0) -> None:
+        """Gives each path a delay in seconds, and a share of lost packets."""
         for sender, receiver in itertools.product(senders, receivers):
-            self.ask("path", sender, receiver, delay, loss, mbit * BYTES_IN_MBIT)
+            self.ask("path", sender, receiver, delay, loss)
 
-    def link(self, some: Sequence[int], others: Sequence[int], delay: float = 0, loss: float = 0, mbit: float = 0) -> None:
-        self.one_way(some, others, delay, loss, mbit)
-        self.one_way(others, some, delay, loss, mbit)
+    def link(self, some: Sequence[int], others: Sequence[int], delay: float = 0, loss: float = 0) -> None:
+        self.one_way(some, others, delay, loss)
+        self.one_way(others, some, delay, loss)
 
-    def cards(self, hosts: Iterable[int], mbit: float) -> None:
-        """Limits the rate at which each host sends to all others together."""
+    def cards(self, hosts: Iterable[int], up: float = 0, down: float = 0) -> None:
+        """Limits the Mbit/s at which each host sends and receives. 0 is no limit."""
         for host in hosts:
-            self.ask("card", host, mbit * BYTES_IN_MBIT)
+            self.ask("card", host, up * BYTES_IN_MBIT, down * BYTES_IN_MBIT)
 
     def heal(self) -> None:
         self.one_way(HOSTS, HOSTS)
-        self.cards(HOSTS, 0)
+        self.cards(HOSTS)
 
     def forget(self, host: int) -> None:
         """Drops all further packets of the host's present connections, as a firewall does after a restart."""
@@ -150,14 +149,10 @@ class Network:
 
 def probe() -> None:
     become_host("10.77.0.1")
-    with socket.create_server(("10.77.0.1", 0)) as server, socket.create_connection(server.getsockname(), timeout=5) as connection:
+    with socket.create_server(("10.77.0.1", 0)) as server, socket.create_connection(server.getsockname()) as connection:
         run(RESET)
-        with contextlib.suppress(TimeoutError):
-            try:
-                connection.recv(1)
-            except ConnectionError:
-                return
-    raise OSError("ss cannot reset connections without CONFIG_INET_DIAG_DESTROY")
+        if not connection.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR):
+            raise OSError("ss cannot reset connections without CONFIG_INET_DIAG_DESTROY")
 
 
 if __name__ == "__main__":

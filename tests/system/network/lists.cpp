@@ -198,19 +198,24 @@ bool put_one(auto& group, std::int64_t slot, std::size_t bytes)
     }
 }
 
-/// Threads that make `count` calls in all, which begin at least `interval` apart. A thread pauses
-/// for a second after a failure.
+/// See Load in service.py. Times are in microseconds.
+struct load {
+    int threads = 0;
+    std::size_t bytes = 0;
+    std::int64_t count = 0, interval = 0, slots = 1, back_off = 0;
+};
+
+/// The threads of a load. A call gets its number, and returns whether it has succeeded.
 class callers {
 public:
-    void start(int threads, std::int64_t count, std::chrono::microseconds interval,
-               std::function<bool(std::int64_t)> const& call)
+    void start(load const& l, std::function<bool(std::int64_t)> const& call)
     {
         stop();
         stopped_ = false;
         next_ = 0;
         due_ = steady_clock::now();
-        for (int i = 0; i != threads; ++i)
-            threads_.emplace_back([=, this] { work(count, interval, call); });
+        for (int i = 0; i != l.threads; ++i)
+            threads_.emplace_back([=, this] { work(l, call); });
     }
 
     /// Waits for the calls that have begun.
@@ -225,21 +230,20 @@ public:
     }
 
 private:
-    void work(std::int64_t count, std::chrono::microseconds interval,
-              std::function<bool(std::int64_t)> const& call)
+    void work(load const& l, std::function<bool(std::int64_t)> const& call)
     {
         auto const is_stopped = [this] { return stopped_; };
         std::unique_lock lock(mutex_);
-        while (!stopped_ && next_ != count) {
+        while (!stopped_ && next_ != l.count) {
             auto const number = next_++;
-            auto const due = due_ = std::max(due_ + interval, steady_clock::now());
-            if (interval != 0us && stopping_.wait_until(lock, due, is_stopped))
+            auto const due = due_ = std::max(due_ + l.interval * 1us, steady_clock::now());
+            if (l.interval != 0 && stopping_.wait_until(lock, due, is_stopped))
                 return;
             lock.unlock();
             bool const succeeded = call(number);
             lock.lock();
             if (!succeeded)
-                stopping_.wait_for(lock, 1s, is_stopped);
+                stopping_.wait_for(lock, l.back_off * 1us, is_stopped);
         }
     }
 
@@ -254,28 +258,26 @@ private:
 /// Answers requests until the input ends. `other` gets those that do not concern the callers.
 void serve(auto& group, auto const& tail, auto const& other)
 {
-    callers load;
+    callers running;
     for (std::string request; std::cin >> request;) {
         std::string answer;
         if (request == "puts" || request == "appends") {
-            int threads = 0;
-            std::size_t bytes = 0;
-            std::int64_t count = 0, interval = 0, slots = 1;
-            std::cin >> threads >> bytes >> count >> interval >> slots;
-            load.start(threads, count, interval * 1us, [=, &group](std::int64_t number) {
+            load l;
+            std::cin >> l.threads >> l.bytes >> l.count >> l.interval >> l.slots >> l.back_off;
+            running.start(l, [=, &group](std::int64_t number) {
                 if (request == "puts")
-                    return put_one(group, number % slots, bytes);
+                    return put_one(group, number % l.slots, l.bytes);
                 auto const list = static_cast<unsigned>(draw() % list_count);
-                return draw() % 3 == 0 ? read_one(tail, list) : append_one(group, list, bytes);
+                return draw() % 3 == 0 ? read_one(tail, list) : append_one(group, list, l.bytes);
             });
         } else if (request == "stop") {
-            load.stop();
+            running.stop();
         } else {
             answer = other(request);
         }
         print("answer", answer);
     }
-    load.stop();
+    running.stop();
 }
 
 std::string status_of(member const& group)

@@ -26,6 +26,7 @@ class Load(NamedTuple):
     interval: float = 0  # The least seconds between the beginnings of two calls.
     calls: int = -1  # Of all callers together; -1: until they are stopped.
     slots: int = 1  # Puts overwrite this many documents in turn.
+    back_off: int = 1  # The seconds for which a caller pauses after a failure.
 
 
 class Status(NamedTuple):
@@ -171,7 +172,7 @@ class Service(Group):
         return Status(int(leader), is_whole == "1", int(elections), int(puts), int(identity), text)
 
     def begin(self, host: int, kind: str, load: Load) -> None:
-        self.ask(host, f"{kind} {load.callers} {load.size} {load.calls} {round(load.interval * 1e6)} {load.slots}")
+        self.ask(host, f"{kind} {load.callers} {load.size} {load.calls} {round(load.interval * 1e6)} {load.slots} {load.back_off * 10**6}")
 
     @contextlib.contextmanager
     def putting(self, host: int, load: Load) -> Iterator[None]:

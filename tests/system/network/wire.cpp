@@ -80,7 +80,6 @@ struct packet {
 struct path {
     double delay = 0;
     double loss = 0;
-    bottleneck limit{};
     std::deque<packet> in_flight{};
     std::map<std::uint32_t, connection> connections{}; ///< By both ports.
     std::uint64_t payload = 0; ///< TCP's bytes, without its own retransmissions.
@@ -110,7 +109,7 @@ struct path {
 
 struct host {
     int device = -1;
-    bottleneck card{};
+    bottleneck up{}, down{};
     std::vector<path> to{};
 };
 
@@ -119,7 +118,7 @@ public:
     explicit wire(std::span<char*> descriptors)
     {
         for (auto const* text : descriptors)
-            hosts_.push_back({std::stoi(text), {}, std::vector<path>(descriptors.size())});
+            hosts_.push_back({std::stoi(text), {}, {}, std::vector<path>(descriptors.size())});
     }
 
     /// Runs until the input ends.
@@ -174,8 +173,8 @@ private:
                 size += (payload - 1) / segment * headers;
         }
         auto time = now();
-        if (!std::bernoulli_distribution(way.loss)(random_) && from.card.pass(time, size) &&
-            way.limit.pass(time, size))
+        if (!std::bernoulli_distribution(way.loss)(random_) && from.up.pass(time, size) &&
+            hosts_[ip[18]].down.pass(time, size))
             way.in_flight.push_back({time + way.delay, {content.begin(), content.end()}});
     }
 
@@ -206,7 +205,7 @@ private:
         std::size_t from = 0, to = 0;
         words >> verb >> from;
         if (verb == "card") {
-            words >> hosts_.at(from).card.rate;
+            words >> hosts_.at(from).up.rate >> hosts_.at(from).down.rate;
             return "done";
         }
         words >> to;
@@ -214,7 +213,7 @@ private:
         if (verb == "count")
             return std::to_string(way.payload);
         if (verb == "path")
-            words >> way.delay >> way.loss >> way.limit.rate;
+            words >> way.delay >> way.loss;
         else if (verb == "forget")
             way.forget();
         else
