@@ -68,7 +68,7 @@ def try_measure(work: Callable[[], Figures], keep: bool) -> Figures:
 
 
 def print_table(table: Table, results: dict[tuple[Row, str], Figures]) -> None:
-    columns = list(max(results.values(), key=len)) or ["result"]
+    columns = next((list(figures) for figures in results.values() if figures), ["result"])
     headings = [*table.parameters, "system", *columns]
     print(f"\n### {table.situation.__name__}\n\n{inspect.getdoc(table.situation)}\n")
     print("|", " | ".join(headings), "|\n" + "|---" * len(headings) + "|")

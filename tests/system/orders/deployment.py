@@ -5,7 +5,6 @@
 import contextlib
 import http.client
 import json
-import os
 import pathlib
 import shutil
 import signal
