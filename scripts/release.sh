@@ -46,6 +46,7 @@ hunts searches soak | searches at new seeds, and real kills | tests/soak.sh $(LC
 hunts fuzzers | the fuzzers | tests/fuzz.sh --quick --minutes $minutes
 hunts bugs | planted bugs, searched anew | tests/evidence/bugs.sh search --minutes $minutes
 comparisons benchmarks | groups beside other libraries, in two short turns | benchmarks/replicated/compare.sh --only one --turns 2 --seconds 0.1
+comparisons benchmarks | groups on slow links beside etcd, in two short rows | benchmarks/slow_links/compare.sh small-10-1 large-100-1
 comparisons benchmarks | the detector beside memberlist, with few nodes | benchmarks/membership/compare.sh --nodes 5 --peers 20 --seconds 1 --crashes 1
 figures | the tables of benchmarks/RESULTS.md | examples/tools/choosing_avoidance.sh
 figures | new figures for benchmarks/RESULTS.md | benchmarks/run.sh

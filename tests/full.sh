@@ -28,6 +28,7 @@ examples | the order service's files for Kubernetes and systemd | tests/system/o
 examples | copies of the order service and the gRPC service | tests/packages/starter.sh --services
 examples system | system tests that need no server | tests/run.sh --label system --without services
 system wal snapshot durable databases replicated | power cuts under real file systems | tests/system/power_cuts/run.sh
+system replicated | network faults on hosts with real TCP | tests/system/network/run.sh
 benchmarks | benchmarks, with tiny sizes | tests/run.sh --label benchmark
 services retry | retry with Redis and PostgreSQL | tests/run.sh retry/services
 services snapshot | snapshots in an S3 server | scripts/versitygw_install.sh && tests/run.sh snapshot/services snapshot_s3
