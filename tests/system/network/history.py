@@ -50,8 +50,8 @@ def wrong_order(calls: list[Call], positions: dict[int, int]) -> Iterator[str]:
         return math.inf if call.outcome == "unknown" else call.ended
 
     effective = sorted((call for call in calls if call.outcome != "refused" and call.value in positions), key=end)
-    latest: list[Call] = list(itertools.accumulate(effective, lambda a, b: max(a, b, key=rank)))
+    highest = list(itertools.accumulate(map(rank, effective), max))
     for call in effective:
         earlier = bisect.bisect_left(effective, call.began, key=end)
-        if earlier and rank(latest[earlier - 1]) > rank(call):
-            yield f"stale: {call} misses {latest[earlier - 1]}"
+        if earlier and highest[earlier - 1] > rank(call):
+            yield f"stale: {call} began after a call had seen position {highest[earlier - 1][0]}"
