@@ -45,7 +45,7 @@ TABLES = [Table(situations.small, ["Mbit/s", "callers"], RATES_AND_CALLERS),
           Table(situations.overload, ["Mbit/s"], [(10,)], concurrent=2),
           Table(situations.distance, ["round trip in ms"], [(100,), (300,), (500,)], concurrent=6),
           Table(situations.transfer, ["state in MB"], [(150,)]),
-          Table(situations.failover, ["leader"], [("killed",), ("frozen",)], concurrent=2)]
+          Table(situations.failover, ["leader", "rest in s"], [("frozen", 12), ("frozen", 3), ("killed", 3)], concurrent=3)]
 
 
 def measure(programs: pathlib.Path, callers: str, table: Table, row: Row, system: str) -> Figures:

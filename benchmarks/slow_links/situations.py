@@ -163,11 +163,13 @@ def transfer(group: Group, _host: int, megabytes: int) -> Figures:
             "sent to it": f"{(group.network.sent(group.members, [new]) - sent) / 1e6:.0f} MB"}
 
 
-def failover(group: Group, host: int, fault: str) -> Figures:
+def failover(group: Group, host: int, fault: str, rest: int) -> Figures:
     """The leader fails seven times on a fast network, while a call begins every 20 ms. The time runs until the first later call
-    succeeds. The callers of etcd ask a follower, and so do those of perdure unless they use a client."""
+    succeeds. The callers of etcd ask a follower, and so do those of perdure unless they use a client. After a short rest, the late
+    responses of the previous fault may still raise perdure's election timeout."""
     times = []
     for _ in range(7):
+        time.sleep(rest - 3)
         leader = group.leader()
         follower = group.others(leader)[0]
         caller = CLIENT if host == CLIENT else follower
