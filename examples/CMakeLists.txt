@@ -15,7 +15,6 @@ function(perdure_example source)
   endif()
 endfunction()
 
-# Folders keep one fragment a part, <folder>/<part>.cmake, so that a part is added without touching another.
 # starter/ needs an installed perdure, so tests/packages/starter.sh builds and runs it.
 foreach(folder IN ITEMS 1_tutorial 2_patterns 3_advanced tools)
   add_subdirectory(${folder})

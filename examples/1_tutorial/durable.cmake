@@ -1,1 +1,0 @@
-perdure_example(durable.cpp PARTS durable EXPECT "count [0-9]+")

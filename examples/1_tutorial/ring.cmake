@@ -1,1 +1,0 @@
-perdure_example(ring.cpp PARTS ring EXPECT "cache-d would take 42.1 %")

@@ -1,1 +1,0 @@
-perdure_example(snapshot.cpp PARTS snapshot EXPECT "fell back to snapshot 2")

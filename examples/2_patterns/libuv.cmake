@@ -1,5 +1,0 @@
-find_library(PERDURE_LIBUV uv)
-mark_as_advanced(PERDURE_LIBUV)
-if(PERDURE_LIBUV)
-  perdure_example(host_libuv.cpp PARTS detector durable LINK ${PERDURE_LIBUV} EXPECT "node 2 is up.node 2 is down.departures on disk: [1-9]")
-endif()

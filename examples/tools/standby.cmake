@@ -1,1 +1,0 @@
-perdure_example(choosing_copies.cpp PARTS standby simulation EXPECT "waits for one .*nothing")
