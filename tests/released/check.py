@@ -165,7 +165,8 @@ def sources_of(name: str, tree: pathlib.Path) -> set[pathlib.Path]:
     """The files that say what a test of the commit does."""
     if name.startswith("example/"):
         of_its_own = set(tree.glob(f"examples/{name.removeprefix('example/')}.*")) if name.count("/") == 2 else set()
-        return of_its_own or {tree / "examples"}
+        # Releases had a CMake file beside each example. Its removal does not change the program.
+        return {file for file in of_its_own if file.suffix != ".cmake"} or {tree / "examples"}
     return beside(tree / "tests" / f"{name}.cpp", tree / "tests") | {tree / "tests/data"}
 
 
