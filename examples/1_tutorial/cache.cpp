@@ -119,8 +119,9 @@ struct server {
     void recover()
     {
         log.open();
-        auto const report = checkpoints.recover(data, [&](auto at, auto r) { apply(at, r); });
-        say("  node ", self, " recovered ", data.values.size(), " keys; ", report);
+        checkpoints.recover(data, [&](auto at, auto r) { apply(at, r); });
+        if (!data.values.empty())
+            say("  node ", self, " recovered ", data.values.size(), " keys from its disk");
     }
     asio::awaitable<std::string> put(std::string key, std::string value)
     {
@@ -174,8 +175,10 @@ struct server {
             auto const event = co_await peers.async_wait_event();
             perdure::follow_event(all_up, event);
             perdure::follow_event(ring, event);
-            if (event.evidence.before != perdure::peer_status::unknown)
-                say("  node ", self, " sees ", event);
+            if (event.change == perdure::peer_change::down)
+                say("  node ", self, " sees that node ", event.node, " is down");
+            else if (event.evidence.before == perdure::peer_status::down)
+                say("  node ", self, " sees that node ", event.node, " is back");
         }
     }
     //]
@@ -368,6 +371,8 @@ bool demonstrate()
             wrong += served(got) && acknowledged.contains(key) && got != acknowledged.at(key);
             std::this_thread::sleep_until(next);
         }
+    };
+    auto const summarize = [&] {
         say("  so far ", writes, " writes, ", failed, " failed; ", wrong, " wrong answers");
     };
 
@@ -375,16 +380,19 @@ bool demonstrate()
     for (node_id node = 1; node <= 3; ++node)
         nodes.start(node);
     load();
+    summarize();
     say("Node 3 is killed, and later restarted. Its keys wait for it.");
     nodes.kill(3);
     load();
     nodes.start(3);
     load();
+    summarize();
     say("Node 3 freezes, and later resumes. Its requests time out until the detector reports it.");
     nodes.signal(3, SIGSTOP);
     load();
     nodes.signal(3, SIGCONT);
     load();
+    summarize();
 
     auto const metrics = nodes.ask_until_served(1, "metrics");
     auto const all_up = std::stod(metrics.substr(metrics.find(' ', metrics.rfind("cache_all_up"))));
