@@ -12,6 +12,7 @@
 #include <perdure/fwd.hpp>
 #include <perdure/world/detail/ask.hpp>
 #include <perdure/world/detail/initiation.hpp>
+#include <perdure/world/detail/last_token.hpp>
 #include <perdure/world/detail/world_edge.hpp>
 
 #include <boost/asio/async_result.hpp>
@@ -95,6 +96,15 @@ template <class Source,
                                o, std::forward<Token>(token));
 }
 
+/// The same with the default options.
+template <class Source,
+          detail::token_instead_of<check_options, void(error_code, check_result)> Token>
+[[nodiscard]] auto async_check(Source&& where, std::string const& target, Token&& token)
+{
+    return perdure::async_check(std::forward<Source>(where), target, check_options(),
+                                std::forward<Token>(token));
+}
+
 /** Runs a health check with your own operation. `f()` returns an asio::awaitable<void>, which
  *  throws if the target is unhealthy. An attempt that takes too long does not count, but its
  *  operation is not stopped.
@@ -122,6 +132,16 @@ template <class Source,
         });
     };
     return detail::start_check(world, std::move(t), o, std::forward<Token>(token));
+}
+
+/// The same with the default options.
+template <class Source,
+          detail::token_instead_of<check_options, void(error_code, check_result)> Token>
+[[nodiscard]] auto async_check(Source&& where, std::function<asio::awaitable<void>()> f,
+                               Token&& token)
+{
+    return perdure::async_check(std::forward<Source>(where), std::move(f), check_options(),
+                                std::forward<Token>(token));
 }
 
 } // namespace perdure

@@ -16,6 +16,7 @@
 #include <perdure/snapshot/slices.hpp>
 #include <perdure/world/detail/ask.hpp>
 #include <perdure/world/detail/initiation.hpp>
+#include <perdure/world/detail/last_token.hpp>
 #include <perdure/world/detail/owned_engine.hpp>
 #include <perdure/world/detail/world_edge.hpp>
 
@@ -175,6 +176,15 @@ public:
         return asio::async_initiate<Token, void(error_code, snapshot_info)>(
             initiation<start_slices>(engine_, {}), token, std::move(parts), std::uint64_t(position),
             options, std::optional<asio::any_io_executor>());
+    }
+    /// The same with the default options.
+    template <slice_generator Generator,
+              detail::token_instead_of<slice_options, void(error_code, snapshot_info)> Token>
+    [[nodiscard]] auto async_save_in_slices(Generator generator, std::uint64_t position,
+                                            Token&& token)
+    {
+        return async_save_in_slices(std::move(generator), position, slice_options(),
+                                    std::forward<Token>(token));
     }
 
     /** Makes a snapshot of an immutable view, encoded on `elsewhere`, such as the executor of a thread pool.

@@ -13,6 +13,7 @@
 #include <perdure/replicated/coordination/detail/coordination_service.hpp>
 #include <perdure/world/detail/ask.hpp>
 #include <perdure/world/detail/explained.hpp>
+#include <perdure/world/detail/last_token.hpp>
 #include <perdure/world/detail/owned_engine.hpp>
 
 #include <boost/asio/deferred.hpp>
@@ -75,6 +76,13 @@ public:
         return async_compare_and_swap(key, coordination_command::any, value, with,
                                       std::forward<Token>(token));
     }
+    /// The same without a lease.
+    template <
+        detail::token_instead_of<coordination_lease const&, void(error_code, std::uint64_t)> Token>
+    [[nodiscard]] auto async_set(std::string_view key, std::string_view value, Token&& token)
+    {
+        return async_set(key, value, coordination_lease(), std::forward<Token>(token));
+    }
 
     /** Sets a key's value if it still has the revision `seen`. With 0, the key must not exist yet.
      *
@@ -93,6 +101,15 @@ public:
         c.lease = with.epoch();
         return change(std::move(c), std::forward<Token>(token));
     }
+    /// The same without a lease.
+    template <
+        detail::token_instead_of<coordination_lease const&, void(error_code, std::uint64_t)> Token>
+    [[nodiscard]] auto async_compare_and_swap(std::string_view key, std::uint64_t seen,
+                                              std::string_view value, Token&& token)
+    {
+        return async_compare_and_swap(key, seen, value, coordination_lease(),
+                                      std::forward<Token>(token));
+    }
 
     /** Erases a key's value if it still has the revision `seen`.
      *
@@ -109,6 +126,12 @@ public:
         c.key = key;
         c.seen = seen;
         return change(std::move(c), std::forward<Token>(token));
+    }
+    /// The same for any revision.
+    template <detail::token_instead_of<std::uint64_t, void(error_code, std::uint64_t)> Token>
+    [[nodiscard]] auto async_erase(std::string_view key, Token&& token)
+    {
+        return async_erase(key, coordination_command::any, std::forward<Token>(token));
     }
 
     /** Watches a prefix: waits until a key under it has changed after the revision `after`, and
@@ -137,6 +160,12 @@ public:
             },
             std::forward<Token>(token));
     }
+    /// The same after revision 0, so it does not wait.
+    template <detail::token_instead_of<std::uint64_t, void(error_code, coordinated_values)> Token>
+    [[nodiscard]] auto async_watch(std::string_view prefix, Token&& token)
+    {
+        return async_watch(prefix, 0, std::forward<Token>(token));
+    }
 
     // -- leases
 
@@ -152,6 +181,14 @@ public:
     [[nodiscard]] auto async_lease(std::chrono::nanoseconds time = default_time, Token&& token = {})
     {
         return acquire(std::nullopt, {}, time, std::forward<Token>(token));
+    }
+    /// The same with default_time.
+    template <
+        detail::token_instead_of<std::chrono::nanoseconds, void(error_code, coordination_lease)>
+            Token>
+    [[nodiscard]] auto async_lease(Token&& token)
+    {
+        return async_lease(default_time, std::forward<Token>(token));
     }
 
     /** Acquires a distributed lock, and waits if it is held. Waiters get the lock in the order
@@ -170,6 +207,14 @@ public:
     {
         return acquire(name, {}, time, std::forward<Token>(token));
     }
+    /// The same with default_time.
+    template <
+        detail::token_instead_of<std::chrono::nanoseconds, void(error_code, coordination_lease)>
+            Token>
+    [[nodiscard]] auto async_lock(std::string_view name, Token&& token)
+    {
+        return async_lock(name, default_time, std::forward<Token>(token));
+    }
 
     /// Leader election: as async_lock, but others can see the holder. async_elected reports `who`
     /// to them, an address for example.
@@ -179,6 +224,14 @@ public:
                                    std::chrono::nanoseconds time = default_time, Token&& token = {})
     {
         return acquire(office, who, time, std::forward<Token>(token));
+    }
+    /// The same with default_time.
+    template <
+        detail::token_instead_of<std::chrono::nanoseconds, void(error_code, coordination_lease)>
+            Token>
+    [[nodiscard]] auto async_elect(std::string_view office, std::string_view who, Token&& token)
+    {
+        return async_elect(office, who, default_time, std::forward<Token>(token));
     }
 
     /// Looks up the leader of the election `office`. Completes with (error_code,

@@ -15,6 +15,7 @@
 #include <perdure/snapshot/report.hpp>
 #include <perdure/world/detail/ask.hpp>
 #include <perdure/world/detail/co_await_bug.hpp>
+#include <perdure/world/detail/last_token.hpp>
 #include <perdure/world/detail/waiter.hpp>
 
 #include <boost/asio/async_result.hpp>
@@ -66,6 +67,13 @@ public:
         return request_change({detail::change_request::kind::add, who, role, std::move(address)},
                               std::forward<Token>(token));
     }
+    /// The same for a voter.
+    template <detail::token_instead_of<member_role, void(error_code)> Token>
+    [[nodiscard]] auto async_add_member(member_id who, std::string address, Token&& token)
+    {
+        return async_add_member(who, std::move(address), member_role::voter,
+                                std::forward<Token>(token));
+    }
     /// The same with a member_address. In a coroutine, pass a variable, because GCC 12 corrupts
     /// memory in `co_await async_add_member({4, "..."})`.
     template <asio::completion_token_for<void(error_code)> Token = asio::deferred_t>
@@ -73,6 +81,12 @@ public:
                                         member_role role = member_role::voter, Token&& token = {})
     {
         return async_add_member(member.id, member.address, role, std::forward<Token>(token));
+    }
+    /// The same for a voter.
+    template <detail::token_instead_of<member_role, void(error_code)> Token>
+    [[nodiscard]] auto async_add_member(member_address const& member, Token&& token)
+    {
+        return async_add_member(member, member_role::voter, std::forward<Token>(token));
     }
     /// @cond
     template <asio::completion_token_for<void(error_code)> Token = asio::deferred_t>
@@ -83,6 +97,11 @@ public:
         detail::warn_of_co_await_bug<
             detail::may_be_awaited<decltype(request_change({}, std::forward<Token>(token)))>>();
         return async_add_member(member.id, member.address, role, std::forward<Token>(token));
+    }
+    template <detail::token_instead_of<member_role, void(error_code)> Token>
+    [[nodiscard]] PERDURE_WARNING_CALL auto async_add_member(member_address&& member, Token&& token)
+    {
+        return async_add_member(std::move(member), member_role::voter, std::forward<Token>(token));
     }
     /// @endcond
 
