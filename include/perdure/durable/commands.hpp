@@ -14,6 +14,7 @@
 #include <perdure/world/detail/ask.hpp>
 #include <perdure/world/detail/co_await_bug.hpp>
 #include <perdure/world/detail/initiation.hpp>
+#include <perdure/world/detail/last_token.hpp>
 #include <perdure/world/detail/owned_engine.hpp>
 #include <perdure/world/detail/waiter.hpp>
 #include <perdure/world/detail/world_edge.hpp>
@@ -94,6 +95,18 @@ public:
                        asio::deferred);
     }
 
+    /// The same with a completion token after the fields.
+    template <class Made = Command, class... Args>
+        requires detail::makes_command_with_token<Made, Command, execute_signature, Args...>
+    [[nodiscard]] auto async_execute(Args&&... args)
+    {
+        return detail::start_with_last(
+            [&]<class... Values>(Values&&... values) {
+                return this->template async_execute<Made>(std::forward<Values>(values)...);
+            },
+            std::forward<Args>(args)...);
+    }
+
     /** The same for a command that exists, and with any completion token.
      *
      *  In a coroutine, pass a variable. GCC 12 corrupts memory in `co_await s.async_execute(add{text, 1})`, so perdure makes it print a warning.
@@ -135,6 +148,20 @@ public:
         return execute(own(identity),
                        detail::make_command<Command, Made>(std::forward<Args>(args)...),
                        asio::deferred);
+    }
+
+    /// The same with a completion token after the fields.
+    template <class Made = Command, command_identity Identity = client_command, class... Args>
+        requires exactly_once_state<State> &&
+                 detail::makes_command_with_token<Made, Command, execute_signature, Args...>
+    [[nodiscard]] auto async_execute_once(Identity const& identity, Args&&... args)
+    {
+        return detail::start_with_last(
+            [&]<class... Values>(Values&&... values) {
+                return this->template async_execute_once<Made>(identity,
+                                                               std::forward<Values>(values)...);
+            },
+            std::forward<Args>(args)...);
     }
 
     /// The same for a command that exists, and with any completion token. In a coroutine, pass a variable; see async_execute.

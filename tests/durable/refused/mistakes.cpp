@@ -29,8 +29,8 @@ struct shop {
 #if defined(MISTAKES) // Linters see a file that compiles.
 void call(perdure::durable<shop, change>& s, change const& c)
 {
-    // error: write async_execute(fields...)(token)
-    s.async_execute("apple", 3, boost::asio::detached);
+    // error: must be a command, or its fields in their order
+    s.async_execute(3, "apple", boost::asio::detached);
     // error: must take (perdure::error_code, the result of apply)
     s.async_execute(c, [](int) {});
     // error: must take (perdure::error_code, the result of the query)

@@ -8,6 +8,7 @@
 // Qt's macros are hidden until the end of this file.
 
 #include <perdure/world/detail/co_await_bug.hpp>
+#include <perdure/world/detail/last_token.hpp>
 
 #include <boost/asio/async_result.hpp>
 
@@ -39,35 +40,41 @@ template <class Made, class Command, class Signature, class... Args>
 concept makes_command = braces_make<Made, Command, Args...> &&
                         (!std::same_as<Made, Command> || !is_command<Command, Signature, Args...>);
 
+template <class Made, class Command, class... Args>
+struct are_fields : std::bool_constant<braces_make<Made, Command, Args...>> {};
+
+/// The arguments are the fields of `Made`, and then a completion token that is no field.
+template <class Made, class Command, class Signature, class... Args>
+concept fields_and_token =
+    !braces_make<Made, Command, Args...> && last_is_token<Signature, Args...> &&
+    without_last<are_fields, Made, Command, Args...>::value;
+
+template <class Made, class Command, class Signature, class... Args>
+concept makes_command_with_token =
+    (!std::same_as<Made, Command> ||
+     !is_command<Command, Signature, Args...>)&&fields_and_token<Made, Command, Signature, Args...>;
+
 /// Whether the arguments are a whole command and one more.
 template <class Command, class... Args>
 inline constexpr bool is_command_and_more = false;
 template <class Command, class Arg, class More>
 inline constexpr bool is_command_and_more<Command, Arg, More> = std::convertible_to<Arg, Command>;
 
-/// Whether the last of several arguments is a completion token.
-template <class Signature, class... Args>
-inline constexpr bool ends_in_token = false;
-template <class Signature, class First, class Second, class... Others>
-inline constexpr bool ends_in_token<Signature, First, Second, Others...> =
-    ends_in_token<Signature, Second, Others...>;
-template <class Signature, class First, class Last>
-inline constexpr bool ends_in_token<Signature, First, Last> =
-    boost::asio::completion_token_for<Last, Signature>;
-
 /// A usual mistake, which fits no form of async_execute.
 template <class Made, class Command, class Signature, class... Args>
 concept wrong_call =
-    (!is_command<Command, Signature, Args...> && !braces_make<Made, Command, Args...>)&&(
-        is_command_and_more<Command, Args...> || ends_in_token<Signature, Args...>);
+    (!is_command<Command, Signature, Args...> && !braces_make<Made, Command, Args...> &&
+     !fields_and_token<Made, Command, Signature, Args...>)&&(is_command_and_more<Command,
+                                                                                 Args...> ||
+                                                             last_is_token<Signature, Args...>);
 
 /// The return type is deduced, so that these errors come before those of the caller's expression.
 template <class Command, class Signature, class... Args>
 auto explain_wrong_call()
 {
-    constexpr bool has_token = ends_in_token<Signature, Args...>;
-    static_assert(!has_token, "the form with a command's fields takes no completion token: write "
-                              "async_execute(fields...)(token), or async_execute(command, token)");
+    constexpr bool has_token = last_is_token<Signature, Args...>;
+    static_assert(!has_token, "the arguments before the completion token must be a command, or its "
+                              "fields in their order");
     static_assert(has_token, "the handler must take (perdure::error_code, the result of apply), "
                              "or only the error_code if apply returns nothing");
 }
