@@ -48,8 +48,8 @@ public:
      *
      *  @param f     a function, a const member function or a lambda. Its result is
      *               default-constructible and copyable.
-     *  @param args  are copied
-     *  @returns     a deferred operation
+     *  @param args  are copied. A completion token may follow them, unless `f` would take it.
+     *  @returns     a deferred operation, if there is no token
      *  @par Completion signature        void(error_code, R): R is the result of `f`
      *  @par Errors                      closed: not open. unavailable: no majority confirmed it in
      *                                   time. query_threw: `f` threw; if a
@@ -62,9 +62,8 @@ public:
         requires detail::query_with<F, State, Args...>
     [[nodiscard]] auto async_query(F f, Args&&... args)
     {
-        return detail::query(this->engine(), &value_of,
-                             detail::bind_query<State>(std::move(f), std::forward<Args>(args)...),
-                             asio::deferred);
+        return detail::query_with_arguments<State>(this->engine(), &value_of, std::move(f),
+                                                   std::forward<Args>(args)...);
     }
 
     /** The same for `f(state)`, and with any completion token.

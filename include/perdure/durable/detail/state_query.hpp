@@ -12,6 +12,7 @@
 #include <perdure/error.hpp>
 #include <perdure/world/detail/ask.hpp>
 #include <perdure/world/detail/co_await_bug.hpp>
+#include <perdure/world/detail/last_token.hpp>
 
 #include <boost/asio/deferred.hpp>
 
@@ -42,7 +43,7 @@ auto bind_query(F f, Args&&... args)
     constexpr bool fits = std::invocable<F&, State const&, std::decay_t<Args>&...>;
     static_assert(fits, "async_query(f, args...) calls f(state, args...) with a const state, and f "
                         "does not take these arguments: make a member function const, let a lambda "
-                        "take State const&, and pass a token as in async_query(f, args...)(token)");
+                        "take State const&, and let a handler take (error_code, the result)");
     if constexpr (fits)
         return [f = std::move(f), ... args = std::forward<Args>(args)](State const& s) mutable {
             return std::invoke(f, s, args...);
@@ -90,6 +91,23 @@ auto query(std::shared_ptr<Engine> const& engine, StateOf state_of, F f, Token&&
                 });
         },
         std::forward<Token>(token));
+}
+
+/// As query(), for `f(state, args...)`. Without a token after the arguments, it is deferred.
+template <class State, class Engine, class StateOf, class F, class... Args>
+auto query_with_arguments(std::shared_ptr<Engine> const& engine, StateOf state_of, F f,
+                          Args&&... args)
+{
+    auto const start = [&]<class Token, class... Values>(Token&& token, Values&&... values) {
+        return detail::query(
+            engine, state_of,
+            detail::bind_query<State>(std::move(f), std::forward<Values>(values)...),
+            std::forward<Token>(token));
+    };
+    if constexpr (query_and_token<F, State, std::decay_t<Args>&...>)
+        return detail::with_token_first(start, std::forward<Args>(args)...);
+    else
+        return start(asio::deferred, std::forward<Args>(args)...);
 }
 
 /// Warns of a lambda that owns something, if it may have been made inside a co_await expression.
