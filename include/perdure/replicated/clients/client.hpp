@@ -18,6 +18,7 @@
 #include <perdure/snapshot/codec.hpp>
 #include <perdure/world/any_world.hpp>
 #include <perdure/world/detail/ask.hpp>
+#include <perdure/world/detail/last_token.hpp>
 #include <perdure/world/detail/world_edge.hpp>
 
 #include <boost/asio/deferred.hpp>
@@ -109,6 +110,18 @@ public:
                 return ask<typename types::result>(
                     query, typename types::arguments(std::forward<Args>(args)...));
         }
+    }
+
+    /// The same with a completion token after the arguments.
+    template <class Query, class... Args>
+        requires detail::query_and_token<Query, State, Args...>
+    [[nodiscard]] auto async_query(Query query, Args&&... args)
+    {
+        return detail::start_with_last(
+            [&]<class... Values>(Values&&... values) {
+                return this->async_query(query, std::forward<Values>(values)...);
+            },
+            std::forward<Args>(args)...);
     }
 
     /// For each known member: whether it is connected, for how long, and if not, why.
