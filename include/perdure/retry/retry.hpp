@@ -14,6 +14,7 @@
 #include <perdure/retry/options.hpp>
 #include <perdure/world/any_world.hpp>
 #include <perdure/world/detail/initiation.hpp>
+#include <perdure/world/detail/last_token.hpp>
 #include <perdure/world/detail/owned_engine.hpp>
 #include <perdure/world/detail/world_edge.hpp>
 
@@ -73,7 +74,8 @@ public:
      *  In a coroutine give values that have names, or are made by a function or a constructor: GCC 12 destroys other temporaries twice.
      *
      *  @returns                         the same kind as `f`: an awaitable, or a deferred
-     *                                   operation, which is called with a completion token.
+     *                                   operation. A completion token may follow the arguments
+     *                                   instead, unless `f` would take it.
      *  @par Completion signature        that of `f`
      *  @par Errors                      those of the last attempt; on_event reports why no retry
      *                                   followed. timed_out: the deadline came. circuit_open,
@@ -98,17 +100,32 @@ public:
             static_assert(std::is_trivially_destructible_v<F>,
                           "give a function and values: GCC 12 destroys a lambda with captures "
                           "twice if it is made in a co_await expression");
-            using signature =
-                typename detail::attempt_result<detail::made_by<F, Args...>>::signature;
-            using call = detail::retried<F, std::tuple<Args...>, signature>;
-            using token = typename detail::attempt_result<detail::made_by<F, Args...>>::token;
-            token const mirrored{};
-            return asio::async_initiate<token const, signature>(
-                detail::initiation(engine_, start_call<call>{options_}), mirrored,
-                typename call::what{std::move(f), {std::move(args)...}});
+            if constexpr (detail::attempt_and_token<F, Args...>) {
+                return detail::with_token_first(
+                    [&]<class Token, class... Values>(Token&& token, Values&&... values) {
+                        return this->start(std::forward<Token>(token), std::move(f),
+                                           std::forward<Values>(values)...);
+                    },
+                    std::move(args)...);
+            } else {
+                typename detail::attempt_result<detail::made_by<F, Args...>>::token const
+                    mirrored{};
+                return start(mirrored, std::move(f), std::move(args)...);
+            }
         }
 
     private:
+        template <class Token, class F, class... Args>
+        auto start(Token&& token, F f, Args... args)
+        {
+            using signature =
+                typename detail::attempt_result<detail::made_by<F, Args...>>::signature;
+            using call = detail::retried<F, std::tuple<Args...>, signature>;
+            return asio::async_initiate<Token, signature>(
+                detail::initiation(engine_, start_call<call>{options_}), token,
+                typename call::what{std::move(f), {std::move(args)...}});
+        }
+
         friend basic_retry;
         calls(std::shared_ptr<detail::retry_engine> e, call_options o)
             : engine_(std::move(e)), options_(o)

@@ -11,6 +11,7 @@
 #include <perdure/transaction/commit_log.hpp>
 #include <perdure/transaction/participant.hpp>
 #include <perdure/transaction/prepared_state.hpp>
+#include <perdure/world/detail/last_token.hpp>
 
 #include <any>
 #include <concepts>
@@ -33,7 +34,11 @@ class state_in_transactions : public transaction_participant {
     using did = typename command::kind;
 
     /// With a name, so that GCC 12 does not warn: see co_await_bug.hpp.
-    auto execute(command const& c) { return store_.async_execute(c, asio::deferred); }
+    template <class Token = asio::deferred_t>
+    auto execute(command const& c, Token&& token = {})
+    {
+        return store_.async_execute(c, std::forward<Token>(token));
+    }
 
 public:
     using executor_type = typename Store::executor_type;
@@ -84,6 +89,17 @@ public:
         return execute(
             {did::at_once, {}, {detail::make_command<Change, Made>(std::forward<Args>(args)...)}});
     }
+    /// The same with a completion token last.
+    template <class Made = Change, class... Args>
+        requires detail::fields_and_token<Made, Change, void(error_code, bool), Args...>
+    [[nodiscard]] auto async_change(Args&&... args)
+    {
+        return detail::start_with_last(
+            [&]<class... Values>(Values&&... values) {
+                return this->template async_change<Made>(std::forward<Values>(values)...);
+            },
+            std::forward<Args>(args)...);
+    }
 
     /// The state, including the reservations of prepared changes.
     State const& state() const noexcept { return store_.state().value(); }
@@ -98,18 +114,20 @@ public:
      *  directory is lost. If the real decision arrives and differs, the transaction's result says
      *  so, and the change stays in in_doubt() as doubt::contradicted.
      *
-     *  @returns  a deferred operation
      *  @par Completion signature        void(error_code, bool): false: there was nothing to decide
      *  @par Per-operation cancellation  none, as for every command.
      */
-    [[nodiscard]] auto async_force(std::string key, bool commit)
+    template <asio::completion_token_for<void(error_code, bool)> Token = asio::deferred_t>
+    [[nodiscard]] auto async_force(std::string key, bool commit, Token&& token = {})
     {
-        return execute({commit ? did::force_commit : did::force_abort, std::move(key), {}});
+        return execute({commit ? did::force_commit : did::force_abort, std::move(key), {}},
+                       std::forward<Token>(token));
     }
     /// Removes a heuristic decision from in_doubt(). As async_force.
-    [[nodiscard]] auto async_forget(std::string key)
+    template <asio::completion_token_for<void(error_code, bool)> Token = asio::deferred_t>
+    [[nodiscard]] auto async_forget(std::string key, Token&& token = {})
     {
-        return execute({did::forget, std::move(key), {}});
+        return execute({did::forget, std::move(key), {}}, std::forward<Token>(token));
     }
 
 protected:

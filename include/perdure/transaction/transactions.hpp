@@ -17,6 +17,7 @@
 #include <perdure/transaction/participant.hpp>
 #include <perdure/world/any_world.hpp>
 #include <perdure/world/detail/ask.hpp>
+#include <perdure/world/detail/last_token.hpp>
 #include <perdure/world/detail/owned_engine.hpp>
 #include <perdure/world/detail/world_edge.hpp>
 
@@ -24,9 +25,11 @@
 #include <boost/asio/deferred.hpp>
 
 #include <concepts>
+#include <cstddef>
 #include <map>
 #include <memory>
 #include <string>
+#include <type_traits>
 #include <utility>
 #include <vector>
 
@@ -133,15 +136,31 @@ public:
     {
         return async_commit(std::move(id), std::vector<transaction_part>{std::move(parts)...});
     }
+    /// The same with a completion token after the parts.
+    template <class... Args>
+        requires detail::last_is_token<void(error_code, transaction_result), Args...> &&
+                 ((std::size_t{std::same_as<std::decay_t<Args>, transaction_part>} + ... + 1) ==
+                  sizeof...(Args))
+    [[nodiscard]] auto async_commit(std::string id, Args&&... args)
+    {
+        return detail::start_with_last(
+            [&]<class... Values>(Values&&... values) {
+                return this->async_commit(std::move(id), std::forward<Values>(values)...);
+            },
+            std::forward<Args>(args)...);
+    }
     /// The same, with the parts in a vector.
-    [[nodiscard]] auto async_commit(std::string id, std::vector<transaction_part> parts)
+    template <
+        asio::completion_token_for<void(error_code, transaction_result)> Token = asio::deferred_t>
+    [[nodiscard]] auto async_commit(std::string id, std::vector<transaction_part> parts,
+                                    Token&& token = {})
     {
         return detail::ask<transaction_result>(
             engine_,
             [id = std::move(id), parts = std::move(parts)](engine& e, auto who) mutable {
                 e.commit(std::move(id), std::move(parts), std::move(who));
             },
-            asio::deferred);
+            std::forward<Token>(token));
     }
 
     /** Asks all participants for their in-doubt transactions, and sends them the decisions. The

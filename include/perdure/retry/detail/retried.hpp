@@ -10,6 +10,7 @@
 #include <perdure/detail/lasting_call.hpp>
 #include <perdure/retry/attempt.hpp>
 #include <perdure/retry/detail/retry_engine.hpp>
+#include <perdure/world/detail/last_token.hpp>
 #include <perdure/world/detail/run_on.hpp>
 
 #include <boost/asio/awaitable.hpp>
@@ -78,6 +79,15 @@ template <class F, class... Args>
 using made_by =
     decltype(call_with(std::declval<std::shared_ptr<void>&>(), std::declval<attempt const&>(),
                        std::declval<F&>(), std::declval<Args const&>()...));
+
+template <class F, class... Args>
+struct takes_arguments : std::disjunction<std::is_invocable<F&, attempt, Args const&...>,
+                                          std::is_invocable<F&, Args const&...>> {};
+
+/// `F` takes all arguments but the last, so that one is the completion token.
+template <class F, class... Args>
+concept attempt_and_token = sizeof...(Args) != 0 && !takes_arguments<F, Args...>::value &&
+                            without_last<takes_arguments, F, Args...>::value;
 
 inline error_code code_of_attempt(error_code ec)
 {
