@@ -7,6 +7,7 @@
 #include <perdure/detail/hide_qt_macros.hpp>
 // Qt's macros are hidden until the end of this file.
 
+#include <perdure/durable/detail/commands/made_command.hpp>
 #include <perdure/durable/detail/state_query.hpp>
 #include <perdure/fwd.hpp>
 #include <perdure/workflow/detail/workflow_engine.hpp>
@@ -14,6 +15,7 @@
 #include <perdure/workflow/workflow.hpp>
 #include <perdure/world/detail/ask.hpp>
 #include <perdure/world/detail/explained.hpp>
+#include <perdure/world/detail/last_token.hpp>
 #include <perdure/world/detail/owned_engine.hpp>
 #include <perdure/world/detail/world_edge.hpp>
 
@@ -33,6 +35,28 @@
 #include <vector>
 
 namespace perdure {
+
+namespace detail {
+
+template <class Result>
+struct signature_with {
+    using type = void(error_code, Result);
+};
+template <>
+struct signature_with<void> {
+    using type = void(error_code);
+};
+/// The completion signature of async_apply.
+template <class State, class Command>
+using change_signature =
+    typename signature_with<typename change_result<State, Command>::type>::type;
+
+/// The arguments are one for each of a workflow's parameters, and then a completion token.
+template <std::size_t Parameters, class... Args>
+concept start_with_token =
+    sizeof...(Args) == Parameters + 1 && last_is_token<void(error_code, bool), Args...>;
+
+} // namespace detail
 
 /** Coroutines that outlive their process (durable execution): each resumes where it was when the
  *  process died.
@@ -153,7 +177,7 @@ public:
      *
      *      long const cents = co_await bank.async_query<accounts>(&accounts::balance, "ann");
      *
-     *  @returns  a deferred operation
+     *  @returns  a deferred operation, unless a completion token follows the arguments
      *  @par Errors                      as there; query_threw also if no state of this type is
      *                                   kept.
      *  @par Per-operation cancellation  terminal, partial, total: the wait ends with
@@ -162,14 +186,14 @@ public:
     template <class State, class F, class... Args>
     [[nodiscard]] PERDURE_WARNING_CALL auto async_query(F&& f, Args&&... args)
     {
-        detail::warn_of_query<F, asio::deferred_t>();
-        return detail::query(
-            engine_.shared(),
-            [](engine const& e) -> State const& {
-                return *static_cast<State const*>(e.own_state(typeid(State)));
-            },
-            detail::bind_query<State>(std::forward<F>(f), std::forward<Args>(args)...),
-            asio::deferred);
+        auto const state_of = [](engine const& e) -> State const& {
+            return *static_cast<State const*>(e.own_state(typeid(State)));
+        };
+        detail::warn_of_query<F, decltype(detail::query_with_arguments<State>(
+                                     engine_.shared(), state_of, std::forward<F>(f),
+                                     std::forward<Args>(args)...))>();
+        return detail::query_with_arguments<State>(engine_.shared(), state_of, std::forward<F>(f),
+                                                   std::forward<Args>(args)...);
     }
 
     /** Changes a state that is kept, outside of any workflow.
@@ -214,6 +238,25 @@ public:
     {
         return async_apply<State>(Command{std::forward<Args>(args)...});
     }
+    /// The same with a completion token after the command.
+    template <class State, class Command,
+              asio::completion_token_for<detail::change_signature<State, Command>> Token>
+    [[nodiscard]] auto async_apply(Command const& c, Token&& token)
+    {
+        return async_apply<State>(c)(std::forward<Token>(token));
+    }
+    /// The same with a completion token after the command's fields.
+    template <class State, class Command, class... Args>
+        requires detail::fields_and_token<Command, Command,
+                                          detail::change_signature<State, Command>, Args...>
+    [[nodiscard]] auto async_apply(Args&&... args)
+    {
+        return detail::start_with_last(
+            [&]<class... Values>(Values&&... values) {
+                return this->template async_apply<State, Command>(std::forward<Values>(values)...);
+            },
+            std::forward<Args>(args)...);
+    }
 
     /** Reads the journals, and resumes all workflows. Call it once, before anything else.
      *
@@ -235,7 +278,7 @@ public:
      *
      *  @param id      the idempotency key. A second start with the same id has no effect, so you
      *                 can retry, until workflow_options::ids_kept others have ended
-     *  @returns       a deferred operation
+     *  @returns       a deferred operation, unless a completion token follows the arguments
      *  @par Completion signature        void(error_code, bool): whether it began now
      *  @par Errors                      asio::error::invalid_argument: the function was not added.
      *                                   As basic_durable::async_execute.
@@ -266,7 +309,8 @@ public:
                                                         workflow<T> (*f)(steps&, Params...),
                                                         First&& first, Others&&... others)
     {
-        detail::warn_of_co_await_bug<true>();
+        detail::warn_of_co_await_bug<detail::may_be_awaited<decltype(start(
+            {}, f, std::forward<First>(first), std::forward<Others>(others)...))>>();
         return start(std::move(id), f, std::forward<First>(first), std::forward<Others>(others)...);
     }
     /// @endcond
@@ -497,6 +541,17 @@ private:
                 e.start(std::move(id), first, std::move(who));
             },
             asio::deferred);
+    }
+
+    template <class T, class... Params, class... Args>
+        requires detail::start_with_token<sizeof...(Params), Args...>
+    auto start(std::string id, workflow<T> (*f)(steps&, Params...), Args&&... args)
+    {
+        return detail::start_with_last(
+            [&]<class... Values>(Values&&... values) {
+                return this->start(std::move(id), f, std::forward<Values>(values)...);
+            },
+            std::forward<Args>(args)...);
     }
 
     template <class Token>
