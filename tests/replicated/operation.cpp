@@ -21,6 +21,7 @@
 #include <memory>
 #include <sstream>
 #include <string>
+#include <utility>
 #include <vector>
 
 using namespace test::operation;
@@ -45,6 +46,47 @@ TEST_CASE("operation: every member refuses an impossible change, and names the r
     auto const without_role = [&](auto done) { s[on].async_add_member(4, "four:1", {}, done); };
     CHECK_THAT(reason(site::call(without_role)), Catch::Contains("role, which is 0"));
     CHECK(s[1].status().members.size() == 3);
+}
+
+TEST_CASE("operation: an event names the right place for an option that a member ignores")
+{
+    using options = replicated_options;
+    std::vector<std::pair<tuning, std::string>> const rows{
+        {[](options&) {}, ""},
+        {[](options& o) { o.consensus.self = o.network.self = o.self; }, ""},
+        {[](options& o) { o.storage.log.segment_bytes = 65'536; }, ""},
+        {[](options& o) { o.consensus.joins = 7; },
+         "consensus.joins; set replicated_options::joins"},
+        {[](options& o) { o.consensus.command_bytes_max = 100'000'000; },
+         "consensus.command_bytes_max;"},
+        {[](options& o) { o.network.cluster = "x"; },
+         "network.cluster; set replicated_options::group"},
+        {[](options& o) { o.storage.skip_commands = {1}; }, "storage.skip_commands;"},
+        {[](options& o) { o.storage.log.retention.records_max = 1; }, "storage.log.retention;"},
+        {[](options& o) { o.storage.log.record_bytes_max = 1; }, "storage.log.record_bytes_max;"},
+        {[](options& o) {
+             o.group = "a";
+             o.log = std::make_shared<shared_log>(wal_options{.directory = "all"});
+             o.storage.log.segment_bytes = 65'536;
+         },
+         "storage.log.segment_bytes; set it in the options of the shared_log"},
+    };
+    for (auto const& row : rows) {
+        auto const& expected = row.second;
+        INFO(expected);
+        std::vector<std::string> events;
+        site s(1, [&](options& o) {
+            row.first(o);
+            o.storage.on_event = [&](durable_event const& e) {
+                events.push_back((std::ostringstream() << e).str());
+            };
+        });
+        CHECK(s.result(s.execute(1, 5)) == 5);
+        CHECK(s[1].problems().empty());
+        REQUIRE(events.size() == (expected.empty() ? 0U : 1U));
+        for (auto const& text : events)
+            CHECK(text.starts_with("an option is ignored: " + expected));
+    }
 }
 
 TEST_CASE("operation: a member may get its vote before the call that adds it as joining ends")

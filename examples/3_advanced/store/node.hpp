@@ -339,7 +339,8 @@ private:
         o.memory = memory_;
         o.patience = std::chrono::seconds(5);
         // A long value keeps an event loop busy for tenths of a second, which others must not take
-        // for a failure.
+        // for a failure. Assign the field, because `o.consensus = {...}` would also lower a group's
+        // two limits on throughput.
         o.consensus.election_timeout = std::chrono::seconds(1);
         // A value may be as long as Redis allows. If the disks take longer than `patience` for it,
         // the reply says that the outcome is unknown.

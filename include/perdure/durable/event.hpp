@@ -41,6 +41,9 @@ enum class durable_event_kind : std::uint8_t {
     read_failed,
     /// A snapshot counts without a trial load, because a second state may not fit into memory.
     trial_skipped,
+    /// A group's member does not use a value in its options. `detail` names the option, and the
+    /// right place for it. Each opening reports this once, and it is no problem for health.
+    option_ignored,
 };
 
 /// In a few words, for people.
@@ -65,6 +68,8 @@ constexpr std::string_view to_string(durable_event_kind k) noexcept
         return "the log could not be read";
     case durable_event_kind::trial_skipped:
         return "a snapshot was not loaded on trial";
+    case durable_event_kind::option_ignored:
+        return "an option is ignored";
     }
     return "unknown event";
 }
@@ -83,7 +88,9 @@ inline std::ostream& operator<<(std::ostream& out, durable_event const& e)
 {
     if (e.kind == durable_event_kind::stopped && e.exception)
         out << "a command threw, and ";
-    out << to_string(e.kind) << ", at position " << e.at;
+    out << to_string(e.kind);
+    if (e.kind != durable_event_kind::option_ignored)
+        out << ", at position " << e.at;
     if (e.cause)
         out << ": " << e.cause.message();
     return e.detail.empty() ? out : out << ": " << e.detail;

@@ -27,6 +27,8 @@
 namespace perdure {
 
 /// Options of a replicated state: its group, its own member, and its storage.
+/// If you set a value that a member ignores or overwrites, `storage.on_event` gets a
+/// durable_event_kind::option_ignored that names the right place.
 struct replicated_options {
     /// This member's data directory, which holds `log` and `snapshots`. Only one object at a time
     /// can open it.
@@ -51,6 +53,9 @@ struct replicated_options {
     /// Options of the consensus protocol; `self`, `members` and `joins` are filled in. The two
     /// limits below exceed those of a bare replica. They return to those if
     /// `network.message_bytes_max` is below 40 MB, or below 8 MB for each member.
+    ///
+    /// Assign single fields, as in `options.consensus.election_timeout = 1s`. Braces, as in
+    /// `.consensus = {.election_timeout = 1s}`, also lower both limits, and so the throughput.
     replica_options consensus{.bytes_under_way = 4'000'000, .message_bytes = 500'000};
     /** Options of the connections; `self`, `listen`, `cluster`, `peers` and `welcomes_strangers`
      *  are filled in.

@@ -11,8 +11,10 @@
 #include <perdure/replicated/group/detail/damaged_tail.hpp>
 #include <perdure/replicated/group/detail/founding_mark.hpp>
 #include <perdure/replicated/group/detail/group_runner.hpp>
+#include <perdure/replicated/group/detail/ignored_options.hpp>
 #include <perdure/replicated/group/detail/log_place.hpp>
 #include <perdure/replicated/group/detail/member_parts.hpp>
+#include <perdure/world/detail/run_on.hpp>
 #include <perdure/world/detail/small_file.hpp>
 
 #include <cstddef>
@@ -30,7 +32,10 @@ namespace perdure::detail {
 template <class World>
 class group_log final : public command_log, public std::enable_shared_from_this<group_log<World>> {
 public:
-    explicit group_log(std::shared_ptr<group_runner<World>> runner) : runner_(std::move(runner)) {}
+    group_log(std::shared_ptr<group_runner<World>> runner, ignored_options ignored)
+        : runner_(std::move(runner)), ignored_(std::move(ignored))
+    {
+    }
 
     // -- opening
 
@@ -262,8 +267,25 @@ private:
                          return done(ec);
                      if (parts_.options.log && !place.has_own_log)
                          runner_->share_log(place);
+                     report_ignored_options();
                      open_log(report, done);
                  });
+    }
+
+    /// Each event has its own handler, because the program may destroy the owner in it.
+    void report_ignored_options()
+    {
+        auto const& o = parts_.options;
+        if (!o.storage.on_event)
+            return;
+        auto ignored = ignored_;
+        if (!parts_.log->wal())
+            ignored.on_shared_log(o.storage.log, log_share<World>::options_of(*o.log));
+        for (auto const& text : ignored.texts())
+            run_on(parts_.world.get_executor(), unless_stopped([this, text] {
+                       parts_.options.storage.on_event(
+                           {.kind = durable_event_kind::option_ignored, .detail = text});
+                   }));
     }
 
     void open_log(durable_report& report, done_function const& done)
@@ -325,6 +347,7 @@ private:
     }
 
     std::shared_ptr<group_runner<World>> runner_;
+    ignored_options ignored_;
     member_parts<World>& parts_ = runner_->parts();
     group_core& core_ = parts_.core;
     bool has_lost_log_ = false; ///< The manifest proves that the log or its end is gone.

@@ -51,6 +51,9 @@ class log_share final : public durable_log {
     using request = log_user::request;
 
 public:
+    /// @param log  a shared_log
+    static wal_options options_of(auto const& log) { return for_members(log.state_.options); }
+
     /// @throws std::invalid_argument if the member's options do not fit its shared log.
     static void check(std::same_as<replicated_options> auto const& o)
     {

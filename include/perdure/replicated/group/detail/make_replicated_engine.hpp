@@ -12,6 +12,7 @@
 #include <perdure/durable/detail/state_parts.hpp>
 #include <perdure/replicated/consensus/replica.hpp> // Released programs may count on it.
 #include <perdure/replicated/group/detail/group_log.hpp>
+#include <perdure/replicated/group/detail/ignored_options.hpp>
 #include <perdure/replicated/group/detail/named_state.hpp>
 #include <perdure/replicated/group/detail/replicated_engine.hpp>
 
@@ -30,7 +31,9 @@ template <class World>
 replicated_engine make_replicated_engine(World const& world, replicated_options& given,
                                          durable_types const& types)
 {
-    auto options = checked(std::move(given));
+    auto const unchecked = std::move(given);
+    auto options = checked(unchecked);
+    ignored_options ignored(unchecked, options);
     auto& storage = options.storage;
     // A member fetches lost records from the others, and must not skip commands that they applied.
     storage.lost_ranges = nullptr;
@@ -44,7 +47,7 @@ replicated_engine make_replicated_engine(World const& world, replicated_options&
     auto const trials = try_snapshots(storage, codec, world.blocking_files());
     auto const member = new_shared<group_runner<World>>(world, options, codec, trials);
     auto const state = make_state_engine(
-        world, storage, codec, new_shared<group_log<World>>(member),
+        world, storage, codec, new_shared<group_log<World>>(member, std::move(ignored)),
         [member](durable_options const&) { return member->make_snapshots(); }, trials, database);
     *watcher = state;
     return {state, member->serve(state, database)};
