@@ -56,7 +56,7 @@ nav:
       - Availability: docs/availability/index.md
   - Services:
       - Durable state: docs/state.md
-      - Replicated state: docs/machines.md
+      - Replicated state: docs/replicated.md
       - SQLite and RocksDB: docs/databases.md
       - Upgrading a group: docs/upgrading.md
       - Standby and backup: docs/standby.md
@@ -89,7 +89,7 @@ nav:
       - Changelog: CHANGELOG.md
   - Internals:
       - Architecture: docs/architecture.md
-      - Consensus protocol: docs/replicated.md
+      - Consensus protocol: docs/consensus.md
       - Glossary: docs/glossary.md
       - Benchmarks: benchmarks/performance.md
       - Contributing: CONTRIBUTING.md

@@ -138,7 +138,7 @@ std::string noise(std::size_t size)
     return text;
 }
 
-/// The promise that docs/machines.md makes for a command with this error.
+/// The promise that docs/replicated.md makes for a command with this error.
 char const* outcome_of(perdure::error_code ec)
 {
     using perdure::errc;

@@ -15,7 +15,7 @@
 
 namespace perdure {
 
-/// The kinds of messages between the members of a replicated log. docs/replicated.md explains when
+/// The kinds of messages between the members of a replicated log. docs/consensus.md explains when
 /// each is sent, and names its counterpart in Raft.
 enum class message_kind : std::uint8_t {
     /// A heartbeat, which asks for the receiver's progress. Heartbeats also confirm reads.

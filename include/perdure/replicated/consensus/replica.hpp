@@ -31,7 +31,7 @@ namespace perdure {
  *  be reached.
  *
  *  The public names are those of Paxos. A ballot is Raft's term together with its leader, a promise
- *  is a vote, and chosen means committed. docs/replicated.md has the full table.
+ *  is a vote, and chosen means committed. docs/consensus.md has the full table.
  *
  *  @par Model          members crash, stop and come back; disks lose what was not synced, entries,
  *                      or everything; messages are lost, delayed, duplicated and reordered, links
