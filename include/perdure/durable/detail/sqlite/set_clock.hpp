@@ -40,7 +40,8 @@ private:
         auto& self = *static_cast<set_clock*>(vfs);
         self.was_read = true;
         if (self.time) {
-            *julian_ms = static_cast<sqlite3_int64>(julian_1970 + *self.time);
+            auto const sum = julian_1970 + *self.time;
+            *julian_ms = static_cast<sqlite3_int64>(sum);
             return SQLITE_OK;
         }
         auto& real = self.real_;
