@@ -360,10 +360,13 @@ private:
                 continue;
             n.host.kill();
             must_work("a command", write);
+            auto const snapshots = n.host.paths(".snap");
             n.host.start();
             cluster_.wait([&] { return has_joined(n); }, 5s);
             all.run_for(cluster::span(random, 20ms));
-            may_be_copying |= !n.copy() || !n.copy()->status().following;
+            // A copy lasts until the primary hears that the standby has caught up.
+            may_be_copying |=
+                !n.copy() || !n.copy()->status().following || n.host.paths(".snap") != snapshots;
             n.host.cut_power();
         }
         if (may_be_copying) // The primary gives a standby a minute to write a copy.
