@@ -679,6 +679,25 @@ TEST_CASE("SQLite: a table is rebuilt with its children, and the command leaves 
     CHECK(s.stamps.has_stamps());
 }
 
+TEST_CASE("SQLite: a transaction that begins without foreign keys never cascades")
+{
+    shop s;
+    s.run("INSERT INTO t VALUES (1, 0), (2, 0); INSERT INTO child VALUES (1), (2)");
+    std::string const file = "PRAGMA foreign_keys = OFF; PRAGMA foreign_keys = ON;";
+    CHECK(s.run("BEGIN;" + file + "DELETE FROM t WHERE id = 2; COMMIT") == "ok");
+    CHECK(s.run("PRAGMA foreign_keys = OFF; BEGIN;" + file +
+                "CREATE TABLE next (id INTEGER PRIMARY KEY); INSERT INTO next SELECT id FROM t;"
+                "DROP TABLE t; ALTER TABLE next RENAME TO t; COMMIT") == "ok");
+    CHECK(s.all("id", "child") == "1");
+}
+
+TEST_CASE("SQLite: the option schema has no clock, and its error says so")
+{
+    test::driven<perdure::sqlite_state> s(
+        perdure::sqlite_options{.schema = "CREATE TABLE t AS SELECT CURRENT_TIMESTAMP"});
+    CHECK(thrown([&] { s.open(true); }) % "use a command");
+}
+
 TEST_CASE("SQLite: a mistake undoes the whole migration, with its commits and pragmas")
 {
     shop s("CREATE TEMP TABLE own (v)");

@@ -170,6 +170,8 @@ private:
     void open_level(level name)
     {
         refuse_unfinished(false);
+        if (levels_.empty())
+            has_suspended_keys_ = false;
         run("SAVEPOINT level" + std::to_string(levels_.size()));
         levels_.push_back(std::move(name));
     }
@@ -217,6 +219,13 @@ private:
             fail(SQLITE_ERROR, "PRAGMA " + name + " takes ON or OFF, not " + value);
         if (pragma(name) == is_on)
             return;
+        // SQLite ignores this pragma in a transaction, so a later DROP TABLE expects no cascade.
+        // There, ON only ends an OFF of the same transaction.
+        if (name == "foreign_keys" && !levels_.empty()) {
+            if (is_on && !has_suspended_keys_)
+                return;
+            has_suspended_keys_ = true;
+        }
         before_.try_emplace(name, !is_on);
         set_pragma(name, is_on);
     }
@@ -264,6 +273,7 @@ private:
     statement_cache statements_;
     std::vector<level> levels_;
     std::map<std::string, bool> before_; ///< The pragmas that the command has changed.
+    bool has_suspended_keys_ = false;    ///< Since the outermost level began.
     std::exception_ptr error_;
     std::size_t removed_handlers_ = 0;
 };

@@ -288,16 +288,20 @@ private:
     {
         constexpr auto differs =
             "its value differs between members; put the value into the command";
+        auto const* const no_stamp =
+            rules_ == rules::unstamped
+                ? needs_format
+                : "each member runs sqlite_options::schema by itself; use a command";
         if (f.time_at == no_time && describes_machine(f.name))
             return refuse(f.name, "()", differs);
         if (f.time_at == no_time || count <= f.time_at)
-            return stamp_ ? SQLITE_OK : refuse(f.name, "()", needs_format);
+            return stamp_ ? SQLITE_OK : refuse(f.name, "()", no_stamp);
         std::span const times(values + f.time_at, values + count);
         if (has_word(times, {"localtime", "utc"}))
             return refuse(f.name, "() of 'localtime' or 'utc'", differs);
         if (!stamp_ &&
             (has_word(times, {"now"}) || has_word(times.first(1), {"subsec", "subsecond"})))
-            return refuse(f.name, "() of 'now'", needs_format);
+            return refuse(f.name, "() of 'now'", no_stamp);
         return SQLITE_OK;
     }
 
