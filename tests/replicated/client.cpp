@@ -6,6 +6,7 @@
 #include "support/simulated_group.hpp"
 #include <perdure/durable/detail/command_record.hpp>
 #include <perdure/replicated/client.hpp>
+#include <perdure/replicated/clients/detail/client_calls.hpp>
 #include <perdure/replicated/clients/detail/client_message.hpp>
 #include <perdure/replicated/clients/detail/member_probes.hpp>
 #include <perdure/replicated/message_codec.hpp>
@@ -639,6 +640,38 @@ TEST_CASE("client: only a running query stays at a member that cannot serve", "[
     probes.responded(1, {.can_serve = false, .running = {7}}, start + 2s);
     CHECK((probes.wait_for(1, 7, start) == start + 2540ms));
     CHECK((probes.wait_for(1, 8, start) < start));
+}
+
+TEST_CASE("client: a call waits for a full send queue until its member is silent",
+          "[replicated][core]")
+{
+    using perdure::detail::client_calls;
+    bool const takes_probes = GENERATE(true, false);
+    time_point const start(1s);
+    client_calls calls({.patience = 10s}, 1);
+    perdure::detail::member_probes probes(500ms);
+    probes.connected(1, start);
+    if (takes_probes)
+        probes.enable(1, start);
+    calls.welcomed(1, 1);
+    calls.welcomed(2, 1);
+    calls.add(client_calls::kind::command, start);
+
+    auto now = start;
+    auto left_at = start;
+    auto const send = [&](std::uint64_t, member_id to, auto const&) {
+        if (to == 2)
+            left_at = now;
+        return to == 1 ? error_code(errc::overloaded) : error_code();
+    };
+    for (; now < start + 5s; now += 1ms) {
+        calls.step(now, probes, send, [](std::uint64_t, error_code) {});
+        probes.step(now, [&](member_id to, auto probe) {
+            if (now <= start + 2s)
+                probes.responded(to, {.clock = probe.clock, .can_serve = true, .running = {}}, now);
+        });
+    }
+    CHECK((left_at - start) / 1ms == (takes_probes ? 2500 : 1));
 }
 
 TEST_CASE("client: it cancels a query that nobody waits for", "[replicated][sim]")

@@ -42,7 +42,8 @@ namespace perdure::detail {
  *  2. A call waits for at most one answer from each member.
  *  3. Only commands without an identity have sessions, and none is sent without one.
  *  4. A session is dropped only if its command surely had no effect, or has ended.
- *  5. A call goes to no further member while member_probes advises to wait for one that has it.
+ *  5. A call goes to no further member while member_probes advises to wait for one that has it,
+ *     or for one whose send queue was too full for it.
  */
 class client_calls {
 public:
@@ -137,7 +138,7 @@ public:
             if (now >= c.deadline)
                 ec = c.refused ? c.refused : errc::unavailable;
             else if (now >= due(number, c, probes))
-                ec = attempt(number, c, now, send);
+                ec = attempt(number, c, now, probes, send);
             if (ec) {
                 end(number, in_doubt(c) ? errc::timed_out : ec);
                 at = in_flight_.erase(at);
@@ -157,7 +158,8 @@ private:
         std::optional<client_command> session{};
         std::vector<member_id> pending{}; ///< Members that have not answered yet.
         member_id last = 0;               ///< The member of the last attempt.
-        time_point sent{};                ///< When the last member got it.
+        time_point sent{};                ///< When the last member got it, or first had no room.
+        bool is_blocked = false;          ///< The send queue to the last member was full.
         unsigned attempts = 0;
         bool may_have_applied = false; ///< An attempt may have taken effect.
         bool forgotten = false;        ///< A member did not know the result.
@@ -173,6 +175,9 @@ private:
     static time_point due(std::uint64_t number, call const& c, member_probes& probes)
     {
         auto at = c.next_attempt;
+        if (c.is_blocked) // The backoff must not delay a failover.
+            if (auto const silent_at = probes.wait_for(c.last, number, c.sent); silent_at > c.sent)
+                at = (std::min)(at, silent_at);
         // The earlier members were given up, so only a new response speaks for them.
         for (auto const member : c.pending)
             at = (std::max)(
@@ -239,9 +244,13 @@ private:
 
     /// Sends one attempt. @returns an error if that ends the call.
     template <class Send>
-    error_code attempt(std::uint64_t number, call& c, time_point now, Send& send)
+    error_code attempt(std::uint64_t number, call& c, time_point now, member_probes& probes,
+                       Send& send)
     {
-        auto to = choose(c);
+        // Another member would only forward the call, which adds to the load.
+        bool const stays = std::exchange(c.is_blocked, false) && ready_.contains(c.last) &&
+                           now < probes.wait_for(c.last, number, c.sent);
+        auto to = stays ? c.last : choose(c);
         if (prefers_followers_ && c.what == kind::query && c.attempts == 0) {
             auto const follower =
                 std::ranges::find_if(ready_, [this](member_id m) { return m != preferred_; });
@@ -261,7 +270,10 @@ private:
         c.last = to;
         ++c.attempts;
         error_code const ec = send(number, to, c.session);
-        if (ec == errc::overloaded || ec == asio::error::not_connected) {
+        c.is_blocked = ec == errc::overloaded;
+        if (c.is_blocked && !stays)
+            c.sent = now;
+        if (c.is_blocked || ec == asio::error::not_connected) {
             c.next_attempt = after(now, backoff(c));
             return {};
         }
