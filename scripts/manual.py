@@ -105,7 +105,10 @@ def copy_reference(short: dict[str, str]) -> None:
 def page_of_all_names(headers: dict[str, dict[str, Name]], short: dict[str, str]) -> str:
     """The second level of the reference. It lists members too, so that the site's search finds every option."""
     parts: dict[str, list[str]] = collections.defaultdict(list)
+    third_tier = (root / "docs/reference.md").read_text().split("## Kept for released programs")[1]
     for header, names in sorted(headers.items()):
+        if header in third_tier:
+            continue
         path = pathlib.PurePosixPath(header).relative_to("include/perdure")
         lines = parts[path.parts[0] if len(path.parts) > 1 else "common"]
         lines += ["", "### " + short.get(f"perdure/{path}", str(path)).removeprefix("perdure/"), ""]
@@ -114,7 +117,7 @@ def page_of_all_names(headers: dict[str, dict[str, Name]], short: dict[str, str]
             members = f"<br><small>{', '.join(f'`{m}`' for m in n.members)}</small>" if n.members else ""
             lines.append(f"- [`{n.name}`]({n.address}) {summary}{members}")
     page = ranked_lower
-    page += "# All names\n\nEvery public name, by part and header. Most programs need only [the essential ones](docs/reference.md).\n"
+    page += "# All names\n\nThe names for new programs, by header. Most programs need only [the essential ones](docs/reference.md).\n"
     return page + "".join(f"\n## {part}\n" + "\n".join(lines) + "\n" for part, lines in sorted(parts.items()))
 
 

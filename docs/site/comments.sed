@@ -15,6 +15,10 @@ s/(@par [^ ]+( [^ ]+){0,4})  +/\1 \\ilinebr /
 # A comment that names a page of the manual links to it.
 s,docs/([a-z_/]+)\.md(#[a-z0-9-]+)?,<a href="../docs/\1.html\2">&</a>,g
 
+# These overloads only explain a wrong call.
+/^    \/\/\/ Does not compile:/,/^    \}$/s/[^\n]//g
+/^ +void \w+\(char \(&\)\[N\].* = delete;$/s/.*/friend class hidden;/
+
 # Protected members serve the library's own classes, and so do friends, except for operators. Line numbers stay.
 s/^protected:/private:/
 /^ +friend /{

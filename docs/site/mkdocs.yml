@@ -52,25 +52,28 @@ nav:
       - Snapshots: docs/snapshots.md
       - Log: docs/wal.md
       - Hash ring: docs/ring/index.md
-      - Placement: docs/placement.md
       - Availability: docs/availability/index.md
-  - Services:
+  - Core services:
       - Durable state: docs/state.md
       - Replicated state: docs/replicated.md
       - SQLite and RocksDB: docs/databases.md
-      - Upgrading a group: docs/upgrading.md
-      - Standby and backup: docs/standby.md
+      - Backup: docs/backup.md
+      - Retry: docs/retry.md
+      - Messages and TLS: docs/peer_link.md
+  - Further parts:
+      - Standby: docs/standby.md
       - Coordination: docs/coordination.md
       - Transactions: docs/transaction.md
-      - Retry: docs/retry.md
       - Workflows: docs/workflow.md
-      - Messages and TLS: docs/peer_link.md
+      - Placement: docs/placement.md
       - Repair: docs/repair.md
   - Test and operate:
       - Simulation: docs/simulation.md
       - Unchanged programs: docs/programs.md
       - Worlds: docs/world.md
       - Running a service: docs/operations.md
+      - Upgrading a group: docs/upgrading.md
+      - Tuning: docs/tuning.md
       - Monitoring: docs/monitoring.md
       - perdure-ctl: docs/ctl.md
       - perdure-inspect: docs/inspect.md
@@ -79,11 +82,15 @@ nav:
   - Guarantees:
       - Your event loop: docs/event_loop.md
       - Guarantees and faults: docs/assumptions.md
+      - Limits: docs/limits.md
       - How perdure is tested: docs/evidence.md
       - Versions: docs/versions.md
       - Security: SECURITY.md
   - Reference:
       - Essential names: docs/reference.md
+      - Calls of the components: docs/reference/components.md
+      - Calls of states: docs/reference/states.md
+      - Further rules: docs/reference/further.md
       - All names: names.md
       - Benchmark results: benchmarks/RESULTS.md
       - Changelog: CHANGELOG.md

@@ -5,6 +5,7 @@
 
 A block after `<!-- from FILE -->` is a quotation: tidy.py compares it with the file, and the file must be a program of the build.
 Every other block is a fragment. This script puts the fragments into context.cpp.in, and compiles that for its syntax only.
+It also compares the tables of calls in docs/reference/ with the headers.
 """
 
 import re
@@ -89,6 +90,22 @@ def check_pages_of_parts(includes: list[Line]) -> None:
             errors.append(f"docs/{page}:1: the page shows no #include line")
 
 
+def check_reference(page: Path) -> None:
+    """A section's calls must occur in the headers that it links to, and it must list all their async_ calls. Its errors must exist."""
+    codes = set(re.findall(r"^    (\w+) = \d+,", (ROOT / "include/perdure/error.hpp").read_text(), re.M))
+    codes |= {"operation_aborted", "invalid_argument", "file_exists"}
+    for section in page.read_text().split("\n## ")[1:]:
+        where = f"{page.relative_to(ROOT)}: {section.splitlines()[0]}"
+        headers = "".join((page.parent / link).read_text() for link in re.findall(r"\]\((\S+\.hpp)\)", section))
+        code = re.sub(r"/\*.*?\*/|//[^\n]*", "", headers, flags=re.S)
+        rows = [line.split("|") for line in section.splitlines() if line.startswith("| `")]
+        calls = {name for row in rows for name in re.findall(r"`(\w+)", row[1])}
+        failures = {name for row in rows for name in re.findall(r"`([a-z_]+)`", row[3])}
+        errors.extend(f"{where}: its headers have no {name}" for name in sorted(calls - set(re.findall(r"(\w+)\(", code))))
+        errors.extend(f"{where}: {name} needs a row" for name in sorted(set(re.findall(r"auto\s+(async_\w+)\(", code)) - calls))
+        errors.extend(f"{where}: {name} is no error code" for name in sorted(failures - codes))
+
+
 def find_places(context: list[Line], fragments: list[list[Line]]) -> dict[Line, Line]:
     """Maps the first line of each piece of a fragment to the line of the context that takes it."""
     places, page = {}, ""
@@ -132,6 +149,8 @@ def main() -> int:
         print(__doc__, file=sys.stderr)
         return 2
     unit = translation_unit()
+    for page in sorted(ROOT.glob("docs/reference/*.md")):
+        check_reference(page)
     if errors:
         print("\n".join(errors))
         return 1
