@@ -31,6 +31,7 @@ markdown_extensions:
 
 not_in_nav: |
   /LICENSE.md
+  /conanfile.py.md
   /benchmarks/replicated/
   /include/
   /examples/
