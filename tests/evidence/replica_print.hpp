@@ -98,6 +98,7 @@ private:
     void add(quorum_system const&) {}
     void add(replica_effects const&) {}
     void add(detail::byte_arena const&) {}
+    void add(detail::member_connections const&) {} // A bare replica has none.
     void add(std::map<log_index, log_entry> const&) {}
 
     // A structured binding names all members of a struct, or does not compile.
@@ -112,8 +113,8 @@ private:
             auto const& [a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q, s] = v;
             io(a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q, s);
         } else if constexpr (std::is_same_v<T, follower_progress>) {
-            auto const& [a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p] = v;
-            io(a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p);
+            auto const& [a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q] = v;
+            io(a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q);
         } else if constexpr (requires { v.filled; }) { // The outbox's hard state.
             auto const& [a, b, c, d, e, f, g] = v;
             io(a, b, c, d, e, f, g);
@@ -213,11 +214,13 @@ template struct fields<lr, &lr::previous_snapshot_, &lr::reclaims_until_, &lr::r
                        &lr::ballots_, &lr::waits_for_member_, &lr::is_unfinished_>;
 using cu = detail::catch_up;
 template struct fields<cu, &cu::source_, &cu::source_ticks_, &cu::next_source_,
+                       &cu::supplied_ticks_, &cu::streamer_, &cu::streamed_ticks_,
                        &cu::applied_at_tick_, &cu::unknown_peer_, &cu::is_backlogged_,
                        &cu::held_request_>;
 using cf = detail::command_forwarder;
 template struct fields<cf, &cf::has_caught_up_, &cf::last_route_, &cf::relay_,
-                       &cf::applied_at_tick_, &cf::stalled_ticks_>;
+                       &cf::applied_at_tick_, &cf::stalled_ticks_, &cf::expected_by_,
+                       &cf::was_dropped_>;
 using br = detail::ballot_runs;
 template struct fields<br, &br::runs_, &br::last_>;
 template struct fields<detail::catch_up_streams, &detail::catch_up_streams::streams_>;
@@ -225,11 +228,11 @@ using r = detail::replica_core;
 template struct fields<
     r, &r::options_, &r::random_, &r::started_at_, &r::log_, &r::retention_, &r::outbox_, &r::disk_,
     &r::effects_, &r::applied_, &r::quorum_, &r::starts_at_snapshot_, &r::is_member_,
-    &r::was_just_removed_, &r::recent_commit_indexes_, &r::heartbeats_, &r::last_heartbeat_,
-    &r::next_tick_, &r::ticks_, &r::election_, &r::no_campaign_before_, &r::role_, &r::delay_,
-    &r::transfer_deadline_, &r::transferred_by_, &r::follower_, &r::holes_, &r::catch_up_,
-    &r::streams_, &r::discovery_, &r::first_settings_, &r::command_memory_, &r::commands_,
-    &r::forwarder_, &r::reads_>;
+    &r::was_just_removed_, &r::recent_commit_indexes_, &r::connections_, &r::heartbeats_,
+    &r::last_heartbeat_, &r::next_heartbeat_, &r::last_tick_, &r::ticks_, &r::election_,
+    &r::no_campaign_before_, &r::role_, &r::delay_, &r::transfer_deadline_, &r::transferred_by_,
+    &r::follower_, &r::holes_, &r::catch_up_, &r::streams_, &r::discovery_, &r::first_settings_,
+    &r::command_memory_, &r::commands_, &r::forwarder_, &r::reads_>;
 
 } // namespace test::print
 
