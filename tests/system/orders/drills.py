@@ -220,7 +220,7 @@ def lost_majority(site: Deployment, writers: Writers) -> None:
 
 
 def restore(site: Deployment, writers: Writers) -> None:
-    """docs/ctl.md#get-a-group-back, to the second before a mistake. Snapshots and a new leader come in between."""
+    """docs/backup.md#restore-a-group, to the second before a mistake. Snapshots and a new leader come in between."""
     moment = int(time.time()) + 4
     time.sleep(5)
     assert site.call("POST", "/stock/mistake/1", "mistake")[0] == 200
