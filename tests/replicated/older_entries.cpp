@@ -147,6 +147,8 @@ TEST_CASE("older entries: a distant member overtakes the load, and then counts f
 {
     simulation::options o;
     o.network.delay_min = 10ms; // One message for each round trip would be a quarter of the load.
+    // Without a rate, a simulated stream queues its writes for several delays.
+    o.network.bytes_per_second = 125'000'000;
     forgetful_site s(3, o);
     s.crash(3);
     auto const load_until = [&](int commands, auto const& done) {
