@@ -77,6 +77,41 @@ void measure_group_commit(plan const& p)
     }
 }
 
+void measure_batches(plan const& p)
+{
+    print_title("Durable appends of 100 bytes, N in flight on one loop, against synced batches of N");
+    raw_file raw(p.directory);
+    asio::io_context io(1);
+    auto direct_options = options_in(p.make("direct"));
+    direct_options.direct_io = true;
+    wal log(io, options_in(p.make("log"))), direct_log(io, direct_options);
+    log.open();
+    direct_log.open();
+    clients cached(io, log), direct(io, direct_log);
+    bare_clients bare(io, raw, true);
+    auto const rocksdb = open_rocksdb(p.make("rocksdb"));
+    std::string const record(record_size, 'x');
+    for (int const n : {64, 256, 1024}) {
+        std::map<std::string, samples> ours, theirs;
+        for (int turn = 0; turn != p.turns(11); ++turn) {
+            double const seconds = p.seconds(0.1);
+            ours["defaults"].add(cached.by_callback(n, durability::disk, seconds));
+            if (rocksdb)
+                theirs["RocksDB"].add(rate_of_batches(*rocksdb, record, n, true, seconds));
+            ours["direct_io"].add(direct.by_callback(n, durability::disk, seconds));
+            theirs["bare callbacks"].add(bare.by_callback(n, seconds / 2));
+            theirs["raw write+sync"].add(
+                n / raw.cycle(record_size * static_cast<std::size_t>(n), p.smoke ? 2 : 100));
+        }
+        for (auto const& [options, our] : ours)
+            for (auto const& [name, their] : theirs)
+                print_line("N = " + std::to_string(n) + ", " + options,
+                           text("%.0f k/s", our.median() / 1e3),
+                           name + text(" %.0f k/s", their.median() / 1e3),
+                           text("%.2fx", our.median() / their.median()));
+    }
+}
+
 void measure_threads(plan const& p)
 {
     raw_file raw(p.directory);
