@@ -88,7 +88,8 @@ void measure_batches(plan const& p)
     log.open();
     direct_log.open();
     clients cached(io, log), direct(io, direct_log);
-    bare_clients bare(io, raw, true);
+    // The limit of this format: as many bytes as the log writes.
+    bare_clients bare(io, raw, true, wal_format::frame_bytes + wal_format::padded(record_size));
     auto const rocksdb = open_rocksdb(p.make("rocksdb"));
     std::string const record(record_size, 'x');
     for (int const n : {64, 256, 1024}) {

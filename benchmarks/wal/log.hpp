@@ -137,7 +137,11 @@ private:
  */
 class bare_clients {
 public:
-    bare_clients(asio::io_context& io, raw_file& raw, bool sync) : io_(io), raw_(raw), sync_(sync) {}
+    /// A record takes `stride` bytes of the file.
+    bare_clients(asio::io_context& io, raw_file& raw, bool sync, std::size_t stride = record_size)
+        : io_(io), raw_(raw), sync_(sync), stride_(stride)
+    {
+    }
 
     /// Resumptions a second of `n` clients that are callbacks.
     double by_callback(int n, double seconds)
@@ -158,7 +162,7 @@ private:
     double run(int n, double seconds, Start start)
     {
         n_ = static_cast<std::size_t>(n);
-        bytes_.resize(record_size * n_);
+        bytes_.resize(stride_ * n_);
         stop_ = false;
         done_ = 0;
         for (int i = 0; i != n; ++i)
@@ -191,7 +195,7 @@ private:
     void append(handler h)
     {
         std::copy(record_.begin(), record_.end(),
-                  bytes_.begin() + static_cast<std::ptrdiff_t>(record_size * waiting_.size()));
+                  bytes_.begin() + static_cast<std::ptrdiff_t>(stride_ * waiting_.size()));
         checksums_ ^= perdure::crc32c(record_);
         waiting_.push_back(std::move(h));
         if (waiting_.size() == n_)
@@ -213,6 +217,7 @@ private:
     asio::io_context& io_;
     raw_file& raw_;
     bool sync_;
+    std::size_t stride_;
     asio::thread_pool thread_{1};
     std::array<std::byte, record_size> record_ = make_record();
     std::vector<std::byte> bytes_;

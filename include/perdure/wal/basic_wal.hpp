@@ -540,8 +540,11 @@ private:
         detail::log_waiter w;
         w.at = at;
         w.how = how;
-        if (auto ex = executor_of(handler, e); ex != e.executor())
-            w.executor = std::move(ex);
+        // Copying and comparing erased executors costs more than a record's checksums.
+        if constexpr (detail::has_own_executor<std::decay_t<Handler>>)
+            if (asio::any_io_executor const ex = asio::get_associated_executor(handler, e.executor());
+                ex != e.executor())
+                w.executor = asio::prefer(ex, asio::execution::outstanding_work.tracked);
         w.handler = std::forward<Handler>(handler);
         return w;
     }

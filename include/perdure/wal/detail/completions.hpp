@@ -205,6 +205,8 @@ public:
     /// Posts everything to where it belongs.
     void post()
     {
+        if (parts_.empty()) // As after nearly every append.
+            return;
         for (auto const& [waiters, ec, mixed] : parts_.take_all()) {
             auto const& all = *waiters;
             for (std::size_t first = 0; first != all.size();) {

@@ -16,9 +16,11 @@
 
 #include <boost/asio/any_io_executor.hpp>
 #include <boost/asio/associated_cancellation_slot.hpp>
+#include <boost/asio/associated_executor.hpp>
 #include <boost/asio/cancellation_state.hpp>
 #include <boost/asio/prefer.hpp>
 #include <boost/asio/recycling_allocator.hpp>
+#include <boost/asio/system_executor.hpp>
 #include <boost/assert.hpp>
 
 #include <algorithm>
@@ -32,6 +34,12 @@
 #include <vector>
 
 namespace perdure::detail {
+
+/// False if the handler accepts any fallback. One trial could be of the type of its own executor.
+template <class Handler>
+concept has_own_executor =
+    !std::same_as<asio::associated_executor_t<Handler, asio::system_executor>, asio::system_executor> ||
+    !std::same_as<asio::associated_executor_t<Handler, asio::any_io_executor>, asio::any_io_executor>;
 
 /** A completion handler of any type, in memory of its associated allocator.
  *
