@@ -5,6 +5,7 @@
 
 Three members run in three processes of this machine, and sync their logs. The state is a counter, and commands are strings of bytes.
 The libraries take turns, and a figure or ratio is the median of the turns. Where a peer runs with several settings, its best one counts.
+A turn spans at least three snapshots or ten seconds, because shorter turns hide the pauses that follow a snapshot.
 """
 import argparse
 import random
@@ -15,7 +16,7 @@ import time
 from collections import defaultdict
 from collections.abc import Callable, Iterable
 from contextlib import ExitStack
-from dataclasses import dataclass
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import TypeVar
 
@@ -23,6 +24,8 @@ from members import BUILD, Contender, Disturbed, Run, started, wait_until
 
 T = TypeVar("T")
 Runs = dict[tuple[Contender, int, int], list[Run]]  # By contender, number of groups, and commands in flight.
+ROWS = {f"{size}x{n}": (size, n) for size, n in ((256, 1), (256, 64), (256, 1024), (65536, 64))}  # Bytes, and commands in flight.
+TURN_BYTES = 4 * 64 << 20  # Of commands, for each group. All libraries take a snapshot after 64 MiB.
 
 
 def tuned_go(program: str, settings: str = "") -> list[Contender]:
@@ -45,6 +48,7 @@ ONE_GROUP = {
 }
 OURS = {"perdure": "perdure", "on the loop": "perdure, sync on the loop"}  # By their names in the ratios.
 PEERS = ("dragonboat", "hashicorp/raft")
+BRIEF = ("perdure", *PEERS, "floor, direct I/O")
 # Each row has a number of groups. hashicorp/raft has no support for many groups, and the floor is that of one.
 MANY_GROUPS = {
     "perdure, 1 group": (1, [PERDURE]),
@@ -78,12 +82,17 @@ class Measure:
     def best(self, candidates: Iterable[list[Run]]) -> list[Run]:
         return sorted(candidates, key=self.median, reverse=self.higher_is_better)[0]
 
+    def ratio(self, ours: list[Run], theirs: list[Run]) -> str:
+        low, middle, high = statistics.quantiles((self.of(a) / self.of(b) for a, b in zip(ours, theirs)), method="inclusive")
+        return f"{middle:.2f} ({low:.2f} to {high:.2f})"
+
 
 MEASURES = [
     Measure("processor us a command", lambda run: run.processor_us),
     Measure("commands a second", lambda run: run.rate, higher_is_better=True),
     Measure("median latency, us", lambda run: run.latency_us),
     Measure("p99 latency, us", lambda run: run.tail_latency_us),
+    Measure("longest pause, ms", lambda run: run.longest_pause_ms),
 ]
 
 
@@ -116,43 +125,56 @@ class Comparison:
     turns: int
     seconds: float
     directory: Path
+    build: Path = BUILD
+    rows: list[str] = field(default_factory=lambda: list(ROWS))
+    brief: bool = False
 
     def in_turns(self, entries: list[tuple[Contender, int]], command_bytes: int, in_flight: list[int]) -> Runs:
-        """All members stay up, so that short turns follow each other closely. A shared disk changes its speed within seconds."""
+        """All members stay up, so that turns follow each other closely. A shared disk changes its speed within seconds."""
         runs: Runs = defaultdict(list)
         with ExitStack() as cleanup:
-            running = {entry: cleanup.enter_context(started(*entry, command_bytes, self.directory)) for entry in entries}
+            running = {entry: cleanup.enter_context(started(*entry, command_bytes, self.directory, self.build)) for entry in entries}
             for members in running.values():
                 members.let_first_lead()
                 members.run(64, 0.2)  # To warm up.
             for n in in_flight:
-                for _ in range(self.turns):
+                for turn in range(self.turns):
+                    print(f"{command_bytes} bytes, {n} in flight: turn {turn + 1} of {self.turns}", file=sys.stderr)
                     for contender, groups in random.sample(entries, len(entries)):  # Each leaves work for the disk.
-                        runs[contender, groups, n].append(running[contender, groups].run(n, self.seconds))
+                        most = groups * TURN_BYTES // command_bytes
+                        runs[contender, groups, n].append(running[contender, groups].run(n, self.seconds, most))
         return runs
 
     def peak_mb(self, contender: Contender, command_bytes: int, count: int) -> float:
-        with started(contender, 1, command_bytes, self.directory) as members:
+        with started(contender, 1, command_bytes, self.directory, self.build) as members:
             members.let_first_lead()
             if int(members.ask(f"run 1024 100 {count}")[0]) != count:  # A follower may catch up from a snapshot here.
                 raise Disturbed(f"{contender.program} was too slow")
             return members.memory_mb("VmHWM")
 
     def one_group(self) -> None:
-        print_header("one group: bytes", "in flight", "measure", *ONE_GROUP,
-                     *(f"{ours} / {other}" for ours in OURS for other in ("better peer (quartiles)", "floor")))
-        entries = [(contender, 1) for settings in ONE_GROUP.values() for contender in settings]
-        for command_bytes, in_flight in (256, [1, 64, 1024]), (65536, [64]):
-            runs = retried(lambda: self.in_turns(entries, command_bytes, in_flight))
-            for n in in_flight:
-                for m in MEASURES:
-                    best = {name: m.best(runs[contender, 1, n] for contender in settings) for name, settings in ONE_GROUP.items()}
-                    peer, ratios = m.best(best[name] for name in PEERS), []
-                    for ours in (best[name] for name in OURS.values()):
-                        low, middle, high = statistics.quantiles((m.of(a) / m.of(b) for a, b in zip(ours, peer)), method="inclusive")
-                        to_floor = statistics.median(m.of(a) / m.of(b) for a, b in zip(ours, best["floor"]))
-                        ratios += [f"{middle:.2f} ({low:.2f} to {high:.2f})", f"{to_floor:.2f}"]
-                    print_row(str(command_bytes), str(n), m.name, *map(m.median, best.values()), *ratios)
+        shown = {name: ONE_GROUP[name] for name in (BRIEF if self.brief else ONE_GROUP)}
+        ours = {short: name for short, name in OURS.items() if name in shown}
+        print_header("one group: bytes", "in flight", "measure", *shown,
+                     *(f"{short} / {other}" for short in ours for other in ("better peer (quartiles)", "floor, direct I/O")))
+        entries = [(contender, 1) for settings in shown.values() for contender in settings]
+        for command_bytes, n in (ROWS[row] for row in self.rows):
+            runs = retried(lambda: self.in_turns(entries, command_bytes, [n]))
+            for m in MEASURES:
+                best = {name: m.best(runs[contender, 1, n] for contender in settings) for name, settings in shown.items()}
+                others = m.best(best[name] for name in PEERS), best["floor, direct I/O"]
+                print_row(str(command_bytes), str(n), m.name, *map(m.median, best.values()),
+                          *(m.ratio(best[name], other) for name in ours.values() for other in others))
+
+    def against(self, builds: list[Path]) -> None:
+        print_header("one group: bytes", "in flight", "measure", "this build", *map(str, builds),
+                     *(f"this / {build} (quartiles)" for build in builds))
+        entries = [(replace(PERDURE, build=build), 1) for build in (None, *builds)]
+        for command_bytes, n in (ROWS[row] for row in self.rows):
+            runs = retried(lambda: self.in_turns(entries, command_bytes, [n]))
+            ours, *others = (runs[contender, 1, n] for contender, _ in entries)
+            for m in MEASURES:
+                print_row(str(command_bytes), str(n), m.name, *map(m.median, (ours, *others)), *(m.ratio(ours, other) for other in others))
 
     def many_groups(self) -> None:
         print_header("256 bytes, 64 in flight in all", *(m.name for m in MEASURES))
@@ -164,7 +186,7 @@ class Comparison:
     def idle(self) -> None:
         print_header("1 000 idle groups, in each process", "groups with a leader", "% of a core", "descriptors", "disk, MB", "memory, MB")
         for name, contender in IDLE.items():
-            with started(contender, 1000, 256, self.directory) as members:
+            with started(contender, 1000, 256, self.directory, self.build) as members:
                 if wait_until(lambda: members.status().with_leader == members.groups, 30, 1):
                     time.sleep(25 if "QUIESCE" in contender.settings else 10)  # dragonboat rests after 20 seconds.
                 before = members.processor_seconds()
@@ -179,7 +201,7 @@ class Comparison:
         print_row("perdure, default options", statistics.median(took), max(took))
 
     def one_failover(self) -> float:
-        with started(Contender("perdure"), 1000, 256, self.directory) as members:
+        with started(Contender("perdure"), 1000, 256, self.directory, self.build) as members:
             members.let_first_lead()
             time.sleep(10)  # The groups fall silent, and their timeouts return to normal.
             return members.fail_over()
@@ -196,19 +218,31 @@ def main() -> None:
               "memory": Comparison.memory}
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--only", choices=tables, help="print just this table")
-    parser.add_argument("--turns", type=int, default=21, help="of the tables one and many (21)")
-    parser.add_argument("--seconds", type=float, default=0.5, help="the length of a turn (0.5)")
+    parser.add_argument("--rows", nargs="+", choices=ROWS, default=list(ROWS), help="of one group: bytes x commands in flight (all)")
+    parser.add_argument("--brief", action="store_true", help="of one group: only perdure's defaults, the peers and the floor with direct I/O")
+    parser.add_argument("--against", nargs="+", type=Path, default=[], metavar="BUILD",
+                        help="instead of the tables, compare one group with the perdure_member of each of these directories")
+    parser.add_argument("--turns", type=int, default=5, help="of the tables one and many (5)")
+    parser.add_argument("--seconds", type=float, default=10, help="a turn ends after this time, or after 256 MiB of commands (10)")
+    parser.add_argument("--build", type=Path, default=BUILD, help="the directory of the members' programs (the one that compare.sh fills)")
     parser.add_argument("--directory", type=Path, default=BUILD, help="on the disk to measure, with 5 GB free (the build directory)")
     given = parser.parse_args()
     if given.turns < 2 or not 0.1 <= given.seconds <= 100:
         parser.error("--turns must be at least 2, and --seconds from 0.1 to 100")
     if not given.directory.is_dir():
         parser.error(f"--directory is {given.directory}, which is no directory")
+    for build in given.build, *given.against:
+        if not (build / "perdure_member").is_file():
+            parser.error(f"{build} has no perdure_member; compare.sh builds it in build/benchmarks/benchmarks")
     most_descriptors = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
     resource.setrlimit(resource.RLIMIT_NOFILE, (most_descriptors, most_descriptors))
+    comparison = Comparison(given.turns, given.seconds, given.directory, given.build, given.rows, given.brief)
+    if given.against:
+        comparison.against(given.against)
+        return
     for name, table in tables.items():
         if given.only in (None, name):
-            table(Comparison(given.turns, given.seconds, given.directory))
+            table(comparison)
 
 
 if __name__ == "__main__":

@@ -61,6 +61,7 @@ public:
     clock::time_point now() const { return now_; }
     void ended(clock::time_point given_at, clock::time_point now)
     {
+        longest_pause_ = std::max(longest_pause_, now - now_);
         now_ = now;
         // A high load needs only samples. A prime lets them cover all places of a batch.
         if (ended_++ % 17 == 0 || in_flight_ <= 64)
@@ -71,7 +72,8 @@ public:
     void answer()
     {
         std::cout << ended_ << ' ' << std::chrono::duration<double>(now_ - begin_).count() << ' '
-                  << percentile(50) << ' ' << percentile(99) << '\n'
+                  << percentile(50) << ' ' << percentile(99) << ' '
+                  << std::chrono::duration<double>(longest_pause_).count() << '\n'
                   << std::flush;
     }
 
@@ -85,6 +87,7 @@ private:
 
     std::size_t in_flight_ = 0, most_ = 0, given_ = 0, ended_ = 0;
     clock::time_point begin_, now_, end_;
+    clock::duration longest_pause_{};
     std::vector<double> latencies_;
 };
 

@@ -7,7 +7,8 @@ It answers each line of its input with one line, and exits if a command fails:
 
     status                       groups that have a leader, groups that this member leads, commands that it has applied
     lead                         the same, and the member asks to lead all groups
-    run IN_FLIGHT SECONDS MOST   commands that ended, the seconds that they took, their median latency and its 99th percentile in seconds
+    run IN_FLIGHT SECONDS MOST   commands that ended, and in seconds: the run, the median latency, its 99th percentile, and the
+                                 longest pause in which no command ended
 
 A run spreads its commands evenly over the groups, and gives a new one when one ends, until SECONDS have passed or MOST are given.
 """
@@ -18,7 +19,7 @@ import subprocess
 import tempfile
 import time
 from collections.abc import Callable, Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import NamedTuple
@@ -34,6 +35,7 @@ class Disturbed(Exception):
 class Contender:
     program: str
     settings: str = ""  # Environment variables, as "A=1 B=2".
+    build: Path | None = None  # The directory of its program, if that is not with the others.
 
 
 class Status(NamedTuple):
@@ -47,6 +49,7 @@ class Run(NamedTuple):
     rate: float
     latency_us: float
     tail_latency_us: float
+    longest_pause_ms: float
 
 
 def wait_until(condition: Callable[[], bool], seconds: float, pause: float) -> bool:
@@ -83,16 +86,24 @@ class Members:
         if not wait_until(lambda: self.status(order="lead").led == self.groups, 30, 0.2):
             raise Disturbed(f"member 1 of {self.name} did not become the leader")
 
-    def run(self, in_flight: int, seconds: float) -> Run:
-        """Commands enter at the leader. The processor time includes what the slower follower does after the last answer."""
+    def run(self, in_flight: int, seconds: float, most: int = 1 << 40) -> Run:
+        """Commands enter at the leader. The processor time includes what the members do after the last answer."""
         before = self.processor_seconds()
-        count, took, latency, tail = map(float, self.ask(f"run {in_flight} {seconds} {1 << 40}"))
+        count, took, latency, tail, pause = map(float, self.ask(f"run {in_flight} {seconds} {most}"))
         first = self.status()
         if first.led != self.groups:
             raise Disturbed(f"the leader of {self.name} changed")
         if not wait_until(lambda: all(self.status(member).applied == first.applied for member in (1, 2)), 5, 0.02):
             raise Disturbed(f"a follower of {self.name} did not apply every command")
-        return Run(1e6 * (self.processor_seconds() - before) / count, count / took, 1e6 * latency, 1e6 * tail)
+        wait_until(lambda: not self.hold_removed_files(), 5, 0.02)  # Freeing them would slow the next contender's disk.
+        return Run(1e6 * (self.processor_seconds() - before) / count, count / took, 1e6 * latency, 1e6 * tail, 1e3 * pause)
+
+    def hold_removed_files(self) -> bool:
+        for link in (link for process in self.processes for link in Path(f"/proc/{process.pid}/fd").iterdir()):
+            with suppress(FileNotFoundError):
+                if (file := os.readlink(link)).endswith(" (deleted)") and self.directory.name in file:
+                    return True
+        return False
 
     def fail_over(self) -> float:
         """Kills the leader of all groups. Returns the seconds until each group has committed a command of another member."""
@@ -126,14 +137,15 @@ def free_ports() -> list[str]:
 
 
 @contextmanager
-def started(contender: Contender, groups: int, command_bytes: int, under: Path) -> Iterator[Members]:
+def started(contender: Contender, groups: int, command_bytes: int, under: Path, build: Path = BUILD) -> Iterator[Members]:
     environment = os.environ | dict(setting.split("=") for setting in contender.settings.split())
+    program = (contender.build or build).resolve() / f"{contender.program}_member"
     ports = free_ports()
     with ExitStack() as cleanup:
         directory = Path(cleanup.enter_context(tempfile.TemporaryDirectory(dir=under)))
         processes = []
         for member in ("1", "2", "3"):
-            command = [str(BUILD / f"{contender.program}_member"), member, str(directory / member), str(groups), str(command_bytes), *ports]
+            command = [str(program), member, str(directory / member), str(groups), str(command_bytes), *ports]
             process = subprocess.Popen(command, env=environment, stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0)
             processes.append(cleanup.enter_context(process))
         for process in processes:

@@ -85,8 +85,9 @@ func Serve[Pending any](library Library[Pending]) {
 // One goroutine serves each group, because one for each command would cost the libraries time.
 func run[Pending any](library Library[Pending], inFlight int, length time.Duration, most int) {
 	var all sync.WaitGroup
-	var ended atomic.Int64
+	var ended, lastEnd atomic.Int64
 	samples := make([][]time.Duration, Groups)
+	pauses := make([]time.Duration, Groups)
 	begin := time.Now()
 	for group := range Groups {
 		all.Go(func() {
@@ -101,7 +102,9 @@ func run[Pending any](library Library[Pending], inFlight int, length time.Durati
 					break
 				}
 				Check(library.Wait(pending[done%window]))
-				if now = time.Since(begin); done%17 == 0 || inFlight <= 64 {
+				now = time.Since(begin)
+				pauses[group] = max(pauses[group], now-time.Duration(lastEnd.Swap(int64(now))))
+				if done%17 == 0 || inFlight <= 64 {
 					samples[group] = append(samples[group], now-since[done%window])
 				}
 			}
@@ -112,5 +115,6 @@ func run[Pending any](library Library[Pending], inFlight int, length time.Durati
 	took := time.Since(begin)
 	latencies := slices.Concat(samples...)
 	slices.Sort(latencies)
-	fmt.Println(ended.Load(), took.Seconds(), latencies[len(latencies)/2].Seconds(), latencies[len(latencies)*99/100].Seconds())
+	fmt.Println(ended.Load(), took.Seconds(), latencies[len(latencies)/2].Seconds(), latencies[len(latencies)*99/100].Seconds(),
+		slices.Max(pauses).Seconds())
 }
