@@ -24,7 +24,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import NamedTuple
 
-BUILD = Path(__file__).resolve().parents[2] / "build/benchmarks/benchmarks"
+BUILD = Path(os.environ.get("PERDURE_MEMBERS") or Path(__file__).resolve().parents[2] / "build/benchmarks/benchmarks")
 
 
 class Disturbed(Exception):
