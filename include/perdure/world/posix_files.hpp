@@ -6,7 +6,9 @@
 
 #include <perdure/detail/direct_io.hpp>
 #include <perdure/detail/directory_lock.hpp>
+#include <perdure/fwd.hpp>
 #include <perdure/world/detail/caller_directory.hpp>
+#include <perdure/world/detail/file_remover.hpp>
 #include <perdure/world/detail/forks.hpp>
 #include <perdure/world/detail/locked_directory.hpp>
 #include <perdure/world/posix_calls.hpp>
@@ -17,6 +19,7 @@
 #include <concepts>
 #include <fcntl.h>
 #include <limits>
+#include <memory>
 #include <utility>
 
 namespace perdure {
@@ -39,8 +42,10 @@ concept offers_direct_io =
 inline error_code error_of(std::int64_t negated_errno)
 {
     int const number = static_cast<int>(-negated_errno);
-    if (is_no_space(number))
+    if (is_no_space(number)) {
+        ++space_failures();
         return errc::no_space;
+    }
     return {number, errno_category()};
 }
 
@@ -406,7 +411,7 @@ public:
 
     void remove(std::string const& path, error_code& ec)
     {
-        detail::report(calls_.unlink(path.c_str()), ec);
+        detail::report(remover_ ? remover_->unlink(path) : calls_.unlink(path.c_str()), ec);
     }
 
     std::vector<directory_entry> list(std::string const& path, error_code& ec)
@@ -439,8 +444,11 @@ public:
     void sync_directory(std::string const& path, error_code& ec)
     {
         file directory = open_with(path, O_RDONLY | detail::open_directory | detail::open_private, ec);
+        auto const last_removal = remover_ ? remover_->last_removal() : 0;
         if (!ec)
             directory.sync(sync_mode::all, ec);
+        if (remover_ && directory.is_open())
+            remover_->on_sync(directory.native_handle(), last_removal, !ec);
         // Some file systems cannot sync a directory and say so. Their names are as durable as they
         // get.
         if (ec == boost::system::errc::invalid_argument || ec == boost::system::errc::operation_not_supported ||
@@ -456,6 +464,13 @@ public:
 
 private:
     friend struct detail::directory_lock;
+    friend class basic_system_world<Calls>;
+
+    // Other calls must see every access, so they get no remover.
+    posix_files(Calls calls, std::shared_ptr<detail::file_remover> const& remover)
+        : calls_(std::move(calls)), remover_(std::same_as<Calls, posix_calls> ? remover : nullptr)
+    {
+    }
 
     // Other calls must see every access, and may give the path another meaning.
     detail::directory_lock::held lock_directory(std::string const& path, detail::directory_use use,
@@ -513,6 +528,7 @@ private:
     }
 
     [[no_unique_address]] Calls calls_{};
+    std::shared_ptr<detail::file_remover> remover_{}; // Only the files of a system_world have one.
 };
 
 } // namespace perdure

@@ -43,6 +43,9 @@ namespace perdure {
  * ends; or on an executor for blocking work, such as a thread_pool's, where jobs of this World and
  * of its copies still run one at a time, in order.
  *
+ *  On Linux with ext4, another thread frees the space of large removed files in steps, so that the
+ *  disk stays responsive. It runs only while it has work, and only with the default `Calls`.
+ *
  *  `Calls` are the system calls under the files (see system_calls); tests put failures there.
  *
  *  @par Thread safety  As Asio's I/O objects: distinct objects are safe. Use time, timers and
@@ -69,7 +72,9 @@ public:
 
     /// @throws std::invalid_argument if the executor belongs to a simulated process.
     explicit basic_system_world(executor_type executor, Calls calls = Calls())
-        : executor_(std::move(executor)), files_(std::move(calls)), lane_(service().own_lane())
+        : executor_(std::move(executor)),
+          files_(std::move(calls), service().remover()),
+          lane_(service().own_lane())
     {
     }
 
@@ -82,7 +87,7 @@ public:
      */
     basic_system_world(executor_type executor, executor_type blocking, Calls calls = Calls())
         : executor_(std::move(executor)),
-          files_(std::move(calls)),
+          files_(std::move(calls), service().remover()),
           lane_(service().make_lane(std::move(blocking)))
     {
     }

@@ -10,7 +10,9 @@
 #include <perdure/detail/fifo.hpp>
 #include <perdure/detail/new_shared.hpp>
 #include <perdure/error.hpp>
+#include <perdure/world/detail/file_remover.hpp>
 #include <perdure/world/detail/forks.hpp>
+#include <perdure/world/detail/gradual_remover.hpp>
 #include <perdure/world/detail/intrusive_list.hpp>
 #include <perdure/world/detail/run_on.hpp>
 #include <perdure/world/detail/system.hpp>
@@ -370,7 +372,7 @@ private:
     blocking_job* job_;
 };
 
-// Keeps the lanes of an execution context and stops them when it shuts down.
+// Keeps the lanes and the remover of an execution context and stops them when it shuts down.
 class flusher final : public asio::execution_context::service {
 public:
     using key_type = flusher;
@@ -379,6 +381,8 @@ public:
     explicit flusher(asio::execution_context& context) : service(context), own_(new lane) {}
 
     std::shared_ptr<lane> own_lane() const noexcept { return own_; }
+    /// May be null.
+    std::shared_ptr<file_remover> const& remover() const noexcept { return remover_; }
 
     std::shared_ptr<lane> make_lane(asio::any_io_executor blocking)
     {
@@ -393,6 +397,8 @@ private:
     void shutdown() override
     {
         for_each_lane([](lane& l) { l.stop(); });
+        if (remover_)
+            remover_->stop();
     }
 
     void notify_fork(asio::execution_context::fork_event event) override
@@ -406,6 +412,10 @@ private:
             else
                 l.resume(event == asio::execution_context::fork_child);
         });
+        if (remover_ && event == asio::execution_context::fork_prepare)
+            remover_->stop();
+        else if (remover_)
+            remover_->resume();
     }
 
     // Asio's pool has no threads in a child, so jobs would wait forever. Its destructor would join
@@ -432,6 +442,11 @@ private:
     }
 
     std::shared_ptr<lane> own_;
+#if defined(__linux__)
+    std::shared_ptr<file_remover> remover_ = new_shared<gradual_remover>();
+#else // Other systems cannot prove that a file has no other user.
+    std::shared_ptr<file_remover> remover_;
+#endif
     std::mutex mutex_;
     fifo<std::weak_ptr<lane>> borrowing_;
 };
