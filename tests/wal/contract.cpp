@@ -18,6 +18,7 @@
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/post.hpp>
 #include <boost/asio/strand.hpp>
+#include <boost/asio/system_executor.hpp>
 #include <boost/asio/thread_pool.hpp>
 #include <boost/asio/use_future.hpp>
 
@@ -119,6 +120,32 @@ TEST_CASE("wal: handlers run on their own executor, never inline", "[wal][asio]"
     runner.join();
     CHECK(here == 6);
     CHECK(there == 3);
+}
+
+// The log infers from types whether a handler has an executor. These types look like its fallbacks.
+TEST_CASE("wal: erased and system executors get their handlers", "[wal][asio]")
+{
+    temporary_directory d;
+    asio::thread_pool other(1);
+    asio::io_context io;
+    test_wal log(io, in(d));
+    log.open();
+    auto const leaves_loop = [&](asio::any_io_executor const& executor) {
+        std::promise<std::thread::id> ran;
+        auto thread = ran.get_future();
+        auto handler = [ran = std::move(ran)](error_code, position) mutable {
+            ran.set_value(std::this_thread::get_id());
+        };
+        log.async_append(record, asio::bind_executor(executor, std::move(handler)));
+        io.restart();
+        io.run();
+        return thread.get() != std::this_thread::get_id();
+    };
+    CHECK(leaves_loop(other.get_executor())); // As in a coroutine.
+    CHECK(!leaves_loop(io.get_executor()));
+    // Running this one would start Asio's own threads, which tests that fork cannot have.
+    STATIC_REQUIRE(
+        detail::has_own_executor<asio::executor_binder<void (*)(), asio::system_executor>>);
 }
 
 TEST_CASE("wal: every kind of token", "[wal][asio]")
