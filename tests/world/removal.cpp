@@ -45,6 +45,15 @@ perdure::posix_file<> opened(std::string const& path, int flags = O_RDONLY)
     return {{}, ::open(path.c_str(), flags)};
 }
 
+constexpr long ext4 = 0xef53, overlay = 0x794c7630;
+
+long file_system_of(std::string const& path)
+{
+    struct statfs volume {};
+    REQUIRE(::statfs(path.c_str(), &volume) == 0);
+    return volume.f_type;
+}
+
 template <class Condition>
 bool eventually(Condition const& condition)
 {
@@ -96,7 +105,7 @@ struct large_file {
 
 } // namespace
 
-TEST_CASE("removal: unused files shrink, also after the thread has ended", "[world][threads]")
+TEST_CASE("removal: unused files shrink, even after the thread has ended", "[world][threads]")
 {
     gradual_remover remover(patient);
     for (int round = 0; round != 2; ++round) {
@@ -112,7 +121,9 @@ TEST_CASE("removal: unused files shrink, also after the thread has ended", "[wor
 TEST_CASE("removal: a file with another user keeps its bytes", "[world][threads]")
 {
     large_file const file;
-    gradual_remover remover(patient);
+    auto limits = patient;
+    limits.only_ext4 = file_system_of(file.path) == overlay; // Its leases overlook mappings.
+    gradual_remover remover(limits);
     auto const size_after_removing = [&](std::string const& path) {
         CHECK(remover.unlink(path) == 0);
         file.report_sync(remover);
@@ -278,9 +289,7 @@ TEST_CASE("removal: a system_world uses steps on ext4, and holds nothing at a fo
         files.sync_directory(file.directory.path(), ec);
         return file.size_at_release() == 0;
     };
-    struct statfs volume {};
-    REQUIRE(::statfs(after_end.path.c_str(), &volume) == 0);
-    if (volume.f_type != 0xef53)
+    if (file_system_of(after_end.path) != ext4)
         CHECK(!shrinks());
     else if (files.free_space(after_end.path) > std::uint64_t{2} << 30)
         CHECK(eventually(shrinks)); // A busy disk may sync too late.
