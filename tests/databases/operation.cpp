@@ -13,6 +13,7 @@
 #include <perdure/standby.hpp>
 #include <perdure/wal/aes_gcm.hpp>
 #include <perdure/world/loop_thread.hpp>
+#include <perdure/world/system_world.hpp>
 
 #include <boost/asio/bind_cancellation_slot.hpp>
 #include <boost/asio/cancellation_signal.hpp>
@@ -236,6 +237,18 @@ TEST_CASE("After an upgrade, a replay refuses the same SQL and draws the same va
 
     fs::remove_all(s.work / "new/database");
     CHECK(append(s.open<single>(s.in("new")), "c") == drawn + 'c');
+}
+
+TEST_CASE("Random values are unpredictable even in a World without entropy")
+{
+    struct plain_world : perdure::system_world {
+        explicit plain_world(executor_type const& e) : perdure::system_world(e) {}
+        void entropy() const = delete;
+    };
+    using state = perdure::basic_durable<text, std::string, plain_world>;
+    service s(true);
+    auto const first = append(s.open<state>(s.in("one")), "token");
+    CHECK(first.substr(1, 16) != append(s.open<state>(s.in("two")), "token").substr(1, 16));
 }
 
 TEST_CASE("An upgraded primary keeps the old rules until its standby is back")

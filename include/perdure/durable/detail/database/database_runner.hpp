@@ -20,6 +20,7 @@
 #include <perdure/durable/detail/state_parts.hpp>
 #include <perdure/world/any_world.hpp>
 #include <perdure/world/detail/alarm.hpp>
+#include <perdure/world/detail/system.hpp>
 
 #include <boost/asio/error.hpp>
 
@@ -462,6 +463,9 @@ private:
         random_seed first{};
         store_little(first.data(), world_.entropy());
         store_little(first.data() + 8, world_.entropy());
+        if (first == random_seed()) // The World lacks entropy(), but tokens must be unpredictable.
+            if (int const failed = fill_random(first.data(), first.size()); failed != 0)
+                throw_if(error_code(failed, boost::system::system_category()), "a random seed");
         seeds_.emplace(first);
         types.forms = [others = types.forms] {
             auto forms = others();
