@@ -278,7 +278,9 @@ public:
         std::vector<rocksdb::Options> all{options_, {options_, {}}};
         for (auto const& f : declared_)
             all.emplace_back(options_, f.options);
-        return [all](std::string const& path, std::function<bool()> const&) {
+        return [all](std::string const& path, std::function<bool()> const& is_cancelled) {
+            if (is_cancelled())
+                throw_if(make_error_code(boost::system::errc::operation_canceled), "the copy");
             if (!path.ends_with(".sst"))
                 return;
             rocksdb::Status first;

@@ -52,18 +52,48 @@ inline statement prepare_without_program(sqlite3* db, char const* sql)
     }
 }
 
+/// Fails the reads of a connection once they are cancelled. SQLite 3.40 checks all pages in one
+/// step, which neither calls a progress handler nor notices an interruption.
+class cancellable_reads : sqlite3_io_methods {
+public:
+    cancellable_reads(sqlite3* db, std::function<bool()> const& is_cancelled)
+        : sqlite3_io_methods(), is_cancelled_(is_cancelled)
+    {
+        check(db, sqlite3_file_control(db, "main", SQLITE_FCNTL_FILE_POINTER,
+                                       static_cast<void*>(&file_)));
+        original_ = file_->pMethods;
+        file_->pMethods = &(static_cast<sqlite3_io_methods&>(*this) = *original_);
+        xRead = &read;
+    }
+    cancellable_reads(cancellable_reads const&) = delete;
+    cancellable_reads& operator=(cancellable_reads const&) = delete;
+    ~cancellable_reads() { file_->pMethods = original_; }
+
+private:
+    static int read(sqlite3_file* file, void* to, int size, sqlite3_int64 offset) noexcept
+    {
+        auto const& self = *static_cast<cancellable_reads const*>(file->pMethods);
+        return self.is_cancelled_() ? SQLITE_INTERRUPT
+                                    : self.original_->xRead(file, to, size, offset);
+    }
+
+    std::function<bool()> const& is_cancelled_;
+    sqlite3_file* file_ = nullptr;
+    sqlite3_io_methods const* original_ = nullptr;
+};
+
 /// Throws if the pages of a copy are damaged. Violated constraints, stale virtual tables and unused
 /// pages do not count, because all members may have them, and then none could give a copy.
-inline void check_pages(std::string const& path, std::function<bool()> is_cancelled)
+inline void check_pages(std::string const& path, std::function<bool()> const& is_cancelled)
 {
     auto const db = open_immutable(path);
-    sqlite3_progress_handler(
-        db.get(), 1000, [](void* f) { return (*static_cast<std::function<bool()>*>(f))() ? 1 : 0; },
-        &is_cancelled);
+    cancellable_reads const reads(db.get(), is_cancelled);
     auto const s = prepare_without_program(db.get(), "PRAGMA quick_check(1)");
     if (!s)
         return;
     int const result = sqlite3_step(s.get());
+    if (is_cancelled()) // SQLite takes a failed read for damage.
+        fail(SQLITE_INTERRUPT, "the check of a copy was cancelled");
     if (is_local(result) && result != SQLITE_CORRUPT_VTAB)
         fail(result, std::string("SQLite cannot check a copy: ") + sqlite3_errmsg(db.get()));
     if (result != SQLITE_ROW)
