@@ -48,3 +48,6 @@ UPDATE g SET c = 0; ANALYZE
 CREATE VIEW broken AS SELECT * FROM twin; DROP TABLE twin
 CREATE VIRTUAL TABLE words USING fts5 (v); INSERT INTO words VALUES ('red')
 INSERT INTO words VALUES ('green'); UPDATE t SET d = 4
+CREATE VIRTUAL TABLE words_2 USING fts5 (v, content=''); CREATE TABLE Words_2_content AS SELECT 1 AS v
+DROP TABLE words_2
+DROP TABLE words_2_content

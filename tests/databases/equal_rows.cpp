@@ -33,6 +33,7 @@ struct hashed : test::driven<perdure::sqlite_state> {
             perdure::detail::command_stamp());
         CHECK(command([&] {
                   result = sqlite3_exec(db(), sql.c_str(), nullptr, nullptr, nullptr);
+                  sqlite3_exec(db(), "SELECT 1", nullptr, nullptr, nullptr); // It hides the error.
                   if (is_rejected)
                       throw std::runtime_error("rejected");
               }) == (is_rejected ? "rejected" : "ok"));
@@ -109,6 +110,42 @@ TEST_CASE("SQLite: the hash follows blob handles, and statements that were prepa
     CHECK(s.base.data_hash() == hashed("CREATE TABLE t AS SELECT x'61' AS v").base.data_hash());
 }
 
+TEST_CASE("SQLite: the hash omits undone changes, even if SQLite counts them or logs no error")
+{
+    std::string const sql = GENERATE(
+        "INSERT INTO child VALUES (7)", "INSERT INTO gate VALUES (7)",
+        "CREATE TEMP TABLE other (v); INSERT INTO other VALUES (1); INSERT INTO child VALUES (7)",
+        "INSERT INTO parent VALUES (writes()), (2)");
+    CAPTURE(sql);
+    hashed s(
+        "CREATE TABLE parent (id PRIMARY KEY NOT NULL); CREATE TABLE child (id REFERENCES parent);"
+        "CREATE TRIGGER late AFTER INSERT ON child BEGIN SELECT 1; END;"
+        "CREATE TABLE gate (id); CREATE TRIGGER instead BEFORE INSERT ON gate BEGIN "
+        "INSERT INTO child VALUES (new.id); SELECT RAISE(IGNORE); END");
+    sqlite3_db_config(s.db(), SQLITE_DBCONFIG_ENABLE_FKEY, 1, static_cast<int*>(nullptr));
+    sqlite3_create_function(
+        s.db(), "writes", 0, SQLITE_UTF8, nullptr,
+        [](sqlite3_context* c, int, sqlite3_value**) {
+            sqlite3_exec(sqlite3_context_db_handle(c), "INSERT INTO parent VALUES (1)", nullptr,
+                         nullptr, nullptr);
+        },
+        nullptr, nullptr);
+    auto const before = s.base.data_hash();
+    CHECK(!s.run(sql));
+    CHECK(s.base.data_hash() == before);
+    CHECK(s.read_all() == before);
+}
+
+TEST_CASE("SQLite: the hash of ordinary writes needs no SELECT")
+{
+    hashed s("CREATE TABLE t (v)");
+    CHECK(s.run(
+        "INSERT INTO t VALUES (1), ('b'); UPDATE t SET v = 3; DELETE FROM t WHERE rowid = 1"));
+    for (sqlite3_stmt* kept = nullptr; (kept = sqlite3_next_stmt(s.db(), kept)) != nullptr;)
+        CHECK(std::string(sqlite3_sql(kept)).find("main.`t`") == std::string::npos);
+    CHECK(s.base.data_hash() == hashed("CREATE TABLE t AS SELECT 3 AS v").base.data_hash());
+}
+
 TEST_CASE("SQLite: an opening takes the stored hash, unless a program without it has written since")
 {
     hashed s("CREATE TABLE t AS SELECT 1 AS v");
@@ -144,6 +181,20 @@ TEST_CASE("SQLite: the check of a copy finds a damaged page, without the program
     auto const page = *s.value<long>("SELECT rootpage FROM sqlite_schema WHERE name = 't'");
     std::fstream(copy).seekp((page - 1) * 4096) << "damage";
     CHECK(test::thrown([&] { check(copy); }) % "SQLite finds damage");
+}
+
+TEST_CASE("SQLite: the check of a copy can be cancelled between two pages")
+{
+    test::driven<perdure::sqlite_state> s(
+        perdure::sqlite_options{.schema = "CREATE TABLE t AS SELECT zeroblob(1000000) AS v"});
+    s.open(true);
+    s.base.sync();
+    int asked = 0;
+    auto const check = [&] {
+        s.base.copy_check()(s / "state.sqlite", [&] { return ++asked > 20; });
+    };
+    CHECK(test::thrown(check) % "was cancelled");
+    CHECK(asked < 30);
 }
 
 } // namespace

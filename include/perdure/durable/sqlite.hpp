@@ -30,7 +30,8 @@ inline error_code sqlite_error(int result) noexcept
 inline detail::sqlite::preupdate_calls const* sqlite_row_hash() noexcept
 {
     static detail::sqlite::preupdate_calls const calls{
-        &sqlite3_preupdate_hook, &sqlite3_preupdate_old, &sqlite3_preupdate_new};
+        &sqlite3_preupdate_hook, &sqlite3_preupdate_old, &sqlite3_preupdate_new,
+        &sqlite3_preupdate_depth};
     return &calls;
 }
 

@@ -188,6 +188,8 @@ private:
         refuse_unfinished(true);
         if (guard_.creates_virtual_table) // A full-text index would still write its words.
             fail(SQLITE_AUTH, "ROLLBACK after CREATE VIRTUAL TABLE is refused; throw to roll back");
+        if (guard_.hash)
+            guard_.hash->on_rollback();
         run("ROLLBACK TO level" + std::to_string(index));
         levels_.resize(index + 1);
     }

@@ -202,6 +202,7 @@ public:
             run_kept(no_change_, "DELETE FROM perdure_notes WHERE 0");
         thread_errors::first_local = SQLITE_OK;
         thread_errors::suspects_index = false;
+        with_hash(&row_hash::on_command);
         guard_.begin_command(!stamp_               ? rules::unstamped
                              : stamp_->is_in_group ? rules::group
                                                    : rules::alone,
@@ -648,6 +649,7 @@ private:
         }
         auto const schema = number("PRAGMA schema_version");
         own("ROLLBACK TO command");
+        with_hash(&row_hash::on_rollback);
         // A full-text index that the command has created would still write its words.
         if (guard_.may_have_virtual_tables && number("PRAGMA schema_version") != schema)
             own("ROLLBACK");

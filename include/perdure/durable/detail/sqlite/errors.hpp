@@ -62,10 +62,13 @@ struct BOOST_SYMBOL_VISIBLE thread_errors {
     static inline thread_local int last = SQLITE_OK;
     /// A virtual table has reported damage, which may also be a mistake of the commands.
     static inline thread_local bool suspects_index = false;
+    static inline thread_local bool has_failure = false; ///< Of any kind.
 
     static void note(int result) noexcept
     {
         last = result;
+        if (result != SQLITE_OK && result != SQLITE_ROW && result != SQLITE_DONE)
+            has_failure = true;
         if (result == SQLITE_CORRUPT_VTAB)
             suspects_index = true;
         else if ((first_local == SQLITE_OK || first_local == SQLITE_FULL ||

@@ -54,8 +54,9 @@ inline std::uint64_t mix_value(std::uint64_t hash, sqlite3_value* value)
 /* The sum of the hashes of one table's rows.
  *
  * The preupdate hook also reports changes that SQLite undoes later, and its values differ between
- * versions. So the hook only takes a row out of the sum, before its first change. settle() adds the
- * row as a SELECT then finds it. In doubt, settle() reads the whole table, which gives the same sum.
+ * versions. So the hook takes a row out of the sum before its first change, and settle() adds it
+ * again. Three sources give the same sum, and each doubt leads to the next: the hook's last values,
+ * a SELECT of the row, and a SELECT of the whole table.
  */
 class hashed_table {
 public:
@@ -104,42 +105,50 @@ public:
         touched_.clear();
     }
 
-    /// Call it from the preupdate hook.
-    void before_change(int action, sqlite3_int64 old_rowid, sqlite3_int64 new_rowid) noexcept
+    /// Call it from the preupdate hook. `may_trust_hook` is false if settle() will not.
+    void before_change(int action, sqlite3_int64 old_rowid, sqlite3_int64 new_rowid,
+                       bool may_trust_hook) noexcept
     {
         is_stale_ = is_stale_ || !has_usable_key_ || touched_.size() >= touched_max;
+        if (is_stale_)
+            return;
         try {
-            if (auto const* const row =
-                    action == SQLITE_INSERT ? nullptr : touch(old_rowid, calls_.old_value)) {
-                auto const quick = old_row_from_hook();
-                sum_ -= quick ? *quick : read(*row);
-            }
+            if (action != SQLITE_INSERT)
+                remove(old_rowid);
             if (action != SQLITE_DELETE)
-                touch(new_rowid, calls_.new_value);
+                touch(new_rowid, calls_.new_value).first->second.hash =
+                    may_trust_hook ? row_from_hook(true) : std::nullopt;
         } catch (...) {
             is_stale_ = true;
         }
     }
 
-    void settle()
+    /// @param trusts_hook  SQLite has undone no change since the last call
+    void settle(bool trusts_hook)
     {
         if (std::exchange(is_stale_, true))
             return restore(read_all());
-        for (auto const& row : touched_)
-            sum_ += read(row);
+        for (auto const& row : touched_) {
+            auto const& hash = row.second.hash;
+            sum_ += trusts_hook && hash ? *hash : read(row);
+        }
         restore(sum_);
     }
 
 private:
-    static constexpr std::size_t touched_max = 1 << 19; ///< These take about 40 MB.
+    static constexpr std::size_t touched_max = 1 << 19; ///< These take about 50 MB.
 
     struct releaser {
         void operator()(sqlite3_value* v) const noexcept { sqlite3_value_free(v); }
         void operator()(sqlite3_stmt* s) const noexcept { sqlite3_reset(s); }
     };
-    /// By the rowid, or else by the hash of the primary key, whose values it then has.
-    using touched_rows =
-        std::map<std::uint64_t, std::vector<std::unique_ptr<sqlite3_value, releaser>>>;
+    using key_values = std::vector<std::unique_ptr<sqlite3_value, releaser>>;
+    struct touched_row {
+        key_values key{};                    ///< Empty if the table has rowids.
+        std::optional<std::uint64_t> hash{}; ///< After its last change, if the hook has given it.
+    };
+    /// By the rowid, or else by the hash of the primary key.
+    using touched_rows = std::map<std::uint64_t, touched_row>;
 
     static std::string quote(std::string const& name)
     {
@@ -166,13 +175,22 @@ private:
         }
     }
 
-    /// Returns the row if this is its first change.
-    touched_rows::value_type const* touch(sqlite3_int64 rowid, preupdate_calls::getter get)
+    void remove(sqlite3_int64 rowid)
     {
-        if (is_stale_)
-            return nullptr;
+        auto const [row, is_first] = touch(rowid, calls_.old_value);
+        if (is_first) {
+            auto const quick = row_from_hook(false);
+            sum_ -= quick ? *quick : read(*row);
+        }
+        if (key_columns_.empty())
+            row->second.hash = 0;
+    }
+
+    /// Returns the row, and whether this is its first change.
+    std::pair<touched_rows::iterator, bool> touch(sqlite3_int64 rowid, preupdate_calls::getter get)
+    {
         auto id = key_columns_.empty() ? static_cast<std::uint64_t>(rowid) : 0;
-        touched_rows::mapped_type key;
+        key_values key;
         key.reserve(key_columns_.size());
         for (int const at : key_columns_) {
             sqlite3_value* value = nullptr;
@@ -180,27 +198,35 @@ private:
             if (!key.emplace_back(sqlite3_value_dup(value)))
                 throw std::bad_alloc();
             // SQLite 3.40 may round an integer here, with the affinity of another column.
-            if (sqlite3_value_type(value) == SQLITE_FLOAT &&
-                std::abs(sqlite3_value_double(value)) >= 0x1p53)
+            if (sqlite3_value_type(value) == SQLITE_FLOAT && exceeds_real(value))
                 is_stale_ = true;
             id = mix_value(id, value);
         }
-        auto const [row, is_first] = touched_.try_emplace(id, std::move(key));
-        return is_first ? &*row : nullptr;
+        return touched_.try_emplace(id, touched_row{.key = std::move(key)});
+    }
+
+    /// A REAL column would round such a number, and the hook may come before that.
+    static bool exceeds_real(sqlite3_value* value) noexcept
+    {
+        int const type = sqlite3_value_type(value);
+        return (type == SQLITE_INTEGER || type == SQLITE_FLOAT) &&
+               std::abs(sqlite3_value_double(value)) >= 0x1p53;
     }
 
     /// Spares a SELECT where all versions give the values that it would.
-    std::optional<std::uint64_t> old_row_from_hook() const
+    std::optional<std::uint64_t> row_from_hook(bool is_new) const
     {
         if (has_virtual_column_ || !key_columns_.empty())
             return std::nullopt;
         std::uint64_t hash = 0;
+        auto const get = is_new ? calls_.new_value : calls_.old_value;
         int at = 0;
         for (bool const has_default : has_default_) {
             sqlite3_value* value = nullptr;
             // SQLite 3.40 gives NULL for a column that is newer than the row.
-            if (calls_.old_value(db_, at++, &value) != SQLITE_OK ||
-                (has_default && sqlite3_value_type(value) == SQLITE_NULL))
+            if (get(db_, at++, &value) != SQLITE_OK ||
+                (has_default && sqlite3_value_type(value) == SQLITE_NULL) ||
+                (is_new && exceeds_real(value)))
                 return std::nullopt;
             hash = mix_value(hash, value);
         }
@@ -213,7 +239,8 @@ private:
         if (!one_)
             one_ = prepare(db_, select_one_);
         std::unique_ptr<sqlite3_stmt, releaser> const s(one_.get());
-        auto const& [id, key] = row;
+        auto const id = row.first;
+        auto const& key = row.second.key;
         if (key.empty())
             sqlite3_bind_int64(s.get(), 1, static_cast<sqlite3_int64>(id));
         for (int at = 0; auto const& value : key)

@@ -15,6 +15,7 @@ SQLITE_API void* sqlite3_preupdate_hook(sqlite3*,
                                         void*);
 SQLITE_API int sqlite3_preupdate_old(sqlite3*, int, sqlite3_value**);
 SQLITE_API int sqlite3_preupdate_new(sqlite3*, int, sqlite3_value**);
+SQLITE_API int sqlite3_preupdate_depth(sqlite3*);
 }
 #endif
 
@@ -26,6 +27,7 @@ struct preupdate_calls {
 
     decltype(&sqlite3_preupdate_hook) set_hook = nullptr;
     getter old_value = nullptr, new_value = nullptr;
+    int (*trigger_depth)(sqlite3*) = nullptr;
 };
 
 } // namespace perdure::detail::sqlite

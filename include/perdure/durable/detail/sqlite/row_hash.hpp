@@ -9,6 +9,7 @@
 #include <perdure/durable/detail/sqlite/hashed_table.hpp>
 #include <perdure/durable/detail/sqlite/preupdate.hpp>
 #include <perdure/durable/detail/sqlite/statements.hpp>
+#include <perdure/durable/detail/sqlite/undo_watch.hpp>
 
 #include <cstddef>
 #include <cstdint>
@@ -70,9 +71,16 @@ public:
             return_to_commit();
     }
 
+    void on_command() noexcept { undo_.begin_command(db_); }
+    /// The command returns to a savepoint.
+    void on_rollback() noexcept { undo_.on_rollback(); }
+
     /// Call it from the authorizer, because the hook misses the rows that these statements change.
     void on_prepare(int action, char const* first, char const* second, char const* schema) noexcept
     {
+        if ((action == SQLITE_INSERT || action == SQLITE_UPDATE || action == SQLITE_DELETE) &&
+            !find(schema, first) && std::string_view(first) != "sqlite_master")
+            undo_.may_miss_writes = true;
         bool const alters = action == SQLITE_ALTER_TABLE;
         bool const replaces = alters || action == SQLITE_DROP_TABLE;
         if (!replaces && action != SQLITE_CREATE_TABLE && action != SQLITE_CREATE_VTABLE &&
@@ -81,7 +89,7 @@ public:
         if (sqlite3_stricmp(alters ? first : schema, "main") != 0)
             return;
         may_have_other_tables_ = true;
-        if (auto* const t = replaces ? find(alters ? second : first) : nullptr)
+        if (auto* const t = replaces ? find("main", alters ? second : first) : nullptr)
             has_suspects_ = t->is_suspect = true;
     }
 
@@ -92,9 +100,10 @@ public:
             list_tables();
             return settle_all();
         }
+        bool const trusts_hook = undo_.has_kept_all(db_);
         for (auto* const t : changed_) {
             total_ -= t->share;
-            total_ += settle(*t);
+            total_ += settle(*t, trusts_hook);
         }
         changed_.clear();
     }
@@ -143,8 +152,10 @@ private:
         return xxh3_64(header.data(), header.size(), 0);
     }
 
-    table* find(std::string_view name) noexcept
+    table* find(char const* schema, std::string_view name) noexcept
     {
+        if (!schema || std::string_view(schema) != "main")
+            return nullptr;
         auto const at = tables_.find(name);
         return at == tables_.end() ? nullptr : &at->second;
     }
@@ -153,21 +164,26 @@ private:
                           sqlite3_int64 old_rowid, sqlite3_int64 new_rowid) noexcept
     {
         auto& h = *static_cast<row_hash*>(self);
-        auto* const t = std::string_view(schema) == "main" ? h.find(name) : nullptr;
+        auto* const t = h.find(schema, name);
         if (!t || t->is_suspect)
             return;
         if (t->rows.is_settled())
             h.changed_.push_back(t);
-        t->rows.before_change(action, old_rowid, new_rowid);
+        h.undo_.on_change(h.calls_.trigger_depth(h.db_) != 0);
+        t->rows.before_change(action, old_rowid, new_rowid, !h.undo_.has_doubt());
     }
 
     void list_tables()
     {
         changed_.clear();
         auto before = std::exchange(tables_, {});
+        // A table that outlives its virtual table remains a 'shadow' until SQLite rereads the schema.
         for (auto const& [name, has_rowid] : run<std::string, bool>(
-                 R"(SELECT name, NOT wr FROM pragma_table_list WHERE schema = 'main' AND
-                    type = 'table' AND substr(name, 1, 7) <> 'sqlite_' AND name <> 'perdure_notes')")) {
+                 R"(SELECT name, NOT wr FROM pragma_table_list t WHERE schema = 'main' AND
+                    substr(name, 1, 7) <> 'sqlite_' AND name <> 'perdure_notes' AND
+                    (type = 'table' OR type = 'shadow' AND NOT EXISTS (
+                        SELECT 1 FROM main.sqlite_schema v WHERE v.type = 'table' AND rootpage = 0 AND
+                        v.name || '_' = rtrim(t.name, replace(t.name, '_', '')) COLLATE NOCASE)))")) {
             if (auto known = before.extract(name); known && !known.mapped().is_suspect)
                 tables_.insert(std::move(known));
             else
@@ -177,7 +193,8 @@ private:
         changed_.reserve(tables_.size()); // The hook must not throw.
         listed_version_ = schema_version();
         has_new_schema_ = true;
-        has_suspects_ = may_have_other_tables_ = false;
+        has_suspects_ = may_have_other_tables_ = undo_.may_miss_writes = false;
+        cache_.clear(); // Each command visits all statements of the connection.
         expire_statements();
     }
 
@@ -190,9 +207,9 @@ private:
             sqlite3_db_config(db_, SQLITE_DBCONFIG_TRIGGER_EQP, 1 - is_on, &is_on);
     }
 
-    static std::uint64_t settle(table& t)
+    static std::uint64_t settle(table& t, bool trusts_hook)
     {
-        t.rows.settle();
+        t.rows.settle(trusts_hook);
         return t.share = t.rows.sum() == 0 ? 0 : mix(t.name_hash, t.rows.sum());
     }
 
@@ -201,7 +218,7 @@ private:
         changed_.clear();
         total_ = 0;
         for (auto& named : tables_)
-            total_ += settle(named.second);
+            total_ += settle(named.second, false);
     }
 
     void return_to_commit()
@@ -227,6 +244,7 @@ private:
     sqlite3* db_;
     preupdate_calls calls_;
     statement_cache cache_;
+    undo_watch undo_;
     std::map<std::string, table, std::less<>> tables_;
     std::vector<table*> changed_;
     std::uint64_t total_ = 0;
