@@ -338,7 +338,7 @@ def asked_data(check: Check) -> list[str]:
 
 
 def stored_programs(check: Check) -> list[str]:
-    return [name for name in data_programs(check.version) if name != "rolling_upgrade"]
+    return [name for name in data_programs(check.version) if name not in rolling_upgrade.STEPS]
 
 
 def asked_stored(check: Check) -> list[str]:
@@ -409,8 +409,8 @@ def check_stored(check: Check, today: pathlib.Path) -> Results:
 
 def check_data(check: Check, old: pathlib.Path, new: pathlib.Path) -> Results:
     def run(name: str) -> str:
-        if name == "rolling_upgrade":
-            return rolling_upgrade.upgrade(old, new, check.work / "data" / name, own_host())
+        if name in rolling_upgrade.STEPS:
+            return rolling_upgrade.upgrade(name, old, new, check.work / "data" / name, own_host())
         return exchange(name, old, new, check.work / "data" / name) or exchange(name, new, old, check.work / "data-back" / name)
 
     with concurrent.futures.ThreadPoolExecutor(4) as pool:  # The programs mostly wait.

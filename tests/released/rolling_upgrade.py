@@ -1,18 +1,25 @@
 # Copyright (c) 2026 The perdure authors
 # SPDX-License-Identifier: BSL-1.0
-"""Upgrades a group under load from a release to today's build, one member at a time: see data/rolling_upgrade.cpp.
+"""Upgrades a group under load from a release to today's build, one member at a time: see data/rolling_*.cpp.
 
 Every command must succeed, and the others must continue while one member is down.
 """
 
+import os
 import pathlib
+import shutil
 import subprocess
 import time
 from collections.abc import Callable
 
-# Member 2 goes back in the middle of the upgrade. Then the whole group goes back, and is upgraded again.
-STEPS = [(1, "today"), (2, "today"), (2, "released"), (2, "today"), (3, "today"),
-         (1, "released"), (2, "released"), (3, "released"), (3, "today"), (2, "today"), (1, "today")]
+STEPS = {
+    # Member 2 goes back in the middle of the upgrade. Then the whole group goes back, and is upgraded again.
+    "rolling_upgrade": [(1, "today"), (2, "today"), (2, "released"), (2, "today"), (3, "today"),
+                        (1, "released"), (2, "released"), (3, "released"), (3, "today"), (2, "today"), (1, "today")],
+    # The group goes back with the option. Then all members have run today's default, but only the last step has them do so together.
+    "rolling_sqlite": [(1, "format 1"), (2, "format 1"), (3, "format 1"), (1, "released"), (2, "released"), (3, "released"),
+                       (1, "today"), (2, "today"), (2, "released"), (3, "today"), (2, "today")],
+}
 COMMANDS = 30  # of each running member, between two actions
 SECONDS = 120  # for each wait, on a busy machine
 
@@ -22,17 +29,18 @@ class UpgradeError(Exception):
 
 
 class Group:
-    def __init__(self, data: pathlib.Path, host: str) -> None:
+    def __init__(self, name: str, data: pathlib.Path, host: str) -> None:
         data.mkdir(parents=True)
+        self.name = name
         self.data = data
         self.host = host
         self.running: dict[int, subprocess.Popen[bytes]] = {}
 
-    def start(self, member: int, program: pathlib.Path) -> None:
+    def start(self, member: int, program: pathlib.Path, has_format_1: bool = False) -> None:
         (self.data / f"stop-{member}").unlink(missing_ok=True)
         with (self.data / f"errors-{member}").open("w") as errors:
-            command = [str(program), "rolling_upgrade", "write", str(self.data), str(member), self.host]
-            self.running[member] = subprocess.Popen(command, stderr=errors)
+            command = [str(program), self.name, "write", str(self.data), str(member), self.host]
+            self.running[member] = subprocess.Popen(command, stderr=errors, env=os.environ | ({"FORMAT_1": "1"} if has_format_1 else {}))
 
     def stop(self, member: int) -> None:
         (self.data / f"stop-{member}").touch()
@@ -43,12 +51,12 @@ class Group:
         (self.data / "end").touch()
         self.wait("the members to compare their states", lambda: all(p.poll() == 0 for p in self.running.values()))
 
-    def await_commands(self) -> None:
-        targets = {member: self.acknowledged(member) + COMMANDS for member in self.running}
-        self.wait("commands", lambda: all(self.acknowledged(member) >= count for member, count in targets.items()))
+    def await_commands(self, kind: str = "acknowledged") -> None:
+        targets = {member: self.count(kind, member) + COMMANDS for member in self.running}
+        self.wait(f"commands ({kind})", lambda: all(self.count(kind, member) >= count for member, count in targets.items()))
 
-    def acknowledged(self, member: int) -> int:
-        file = self.data / f"acknowledged-{member}"
+    def count(self, kind: str, member: int) -> int:
+        file = self.data / f"{kind}-{member}"
         return int(file.read_text()) if file.exists() else 0
 
     def wait(self, what: str, is_done: Callable[[], bool]) -> None:
@@ -62,20 +70,29 @@ class Group:
             time.sleep(0.005)
 
 
-def upgrade(released: pathlib.Path, today: pathlib.Path, data: pathlib.Path, host: str) -> str:
+def upgrade(name: str, released: pathlib.Path, today: pathlib.Path, data: pathlib.Path, host: str) -> str:
     """Returns what went wrong, or nothing."""
-    group = Group(data, host)
+    group = Group(name, data, host)
     doing = "all members run the release"
     try:
         for member in (1, 2, 3):
             group.start(member, released)
         group.await_commands()
-        for step, (member, build) in enumerate(STEPS, 1):
+        for step, (member, build) in enumerate(STEPS[name], 1):
             doing = f"member {member} changes to the build '{build}' in step {step}"
             group.stop(member)
             group.await_commands()
-            group.start(member, today if build == "today" else released)
+            if any(data.glob("tokens-*")):
+                raise UpgradeError("the new rules for SQL began before all members had them")
+            group.start(member, released if build == "released" else today, build == "format 1")
             group.await_commands()
+        if name == "rolling_sqlite":
+            doing = "the new rules begin, and member 3 replays the commands of both releases"
+            group.await_commands("tokens")
+            group.stop(3)
+            shutil.rmtree(data / "member-3")
+            group.start(3, today)
+            group.await_commands("tokens")
         doing = "the members end"
         group.end()
     except UpgradeError as error:

@@ -13,6 +13,7 @@
 #include <boost/asio/use_awaitable.hpp>
 
 #include <chrono>
+#include <cstdint>
 #include <filesystem>
 
 // A program whose name ends in `_members` runs as three processes that work together, one of them built against other headers than
@@ -55,6 +56,22 @@ Options in_format_1(std::string const& directory = {})
     if constexpr (requires { options.format; })
         options.format = 1;
     return options;
+}
+
+/// A count in a file, which survives restarts, and which rolling_upgrade.py reads.
+inline std::uint64_t read_count(std::string const& path)
+{
+    if (!std::filesystem::exists(path))
+        return 0;
+    auto const bytes = read_file(path);
+    return std::stoull(std::string(reinterpret_cast<char const*>(bytes.data()), bytes.size()));
+}
+
+inline void write_count(std::string const& path, std::uint64_t count)
+{
+    auto const text = std::to_string(count);
+    write_file(path + ".part", std::as_bytes(std::span(text)));
+    std::filesystem::rename(path + ".part", path);
 }
 
 /// Completes when all members came to this point. @throws std::runtime_error if `has`, what each of them has, differs.

@@ -23,21 +23,6 @@ struct counts {
     void serialize(auto& archive, unsigned) { archive& by_member; }
 };
 
-std::uint64_t read_count(std::string const& path)
-{
-    if (!std::filesystem::exists(path))
-        return 0;
-    auto const bytes = read_file(path);
-    return std::stoull(std::string(reinterpret_cast<char const*>(bytes.data()), bytes.size()));
-}
-
-void write_count(std::string const& path, std::uint64_t count)
-{
-    auto const text = std::to_string(count);
-    write_file(path + ".part", std::as_bytes(std::span(text)));
-    std::filesystem::rename(path + ".part", path);
-}
-
 asio::awaitable<void> work(asio::io_context& io, std::string directory)
 {
     perdure::replicated<counts, unsigned> group(io, group_options(directory));
