@@ -916,6 +916,6 @@ TEMPLATE_TEST_CASE(
     INFO(said << "\n" << g.status[3]());
     CHECK(said.members[1].differs == 0);
     CHECK(said.members[2].differs == first);
-    CHECK(g.status[3]().why_no_leader.starts_with("stopped") == stops);
+    CHECK(g.status[3]().why_no_leader.starts_with("stopped: the results") == stops);
     CHECK(g.status[1]().leader != 0);
 }

@@ -68,6 +68,7 @@ struct replicated_options {
     /// on_progress.
     durable_options storage{};
     /// If true, a member whose results differ from those of a majority stops until it is reopened.
+    /// Its error is errc::wrong_type, whose what() has the reason.
     /// If false, it only reports the difference: see member_status::differs.
     /// Results are compared if they are numbers, enumerations or texts.
     bool stops_when_different = false;

@@ -8,6 +8,7 @@
 #include <perdure/detail/life_cycle.hpp>
 #include <perdure/detail/new_shared.hpp>
 #include <perdure/durable/detail/log/decided_command.hpp>
+#include <perdure/durable/detail/problem_list.hpp>
 #include <perdure/durable/record.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/consensus/detail/replica_core.hpp>
@@ -457,10 +458,12 @@ public:
     replicated_status status(time_point now) const
     {
         bool const has_failed = life_.failure() && !life_.is(phase::closed);
-        auto s = status_of(replica_, replica_.options(), now,
-                           has_failed     ? "stopped: " + life_.failure().message()
-                           : takes_part() ? beginning_.why_it_waits()
-                                          : "not open");
+        auto const why = life_.failure() == errc::wrong_type ? explanation_of(life_.failure()) : "";
+        auto s =
+            status_of(replica_, replica_.options(), now,
+                      has_failed     ? "stopped: " + (why.empty() ? life_.failure().message() : why)
+                      : takes_part() ? beginning_.why_it_waits()
+                                     : "not open");
         if (auto const as_of = quiescence_.as_of(now); takes_part() && as_of > replica_.as_of())
             s.age = now - as_of;
         auto const& measured =
@@ -627,9 +630,9 @@ private:
     {
         bool const is_new = what == kind::results ? results_.on_results(from, body, next_)
                                                   : results_.on_hash(from, body, next_);
+        constexpr auto why = "the results of this member differ from those of a majority";
         if (is_new && options_.stops_when_different && results_.is_outvoted())
-            fail({errc::wrong_type, "the results of this member differ from those of a majority",
-                  true});
+            fail({explained(errc::wrong_type, why), why, true});
     }
 
     replicated_options const& options_;
