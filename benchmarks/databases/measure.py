@@ -130,12 +130,26 @@ def processor() -> None:
         compare("the same", ours, "the floor", least, 1)
 
 
-def hash_cost() -> None:
+def hash_turn(change: str) -> list[list[float]]:
+    """Each member's processor µs for a write, with the hash and without. The groups alternate often, because the machine's speed varies."""
+    slices, count = max(1, round(10 * options.seconds)), 2000
     with running("hashed") as hashed, running("perdure") as plain:
-        count, _ = plain[0].run(64)
-        for n, name in enumerate(("the leader", "a follower")):
-            ours, theirs = zip(*[[microseconds(group, n, 64, count) for group in (hashed, plain)] for _ in range(options.turns)], strict=True)
-            compare(f"processor µs for a write with the hash: {name}", ours, "without it", theirs, 1)
+        assert hashed[0].ask(f"sql {change}") == plain[0].ask(f"sql {change}") == [1]
+        before = {member: member.ask("status")[0] for member in hashed + plain}
+        for leader in [hashed[0], plain[0]] * slices:
+            leader.ask(f"run 64 3600 {count}")
+        return [[1e6 * (member.ask("status")[0] - before[member]) / (slices * count) for member in group] for group in (hashed, plain)]
+
+
+def hash_cost() -> None:
+    for case, change in {
+        "one row": "SELECT 1",
+        "a trigger writes a second row": "CREATE TABLE last AS SELECT 0 AS id; CREATE TRIGGER t AFTER UPDATE ON accounts BEGIN UPDATE last SET id = new.id; END",
+        "`WITHOUT ROWID`": "ALTER TABLE accounts RENAME TO old; CREATE TABLE accounts (id PRIMARY KEY, cents) WITHOUT ROWID; INSERT INTO accounts SELECT * FROM old",
+    }.items():
+        ours, theirs = zip(*[hash_turn(change) for _ in range(options.turns)], strict=True)
+        compare(f"processor µs for a write with the hash, {case}: the leader", [t[0] for t in ours], "without it", [t[0] for t in theirs], 1)
+        compare("the same: a follower", [median(t[1:]) for t in ours], "without it", [median(t[1:]) for t in theirs], 1)
 
 
 def report() -> None:
