@@ -105,6 +105,9 @@ struct large_file {
 
 } // namespace
 
+// Released programs may do this.
+[[maybe_unused]] constexpr perdure::posix_files<> constant_files{};
+
 TEST_CASE("removal: unused files shrink, even after the thread has ended", "[world][threads]")
 {
     gradual_remover remover(patient);

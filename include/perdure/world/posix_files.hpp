@@ -19,7 +19,6 @@
 #include <concepts>
 #include <fcntl.h>
 #include <limits>
-#include <memory>
 #include <utility>
 
 namespace perdure {
@@ -467,8 +466,9 @@ private:
     friend class basic_system_world<Calls>;
 
     // Other calls must see every access, so they get no remover.
-    posix_files(Calls calls, std::shared_ptr<detail::file_remover> const& remover)
-        : calls_(std::move(calls)), remover_(std::same_as<Calls, posix_calls> ? remover : nullptr)
+    posix_files(Calls calls, detail::shared_remover const& remover)
+        : calls_(std::move(calls)),
+          remover_(std::same_as<Calls, posix_calls> ? remover : detail::shared_remover())
     {
     }
 
@@ -528,7 +528,7 @@ private:
     }
 
     [[no_unique_address]] Calls calls_{};
-    std::shared_ptr<detail::file_remover> remover_{}; // Only the files of a system_world have one.
+    detail::shared_remover remover_{}; // Only the files of a system_world have one.
 };
 
 } // namespace perdure

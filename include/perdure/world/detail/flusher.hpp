@@ -382,7 +382,7 @@ public:
 
     std::shared_ptr<lane> own_lane() const noexcept { return own_; }
     /// May be null.
-    std::shared_ptr<file_remover> const& remover() const noexcept { return remover_; }
+    shared_remover const& remover() const noexcept { return remover_; }
 
     std::shared_ptr<lane> make_lane(asio::any_io_executor blocking)
     {
@@ -443,9 +443,9 @@ private:
 
     std::shared_ptr<lane> own_;
 #if defined(__linux__)
-    std::shared_ptr<file_remover> remover_ = new_shared<gradual_remover>();
+    shared_remover remover_{new gradual_remover};
 #else // Other systems cannot prove that a file has no other user.
-    std::shared_ptr<file_remover> remover_;
+    shared_remover remover_;
 #endif
     std::mutex mutex_;
     fifo<std::weak_ptr<lane>> borrowing_;
