@@ -36,7 +36,7 @@ public:
     }
 
     /// The sender of a snapshot keeps the entries after it, which the others may have dropped. So
-    /// their snapshots are declined while that member supplies entries.
+    /// their snapshots are declined while that member supplies entries, even while it reconnects.
     void on_response(member_view const& me, message const& m, following& follower,
                      replicated_log& log, outbox& out, time_point now)
     {
@@ -49,7 +49,7 @@ public:
         if (streamed_ticks_ != 0 && m.from != streamer_ && !m.entries.empty())
             return;
         auto const* const source = source_ticks_ != 0 ? me.heartbeats.find(source_) : nullptr;
-        if (source && m.from != source_ && m.snapshot != 0 && me.is_active(*source, now))
+        if (source && m.from != source_ && m.snapshot != 0 && may_supply(me, *source, now))
             return follower.ask(source_, me.applied.index, log, out);
         if (source && m.from == source_)
             source_ticks_ = m.snapshot > me.applied.index ? 0 : source_patience;
@@ -58,12 +58,21 @@ public:
         if (log.chosen() > chosen && me.connections.is_connected(m.from)) {
             streamer_ = m.from;
             streamed_ticks_ = m.chosen > log.chosen() ? ticks_per_election_timeout : 0;
+            if (streamed_ticks_ != 0) {
+                source_ = m.from;
+                source_ticks_ = source_patience;
+            }
         }
         if (out.next().fetch != 0)
             source_ = out.next().fetch_from;
     }
     /// The leader's connection has delivered new entries, so the next ones are likely on their way.
     void on_appended() { supplied_ticks_ = ticks_per_election_timeout; }
+    void on_disconnected(member_id id)
+    {
+        if (id == streamer_)
+            streamed_ticks_ = 0;
+    }
     void on_installed() { source_ticks_ = source_patience; }
     /// The other members that are ahead take turns as the source. Otherwise the first offer would
     /// win again, and a leader that cannot read its snapshot makes one at each tick.
@@ -85,7 +94,7 @@ public:
     void tick(member_view const& me, std::uint64_t group, following& follower, outbox& out,
               time_point now)
     {
-        if (source_ticks_ != 0)
+        if (source_ticks_ != 0 && !me.connections.is_arriving(source_))
             --source_ticks_;
         if (supplied_ticks_ != 0)
             --supplied_ticks_;
@@ -127,7 +136,13 @@ public:
 private:
     static constexpr unsigned source_patience = 4 * ticks_per_election_timeout;
 
-    member_id source_ = 0;        // of the last snapshot, or of the next if that has failed
+    // A new connection takes several round trips, and a second snapshot takes much longer.
+    static bool may_supply(member_view const& me, member_report const& r, time_point now)
+    {
+        return me.is_active(r, now) || (me.connections.any() && r.reachable && !r.is_stalled);
+    }
+
+    member_id source_ = 0; // of the last snapshot or stream, or of the next if a fetch has failed
     unsigned source_ticks_ = 0;   // for so long it is preferred
     std::size_t next_source_ = 0; // selects it after a failure
     unsigned supplied_ticks_ = 0; // for so long it relies on the leader
@@ -180,6 +195,15 @@ public:
         s.last = me.applied.index;
         s.asked_at = now;
         return true;
+    }
+
+    /// The messages in flight are lost. The member's next request says where to continue.
+    void on_reconnected(member_id id)
+    {
+        if (auto const s = streams_.find(id); s != streams_.end()) {
+            s->second.in_flight.clear();
+            s->second.window = 0;
+        }
     }
 
     void on_read(entry_read r, std::vector<log_entry>&& entries)

@@ -7,6 +7,7 @@
 #include <perdure/detail/id_map.hpp>
 #include <perdure/replicated/consensus/ballot.hpp>
 #include <perdure/replicated/consensus/detail/adaptive_timeout.hpp>
+#include <perdure/replicated/consensus/detail/burst.hpp>
 #include <perdure/replicated/consensus/detail/message_bodies.hpp>
 #include <perdure/replicated/consensus/detail/ticks.hpp>
 #include <perdure/replicated/consensus/detail/transit.hpp>
@@ -53,6 +54,7 @@ public:
                 t = transit();
     }
 
+    bool any() const { return !all_.empty(); }
     bool is_connected(member_id id) const { return all_.contains(id); }
     /// Null without a connection.
     transit* find(member_id id)
@@ -93,6 +95,8 @@ public:
             if (auto* const t = find(r.id)) {
                 if (auto const wait = t->take_wait())
                     measured_.on_waiting(r.id, *wait);
+                if (t->waits_behind_burst())
+                    measured_.raise_to(burst_patience * configured_, configured_);
                 t->on_heartbeat(now);
             }
         measured_.tick(configured_, now - measured_at_.value_or(now));

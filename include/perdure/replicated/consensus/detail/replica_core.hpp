@@ -275,11 +275,16 @@ public:
     {
         connections_.on_connected(id);
         role_.on_reconnected(id);
+        streams_.on_reconnected(id);
         forwarder_.on_reconnected(id, commands_);
         if (!outbox_.silent() && heartbeats_.find(id))
             role_.ask_for_promises(log_, outbox_);
     }
-    void on_disconnected(member_id id) { connections_.on_disconnected(id); }
+    void on_disconnected(member_id id)
+    {
+        connections_.on_disconnected(id);
+        catch_up_.on_disconnected(id);
+    }
     void on_queued(member_id to, message const& m, std::uint64_t end)
     {
         if (auto* const t = connections_.find(to); t && heartbeats_.find(to))

@@ -5,6 +5,7 @@
 #define PERDURE_REPLICATED_CONSENSUS_DETAIL_TRANSIT_HPP
 
 #include <perdure/replicated/consensus/ballot.hpp>
+#include <perdure/replicated/consensus/detail/burst.hpp>
 #include <perdure/replicated/consensus/entry.hpp>
 #include <perdure/replicated/consensus/message.hpp>
 #include <perdure/time.hpp>
@@ -99,12 +100,11 @@ public:
         return *heard_at - *asked_at_;
     }
     /// Whether enough entries were on their way to delay the next response.
-    bool is_loaded() const
+    bool is_loaded() const { return has_load(load_bytes_min); }
+    /// Whether a heartbeat has no response yet, while a burst is on its way in either direction.
+    bool waits_behind_burst() const
     {
-        auto bytes = received_ + arriving_;
-        for (auto s = sent_.begin(); s != sent_.end() && bytes < load_bytes_min; ++s)
-            bytes += s->bytes;
-        return bytes >= load_bytes_min;
+        return asked_at_ && (is_arriving() || has_load(burst_bytes));
     }
 
 private:
@@ -120,6 +120,13 @@ private:
         std::optional<std::uint64_t> proving_round{};
     };
 
+    bool has_load(std::size_t least) const
+    {
+        auto bytes = received_ + arriving_;
+        for (auto s = sent_.begin(); s != sent_.end() && bytes < least; ++s)
+            bytes += s->bytes;
+        return bytes >= least;
+    }
     static std::size_t bytes_of(message const& m)
     {
         auto bytes = m.batch.bytes;
