@@ -77,6 +77,23 @@ struct stranger {
                                         &stranger::newer};
 };
 
+struct document {
+    std::string text{};
+    int* encodings = nullptr; ///< Counts those of the client.
+    void serialize(auto& archive, unsigned)
+    {
+        archive& text;
+        if (encodings)
+            ++*encodings;
+    }
+};
+struct sink {
+    static constexpr bool exactly_once = true;
+    int count = 0;
+    int apply(document const&) { return ++count; }
+    void serialize(auto& archive, unsigned) { archive& count; }
+};
+
 using member = basic_replicated<ledger, long, simulation::world>;
 using comparing_member = basic_replicated<compared_ledger, long, simulation::world>;
 using client = basic_replicated_client<ledger, long, simulation::world>;
@@ -672,6 +689,51 @@ TEST_CASE("client: a call waits for a full send queue until its member is silent
         });
     }
     CHECK((left_at - start) / 1ms == (takes_probes ? 2500 : 1));
+}
+
+TEST_CASE("client: a full send queue does not multiply the encoding", "[replicated][sim]")
+{
+    simulated_group<> g(1, {.network = {.bytes_per_second = 100'000}});
+    g.install(1, [](simulation::world const& w, replicated_options const& o) {
+        auto const m = std::make_shared<basic_replicated<sink, document, simulation::world>>(w, o);
+        m->async_open([](error_code ec, auto const&) { CHECK(!ec); });
+        return m;
+    });
+    g.add_idle_machine("client");
+    g.machines.run_for(2s);
+    basic_replicated_client<sink, document, simulation::world> c(
+        g.machines.world_of("client"),
+        {.members = g.listed, .network = {.waiting_bytes_max = 4096}});
+    int encodings = 0, done = 0;
+    for (int i = 0; i != 20; ++i)
+        c.async_execute(document{std::string(20'000, 'x'), &encodings},
+                        [&](error_code ec, int) { done += ec ? 0 : 1; });
+    CHECK(g.machines.run_until([&] { return done == 20; }, 6s));
+    CHECK(encodings <= 40);
+}
+
+TEST_CASE("client: a command stays with an overloaded leader", "[replicated][core]")
+{
+    using perdure::detail::client_calls;
+    member_id const leader = GENERATE(1U, 2U);
+    time_point const start(1s);
+    client_calls calls({.patience = 10s}, 1);
+    perdure::detail::member_probes probes(500ms);
+    probes.connected(1, start);
+    probes.enable(1, start);
+    calls.welcomed(1, 1);
+    calls.welcomed(2, 1);
+    auto const number = calls.add(client_calls::kind::command, start);
+    std::vector<member_id> asked;
+    auto const send = [&](std::uint64_t, member_id to, auto const&) {
+        asked.push_back(to);
+        return error_code();
+    };
+    for (auto const now : {start, start + 10ms}) {
+        calls.step(now, probes, send, [](std::uint64_t, error_code) {});
+        CHECK(!calls.answered(1, number, errc::overloaded, leader, now));
+    }
+    CHECK(asked == std::vector<member_id>{1, leader});
 }
 
 TEST_CASE("client: it cancels a query that nobody waits for", "[replicated][sim]")

@@ -49,8 +49,9 @@ struct replicated_client_options {
     /** Whether the client also repeats calls that are merely slow (hedged requests).
      *
      *  - False: it asks another member only if the first has been silent for `ask_another_after` and
-     *    a round trip, or reports that it cannot serve. Members before perdure 0.6 report nothing,
-     *    so their calls are hedged.
+     *    a round trip, or reports that it cannot serve. The silence may last four times as long while
+     *    128 KiB of commands are in flight. Members before perdure 0.6 report nothing, so their
+     *    calls are hedged.
      *  - True: it asks another whenever a call takes `ask_another_after`, which adds to an overload.
      *  - Empty: true if `ask_another_after` differs from its default.
      */

@@ -43,7 +43,7 @@ namespace perdure::detail {
  *  3. Only commands without an identity have sessions, and none is sent without one.
  *  4. A session is dropped only if its command surely had no effect, or has ended.
  *  5. A call goes to no further member while member_probes advises to wait for one that has it,
- *     or for one whose send queue was too full for it.
+ *     or for one that had no room for it: in its send queue, or as the leader.
  */
 class client_calls {
 public:
@@ -91,6 +91,14 @@ public:
             }
     }
 
+    /// The send queue to this member has drained.
+    void has_room(member_id member)
+    {
+        for (auto& [number, c] : in_flight_)
+            if (c.is_blocked && c.last == member && !c.refused)
+                c.next_attempt = {};
+    }
+
     /// Handles a member's response. @returns the call's outcome; nothing if it continues.
     std::optional<error_code> answered(member_id from, std::uint64_t number, error_code ec,
                                        member_id leader, time_point now)
@@ -107,6 +115,8 @@ public:
                 idle_sessions_.push_back(*c.session);
         } else if (!is_final(c, ec)) {
             c.next_attempt = (std::min)(c.next_attempt, after(now, backoff(c)));
+            if (ec == errc::overloaded && c.what != kind::query && from == leader && from == c.last)
+                c.is_blocked = true;
             return std::nullopt;
         }
         in_flight_.erase(at);
@@ -159,7 +169,7 @@ private:
         std::vector<member_id> pending{}; ///< Members that have not answered yet.
         member_id last = 0;               ///< The member of the last attempt.
         time_point sent{};                ///< When the last member got it, or first had no room.
-        bool is_blocked = false;          ///< The send queue to the last member was full.
+        bool is_blocked = false;          ///< The last member, or its send queue, had no room.
         unsigned attempts = 0;
         bool may_have_applied = false; ///< An attempt may have taken effect.
         bool forgotten = false;        ///< A member did not know the result.

@@ -22,6 +22,7 @@
 #include <perdure/replicated/clients/detail/client_group_choice.hpp>
 #include <perdure/replicated/clients/detail/client_message.hpp>
 #include <perdure/replicated/clients/detail/member_probes.hpp>
+#include <perdure/replicated/consensus/detail/burst.hpp>
 #include <perdure/replicated/group/detail/link_share.hpp>
 #include <perdure/replicated/group/options.hpp>
 #include <perdure/replicated/group/report.hpp>
@@ -141,10 +142,13 @@ private:
         answer_function answer{};
         std::function<bool()> is_wanted{};
         std::vector<member_id> asked{}; ///< The members that have the query, and have not answered.
+        std::size_t bytes = 0;          ///< Of the command, once it was sent.
     };
 
     /// A waiter_queue does not report cancellations, so the client looks this often.
     static constexpr std::chrono::milliseconds sweep_interval{100};
+    /// Shared connections do not report that a send queue has drained.
+    static constexpr std::chrono::milliseconds drain_interval{5};
 
     std::shared_ptr<peer_engine> connect(replicated_client_options const& o)
     {
@@ -197,6 +201,9 @@ private:
         }
         if (next_sweep_ && now >= *next_sweep_)
             drop_cancelled_queries(now);
+        // The queues may still be full of commands that have timed out.
+        probes_.set_burst(bytes_in_flight_ >= burst_bytes || !full_until_.empty());
+        resume_drained();
         auto const calls_due = calls_.step(
             now, probes_,
             [this](std::uint64_t number, member_id to,
@@ -209,9 +216,20 @@ private:
                          encode_fields(client_message::kind::probe, p));
         });
         auto const until =
-            (std::min)({calls_due, probes_due, group_.deadline(), next_sweep_.value_or(calls_due)});
+            (std::min)({calls_due, probes_due, group_.deadline(), next_sweep_.value_or(calls_due),
+                        full_until_.empty() ? calls_due : after(now, drain_interval)});
         if (!ended_ && !alarm_.rings_by(until))
             alarm_.set(until, this->on_loop([this] { step(); }));
+    }
+
+    void resume_drained()
+    {
+        full_until_.erase_if([this](auto const& full) {
+            bool const has_drained = peers_->progress(full.first, 0).written >= full.second;
+            if (has_drained)
+                calls_.has_room(full.first);
+            return has_drained;
+        });
     }
 
     void drop_cancelled_queries(time_point now)
@@ -264,13 +282,25 @@ private:
         auto const& reader = readers_.at(to);
         if (reader.other_type)
             return errc::wrong_type;
+        if (full_until_.contains(to)) // Encoding all waiting commands again would occupy the loop.
+            return errc::overloaded;
         error_code ec;
         auto const record = encode_command(type_.second, *r.command, session ? session : r.from, 0,
                                            reader.forms == forms_ ? nullptr : &reader.forms, ec);
-        return ec ? ec
-                  : peers_->send(to, 0,
-                                 client_message::encode(
-                                     client_message::request{.number = number, .bytes = record}));
+        if (ec)
+            return ec;
+        ec = peers_->send(
+            to, 0,
+            client_message::encode(client_message::request{.number = number, .bytes = record}));
+        if (ec == errc::overloaded)
+            full_until_[to] = peers_->progress(to, 0).queued;
+        else if (!ec)
+            set_bytes(r, record.size());
+        return ec;
+    }
+    void set_bytes(request& r, std::size_t bytes)
+    {
+        bytes_in_flight_ += bytes - std::exchange(r.bytes, bytes);
     }
 
     /// Stores the schema versions of our state that both this client and a member read.
@@ -293,7 +323,8 @@ private:
     void end(std::uint64_t number, error_code ec, std::span<std::byte const> result)
     {
         BOOST_ASSERT(requests_.contains(number));
-        auto const r = std::move(requests_.extract(number).mapped());
+        auto r = std::move(requests_.extract(number).mapped());
+        set_bytes(r, 0);
         for (auto const member : r.asked)
             if (auto const at = cancels_.find(member); at != cancels_.end()) {
                 at->second.push_back(number);
@@ -368,6 +399,7 @@ private:
         calls_.disconnected(who);
         probes_.disconnected(who);
         cancels_.erase(who);
+        full_until_.erase(who);
         named_by_.erase(who);
         update_peers();
         step();
@@ -489,6 +521,9 @@ private:
     client_calls calls_;
     bool const hedges_;
     member_probes probes_;
+    std::size_t bytes_in_flight_ = 0; ///< The sum of request::bytes.
+    /// For each send queue that has refused a command: the position of its end at that time.
+    id_map<member_id, std::uint64_t> full_until_;
     /// For each member that knows `cancel`: the numbers that wait for room in its connection.
     id_map<member_id, std::vector<std::uint64_t>> cancels_;
     std::optional<time_point> next_sweep_; ///< When to look for cancelled queries.

@@ -7,6 +7,7 @@
 #include <perdure/detail/id_map.hpp>
 #include <perdure/replicated/clients/detail/client_message.hpp>
 #include <perdure/replicated/consensus/ballot.hpp>
+#include <perdure/replicated/consensus/detail/burst.hpp>
 #include <perdure/time.hpp>
 
 #include <algorithm>
@@ -29,6 +30,9 @@ public:
     explicit member_probes(duration silence_max) : silence_max_(silence_max) {}
 
     duration interval() const { return silence_max_ / 4; }
+
+    /// Whether the client sends so much that a connection may stall.
+    void set_burst(bool yes) { patience_ = yes ? burst_patience : 1; }
 
     void connected(member_id id, time_point now) { members_[id] = {.connected = now}; }
     void disconnected(member_id id) { members_.erase(id); }
@@ -65,7 +69,7 @@ public:
         if (m.heard > sent && !m.last.can_serve &&
             std::ranges::find(m.last.running, call) == m.last.running.end())
             return {};
-        return after((std::max)(sent, m.heard), silence_max_ + m.round_trip);
+        return after((std::max)(sent, m.heard), patience_ * silence_max_ + m.round_trip);
     }
 
     /// Calls `send(member, probe)` for the probes that are due. Returns when to call it again.
@@ -103,6 +107,7 @@ private:
     }
 
     duration silence_max_;
+    int patience_ = 1;
     id_map<member_id, member> members_;
 };
 
