@@ -290,6 +290,8 @@ TEST_CASE("member sender: a batch arrives as the entries that it holds", "[repli
         }
         static void on_queued(member_id, message const&, std::uint64_t) {}
         static void on_dropped(member_id, message const&) { FAIL("the queue has room"); }
+        replicated_log empty;
+        detail::tail_exchange tails() const { return {empty, 1, 1}; }
     } network;
     replicated_log log;
     for (std::size_t i = 1; i != 200; ++i)

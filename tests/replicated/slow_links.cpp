@@ -6,6 +6,7 @@
 #include "support/catch.hpp"
 #include "support/simulated_group.hpp"
 #include <perdure/replicated/consensus/detail/transit.hpp>
+#include <perdure/replicated/group/detail/tail_exchange.hpp>
 #include <perdure/replicated/replicated.hpp>
 #include <perdure/replicated/shared_connections.hpp>
 #include <perdure/simulation/cluster.hpp>
@@ -14,9 +15,12 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <optional>
+#include <span>
 #include <sstream>
 #include <string>
 #include <utility>
+#include <vector>
 
 using namespace perdure;
 using namespace std::chrono_literals;
@@ -25,7 +29,12 @@ namespace {
 
 struct byte_count {
     std::size_t count = 0;
-    std::size_t apply(std::string const& text) { return count += text.size(); }
+    std::size_t applied_here = 0; ///< A snapshot resets it.
+    std::size_t apply(std::string const& text)
+    {
+        ++applied_here;
+        return count += text.size();
+    }
     void serialize(auto& archive, unsigned) { archive& count; }
 };
 
@@ -111,6 +120,82 @@ TEST_CASE("transit: only the response to a later heartbeat proves a delivery", "
     CHECK(!t.carries(12, attempt));
 }
 
+TEST_CASE(
+    "tail exchange: a long message travels in parts, without the entries that its receiver has",
+    "[replicated][core]")
+{
+    auto const encoded = [](message const& m) {
+        std::vector<std::byte> bytes;
+        encode_message(m, bytes);
+        return bytes;
+    };
+    auto const body = [](std::vector<std::byte> const& m) { return std::span(m).subspan(1); };
+    message whole{.kind = GENERATE(message_kind::sync, message_kind::promise),
+                  .from = 1,
+                  .disk = 1,
+                  .attempt = {9, 1},
+                  .first = 1};
+    for (std::size_t i = 0; i != 6; ++i)
+        whole.entries.push_back(
+            {.proposed = {2 + i / 3, 1}, .bytes = shared_bytes(std::vector<std::byte>(100 + i))});
+    replicated_log log;
+    detail::tail_exchange sender(log, 100, 1000), receiver(log, 100, 1000);
+    CHECK(sender.split(2, whole).empty()); // An older release sends no report.
+    auto const ask = [&] {
+        sender.on_report(2, body(receiver.report(1)));
+        return sender.split(2, whole);
+    };
+
+    std::size_t expected = 6;
+    SECTION("the log has some, or all")
+    {
+        auto const held = GENERATE(0U, 2U, 4U, 6U);
+        log.extend(1, std::span(whole.entries).first(held));
+        expected = held == 6 ? 1 : 6 - held;
+    }
+    SECTION("the log has another leader's")
+    {
+        log.append({.proposed = {1, 3}});
+    }
+    SECTION("the connection is lost")
+    {
+        for (std::size_t i = 0; i != 4; ++i) {
+            CHECK(!receiver.join(1, body(ask().front())));
+            receiver.on_disconnected(1);
+            receiver.drop_obsolete();
+        }
+        expected = 2;
+    }
+    SECTION("a part is lost")
+    {
+        auto const parts = ask();
+        CHECK(!receiver.join(1, body(parts.front())));
+        CHECK(!receiver.join(1, body(parts.back())));
+    }
+    SECTION("the log differs from its report")
+    {
+        log.append({.proposed = {1, 3}});
+        log.append(whole.entries[1]);
+        for (auto const& part : ask())
+            CHECK(!receiver.join(1, body(part)));
+    }
+    SECTION("parts are cut, or exceed the limit")
+    {
+        detail::tail_exchange small(log, 100, 800);
+        for (auto const& part : ask()) {
+            CHECK(!small.join(1, body(part)));
+            for (std::size_t size = 0; size != body(part).size(); ++size)
+                CHECK(!receiver.join(1, body(part).first(size)));
+        }
+    }
+    auto const parts = ask();
+    CHECK(parts.size() == expected);
+    std::optional<message> joined;
+    for (auto const& part : parts)
+        CHECK(!std::exchange(joined, receiver.join(1, body(part))));
+    CHECK(encoded(joined.value()) == encoded(whole));
+}
+
 TEST_CASE("slow links: a full link causes no election and no repetition", "[replicated][sim]")
 {
     auto const [count, forwards, shares] =
@@ -141,6 +226,29 @@ TEST_CASE("slow links: a group replaces its leader under load", "[replicated][si
     CHECK(g.traffic_until(bytes) / bytes < 2.3);
 }
 
+TEST_CASE("slow links: a new leader does not repeat entries that a follower has",
+          "[replicated][sim]")
+{
+    constexpr std::size_t bytes = 1'800'000;
+    slow_group g(100'000'000, 100ms);
+    g.submit(g.leader, 3, bytes / 3);
+    g.machines.run_for(98ms); // The entries have arrived, and no acknowledgement has.
+    g.machines.kill(g.name(g.leader));
+    CHECK(g.traffic_until(bytes) / bytes < 0.2);
+}
+
+TEST_CASE("slow links: a connection that stalls in a burst causes no election", "[replicated][sim]")
+{
+    slow_group g(1'000'000, 2ms);
+    g.submit(g.leader, 1, 600'000);
+    g.machines.run_for(150ms);
+    g.machines.isolate(g.name(g.leader));
+    g.machines.run_for(600ms);
+    g.machines.heal();
+    g.traffic_until(600'000);
+    CHECK(!g.has_lost_leader);
+}
+
 TEST_CASE("slow links: a member catches up from one source", "[replicated][sim]")
 {
     constexpr std::size_t bytes = 8'000'000;
@@ -151,6 +259,29 @@ TEST_CASE("slow links: a member catches up from one source", "[replicated][sim]"
     g.machines.restart(g.name(g.follower));
     g.machines.run_for(100ms);
     CHECK(g.traffic_until(bytes) / bytes < 1.3);
+}
+
+TEST_CASE("slow links: a pause of its source makes a member fetch no snapshot", "[replicated][sim]")
+{
+    constexpr std::size_t bytes = 4'000'000;
+    slow_group g(2'000'000, 2ms);
+    auto const other = g.follower % 3 + 1;
+    g.machines.kill(g.name(g.follower));
+    g.submit(g.leader, 40, bytes / 40);
+    g.traffic_until(bytes);
+    REQUIRE(!g.error_of(g.at(other).async_snapshot()));
+    g.machines.kill(g.name(other));
+    g.machines.restart(g.name(g.follower));
+    g.machines.run_for(100ms);
+    REQUIRE(g.machines.run_until([&] { return g.at(g.follower).state().count != 0; }, 5s));
+    g.machines.restart(g.name(other)); // It has only its snapshot to offer.
+    g.machines.run_for(300ms);
+    REQUIRE(g.at(g.follower).state().count < bytes);
+    g.machines.block(g.name(g.leader), g.name(g.follower));
+    g.machines.run_for(3s); // The connection ends after 2 s.
+    g.machines.heal();
+    g.traffic_until(bytes);
+    CHECK(g.at(g.follower).state().applied_here == 40);
 }
 
 TEST_CASE("slow links: short pauses of a process do not delay a failover", "[replicated][sim]")

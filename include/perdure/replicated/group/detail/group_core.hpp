@@ -29,6 +29,7 @@
 #include <perdure/replicated/group/detail/result_exchange.hpp>
 #include <perdure/replicated/group/detail/settings_negotiation.hpp>
 #include <perdure/replicated/group/detail/snapshot_points.hpp>
+#include <perdure/replicated/group/detail/tail_exchange.hpp>
 #include <perdure/replicated/group/detail/working_voters.hpp>
 #include <perdure/replicated/group/options.hpp>
 #include <perdure/time.hpp>
@@ -211,6 +212,10 @@ public:
             on_consensus(from, body, now);
         else if (!listens_to(from))
             return true;
+        else if (what == kind::held_entries)
+            tails_.on_report(from, body);
+        else if (what == kind::tail_part)
+            on_tail_part(from, body, now);
         else if (what == kind::change)
             on_change(from, body, now);
         else if (what == kind::refusal)
@@ -261,6 +266,7 @@ public:
         refresh(now);
         quiescence_.on_disconnected(peer, now);
         replica_.on_disconnected(peer);
+        tails_.on_disconnected(peer);
     }
     /// The send queue has taken a message with entries, which ends at this byte of its channel.
     void on_queued(member_id to, message const& m, std::uint64_t end)
@@ -451,6 +457,7 @@ public:
     group_beginning const& beginning() const noexcept { return beginning_; }
     snapshot_points const& snapshots() const noexcept { return snapshots_; }
     pending_requests const& requests() const noexcept { return requests_; }
+    tail_exchange const& tails() const noexcept { return tails_; }
     working_voters const& voters() const noexcept { return voters_; }
     settings_negotiation const& settings() const noexcept { return settings_; }
 
@@ -533,6 +540,7 @@ private:
             std::swap(next_.records, disk_.records);
         }
         reclaim_.step(now);
+        tails_.drop_obsolete();
         next_.members_changed = todo.members_changed;
         next_.fetch = todo.fetch;
         next_.fetch_from = todo.fetch_from;
@@ -596,8 +604,17 @@ private:
     void on_consensus(member_id from, bytes body, time_point now)
     {
         error_code ec;
-        auto m = decode_received(body, ec);
-        if (ec || m.from != from)
+        if (auto m = decode_received(body, ec); !ec)
+            on_consensus(from, std::move(m), now);
+    }
+    void on_tail_part(member_id from, bytes body, time_point now)
+    {
+        if (auto m = tails_.join(from, body))
+            on_consensus(from, std::move(*m), now);
+    }
+    void on_consensus(member_id from, message&& m, time_point now)
+    {
+        if (m.from != from)
             return;
         identities_.set_group(from, m.group);
         if (!listens_to(from))
@@ -648,6 +665,8 @@ private:
     result_exchange results_{options_, replica_};
     working_voters voters_{replica_};
     quiescence quiescence_{replica_, options_.consensus.election_timeout};
+    tail_exchange tails_{replica_.log(), options_.consensus.message_bytes,
+                         options_.network.message_bytes_max};
     peer_identities identities_;
     group_clock clock_;
     settings_negotiation settings_ = negotiation_for({});

@@ -39,6 +39,7 @@
  *   14 and 15        between perdure-ctl and members: admin_message.hpp
  *   16 checked_part  8 digest of the sender's file, 4 CRC-32C of the bytes, and the fields of a snapshot_part
  *   17 snapshot_turn 1 request, wait or grant, 8 index at which my snapshot became due: see snapshot_turns
+ *   18 held_entries, 19 tail_part  a long promise or sync in parts: see tail_exchange.hpp
  *   20 clock         8 my wall time: see group_clock.hpp
  *   25 data_hash     the fields of a hash_report: see hash_comparison.hpp
  *
@@ -64,6 +65,8 @@ enum class kind : std::uint8_t {
     admin_answer,
     checked_part,
     snapshot_turn,
+    held_entries,
+    tail_part,
     clock = 20,
     data_hash = 25,
     probe = 30,

@@ -7,10 +7,12 @@
 #include <perdure/replicated/consensus/entry.hpp>
 #include <perdure/replicated/consensus/replica_effects.hpp>
 #include <perdure/replicated/group/detail/group_message.hpp>
+#include <perdure/replicated/group/detail/tail_exchange.hpp>
 #include <perdure/replicated/group/options.hpp>
 #include <perdure/replicated/link/detail/peer_engine.hpp>
 
 #include <cstddef>
+#include <cstdint>
 #include <memory>
 #include <span>
 #include <string>
@@ -30,7 +32,7 @@ public:
     {
         for (auto const& [to, m] : all) {
             auto const channel = group_message::channel_of(m.kind);
-            auto const ec = peers_.send_parts(to, channel, encode(m));
+            auto const ec = queue(to, channel, m, core.tails());
             // Heartbeats may have an entry too, but the positions of two channels do not compare.
             if (channel != group_message::log_channel ||
                 (entry_count(m) == 0 && m.kind != message_kind::sync))
@@ -43,6 +45,21 @@ public:
     }
 
 private:
+    error_code queue(member_id to, std::uint8_t channel, message const& m,
+                     tail_exchange const& tails)
+    {
+        auto const send_one = [&](std::span<std::byte const> bytes) {
+            return peers_.send_parts(to, channel, {&bytes, 1});
+        };
+        if (tail_exchange::asks_for_tail(m))
+            send_one(tails.report(to));
+        auto const parts = tails.split(to, m);
+        for (auto const& part : parts)
+            if (auto const ec = send_one(part))
+                return ec;
+        return parts.empty() ? peers_.send_parts(to, channel, encode(m)) : error_code();
+    }
+
     /// A batch stays in the log's memory, from where each connection copies it.
     message_parts encode(message const& m)
     {
