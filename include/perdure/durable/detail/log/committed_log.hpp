@@ -68,6 +68,8 @@ public:
     virtual bool leads(time_point now) const = 0;
     /// Why this member's state must not be backed up. No error if it may.
     virtual error_code refusal() const = 0;
+    /// Whether another member fetches the state from here. A new copy of a database would end that.
+    virtual bool sends_state() const { return false; }
     /// A reader returns no entries while it waits for the disk. `wake` is called on the loop afterwards.
     virtual std::shared_ptr<committed_reader> follow(position from,
                                                      shared_function<void()> wake) = 0;

@@ -31,15 +31,17 @@ class backup_feed final : public committed_log {
 public:
     /// @param kept_max  the bytes of entries that a reader may keep after the log has dropped them
     /// @param step      makes the member take a step
+    /// @param is_sending answers sends_state()
     backup_feed(std::shared_ptr<replica_core const> r, result_exchange const& results,
                 pending_requests const& requests, older_entries& older, std::size_t kept_max,
-                shared_function<void()> step)
+                shared_function<void()> step, shared_function<bool()> is_sending)
         : replica_(std::move(r)),
           results_(results),
           requests_(requests),
           older_(older),
           kept_max_(kept_max),
-          step_(std::move(step))
+          step_(std::move(step)),
+          is_sending_(std::move(is_sending))
     {
     }
 
@@ -50,6 +52,7 @@ public:
     {
         return replica_->lead().settled(replica_->log()) && replica_->leader(now) != 0;
     }
+    bool sends_state() const override { return is_sending_(); }
     error_code refusal() const override
     {
         if (!results_.is_outvoted())
@@ -135,6 +138,7 @@ private:
     older_entries& older_;
     std::size_t kept_max_;
     shared_function<void()> step_;
+    shared_function<bool()> is_sending_;
     fifo<std::weak_ptr<reader>> readers_;
 };
 

@@ -363,7 +363,8 @@ private:
                       core_.requests(),
                       core_.older(),
                       parts_.options.consensus.bytes_waiting_max,
-                      [this] { runner_->run_later(); }};
+                      [this] { runner_->run_later(); },
+                      [this] { return runner_->sends_state(); }};
 };
 
 } // namespace perdure::detail

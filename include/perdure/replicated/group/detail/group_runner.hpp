@@ -130,6 +130,7 @@ public:
 
     /// A snapshot that begins during a fetch would be older than the fetched one.
     bool may_save() const { return core_.may_save() && !exchange_->fetching(); }
+    bool sends_state() const { return exchange_ && exchange_->has_readers(); }
     /// See command_log::snapshot_taken.
     void on_saved(bool whole, std::span<log_index const> kept)
     {

@@ -188,6 +188,7 @@ public:
 
     // -- serving
 
+    bool has_readers() const noexcept { return !readers_.empty(); }
     void serve(member_id to, group_message::snapshot_ask const& a) { serve(to, a, true); }
 
     /// A snapshot was stored here. @param whole  see applied_state::whole.
