@@ -16,6 +16,8 @@
 #include <perdure/replicated/found_group.hpp>
 #include <perdure/replicated/peer_link.hpp>
 #include <perdure/simulation/disk_files.hpp>
+#include <perdure/snapshot/memory_backend.hpp>
+#include <perdure/standby/backup.hpp>
 #include <perdure/world/posix_files.hpp>
 
 #include <boost/asio/executor_work_guard.hpp>
@@ -32,6 +34,7 @@
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <set>
 #include <sstream>
 #include <stdexcept>
 #include <thread>
@@ -527,6 +530,44 @@ TEST_CASE("database: a restarted leader sends a copy to the member that its next
     REQUIRE(!g.add(6));
     auto const read = [&](auto done) { g.at(3).async_query(&table::rows, done); };
     CHECK(g.wait_for<rows>(read).second == rows{1, 2, 3, 4, 5, 6});
+}
+
+TEST_CASE("database: a backup's next copy waits while a member fetches one")
+{
+    using namespace perdure;
+    database_ahead g;
+    g.restart_without_member_2();
+    auto const stored = std::make_shared<memory_objects>();
+    backup_options how{.every = 100ms, .keep_for = 4s};
+    how.unix_time_ms = [&] { return static_cast<std::uint64_t>(g.machines.now() / 1ms); };
+    basic_backup<simulation::world> backup(
+        g.machines.world_of("a"), g.at(1), [stored] { return memory_backend(stored); }, how);
+    REQUIRE(!g.error_of([&](auto done) { backup.async_open(done); }));
+    std::set<std::string> copies;
+    std::uint64_t row = 10;
+    auto const new_copies = [&](std::function<void()> const& each_second) {
+        auto const before = copies.size();
+        for (int i = 0; i != 6; ++i) {
+            each_second();
+            REQUIRE(!g.add(++row));
+            g.machines.run_for(1s);
+            for (auto const& object : stored->objects)
+                if (object.first.find(".snap") != std::string::npos)
+                    copies.insert(object.first);
+        }
+        return copies.size() - before;
+    };
+    g.add_idle_machine("reader");
+    basic_peer_link<simulation::world> reader(g.machines.world_of("reader"),
+                                              {.self = 2, .peers = {g.listed[0]}});
+    reader.open();
+    auto const fetch = [&] {
+        CHECK(!reader.try_send(1, encode(detail::group_message::snapshot_ask{.reaching = 1})));
+    };
+    CHECK(new_copies([] {}) != 0);
+    new_copies(fetch); // A copy may have begun.
+    CHECK(new_copies(fetch) == 0);
+    CHECK(new_copies([] {}) != 0);
 }
 
 TEST_CASE("database: one with other commands than the leader's log commits nothing")

@@ -452,9 +452,17 @@ private:
             });
     }
 
+    /// A database has one frozen copy at a time. A backup that can restore all its records can wait.
+    bool yields_to_member() const
+    {
+        return state_->types().database && is_sending() && log() && log()->sends_state() &&
+               term_->core.has(term_->core.first_needed() - 1);
+    }
     /// Snapshots are costly, so the pause doubles while they do not help.
     void take_snapshot()
     {
+        if (yields_to_member())
+            return snapshot_taken(errc::overloaded);
         auto taken = [weak = this->weak_from_this()](error_code ec, snapshot_info const&) {
             if (auto const self = weak.lock(); self && !self->has_ended())
                 self->snapshot_taken(ec);
