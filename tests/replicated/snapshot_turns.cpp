@@ -203,6 +203,25 @@ TEST_CASE("snapshot turns: clients are served meanwhile, and a paused member rep
     CHECK(longest_call < 400ms);
 }
 
+TEST_CASE("snapshot turns: a client does not repeat the slow calls that precede a turn",
+          "[replicated][sim]")
+{
+    three_members g;
+    int saves = 0, done = 0;
+    tally::on_save = [&] { ++saves; };
+    const_cast<perdure::simulation::options&>(g.machines.options()).network.bytes_per_second =
+        3'000'000;
+    perdure::basic_replicated_client<tally, std::string, world> client(
+        g.machines.world_of("client"), {.members = g.listed});
+    auto const before = g.at(1).status().chosen;
+    for (int i = 0; i != 20; ++i)
+        client.async_execute(std::string(500'000, 'x'), [&](error_code ec) { done += ec ? 0 : 1; });
+    g.machines.run_for(15s);
+    CHECK(done == 20);
+    CHECK(saves >= 3);
+    CHECK(g.at(1).status().chosen - before == 20);
+}
+
 TEST_CASE("snapshot turns: an idle member repeats a failed snapshot", "[replicated][sim]")
 {
     three_members g;

@@ -170,7 +170,7 @@ private:
     }
 
     /// False if another member may do better. A long queue is no reason, because all members
-    /// share the leader's.
+    /// share the leader's. Nor is a redirection, because the calls that came before it continue.
     bool can_serve(time_point now) const
     {
         auto const lately = now - 2 * replica_->options().election_timeout;
@@ -178,7 +178,7 @@ private:
         bool const log_works = leader != 0 && !replica_->is_stalled() &&
                                (leader == replica_->options().self || replica_->as_of() >= lately);
         bool const state_works =
-            !redirects_ && stuck_since_.value_or(now) >= lately && !queries_.hangs_since(lately);
+            stuck_since_.value_or(now) >= lately && !queries_.hangs_since(lately);
         return log_works && state_works;
     }
 
