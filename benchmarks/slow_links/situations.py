@@ -94,12 +94,15 @@ def small(group: Group, host: int, mbit: int, callers: int) -> Figures:
 
 def large(group: Group, host: int, mbit: int, callers: int) -> Figures:
     """Commands of 3 MB, for 20 s, or 3 s at the highest rate. Each host sends at the given rate. All bytes between the members count as
-    repeated, except one copy of each applied command for each follower. etcd's default options refuse such commands."""
+    repeated, except one copy of each applied command for each follower. That includes the share to the leader, which has the commands
+    that a follower forwards for a client. etcd's default options refuse such commands."""
     load = Load(callers, 3_000_000, interval=0.02, slots=20, back_off=10)  # Encoding refused commands would occupy the processors.
     group.network.cards(HOSTS, up=mbit)
     meter = apply_load(group, host, load, 20 if mbit < 1000 else 3)
     drained = drain(group)
+    to_leader = group.network.sent(group.members, [group.status(1).leader])
     return {"elections": str(meter.elections()), "repeated": f"{1 - meter.needed(host, load.size):.2f}",
+            "to the leader": f"{to_leader / group.network.sent(group.members, group.members):.2f}",
             "between members": f"{meter.traffic() / 1e6:.0f} MB", "from the client": f"{group.network.sent([CLIENT], HOSTS) / 1e6:.0f} MB",
             "median call": meter.latency(), "failed calls": meter.failed(), "drained after": drained}
 

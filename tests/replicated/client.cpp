@@ -712,7 +712,8 @@ TEST_CASE("client: a full send queue does not multiply the encoding", "[replicat
     CHECK(encodings <= 40);
 }
 
-TEST_CASE("client: a command stays with an overloaded leader", "[replicated][core]")
+TEST_CASE("client: a command stays with an overloaded leader while that leads",
+          "[replicated][core]")
 {
     using perdure::detail::client_calls;
     member_id const leader = GENERATE(1U, 2U);
@@ -734,6 +735,13 @@ TEST_CASE("client: a command stays with an overloaded leader", "[replicated][cor
         CHECK(!calls.answered(1, number, errc::overloaded, leader, now));
     }
     CHECK(asked == std::vector<member_id>{1, leader});
+
+    // Another call shows that member 2 leads now.
+    auto const other = calls.add(client_calls::kind::command, start);
+    calls.step(start + 11ms, probes, send, [](std::uint64_t, error_code) {});
+    CHECK(calls.answered(1, other, {}, 2, start + 11ms).has_value());
+    calls.step(start + 20ms, probes, send, [](std::uint64_t, error_code) {});
+    CHECK(std::ranges::count(asked, 2U) == 1);
 }
 
 TEST_CASE("client: it cancels a query that nobody waits for", "[replicated][sim]")

@@ -110,7 +110,7 @@ public:
         BOOST_ASSERT(c.attempts != 0);
         BOOST_ASSERT(c.session.has_value() == (c.what == kind::command));
         if (!ec) {
-            preferred_ = ready_.contains(leader) ? leader : from;
+            prefer(ready_.contains(leader) ? leader : from);
             if (c.session)
                 idle_sessions_.push_back(*c.session);
         } else if (!is_final(c, ec)) {
@@ -179,6 +179,19 @@ private:
     static bool in_doubt(call const& c)
     {
         return c.what != kind::query && (c.may_have_applied || !c.pending.empty());
+    }
+
+    /// Commands that still wait for room follow a new leader, which spares their forwarding.
+    void prefer(member_id member)
+    {
+        if (std::exchange(preferred_, member) == member)
+            return;
+        for (auto& [number, c] : in_flight_)
+            if (c.is_blocked && c.pending.empty() && c.what != kind::query) {
+                c.is_blocked = false;
+                c.last = 0;
+                c.next_attempt = {};
+            }
     }
 
     /// The time of the next attempt.
