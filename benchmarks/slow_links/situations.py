@@ -6,6 +6,7 @@ compare.py prints the first comment of each above its table.
 """
 
 import concurrent.futures
+import functools
 import signal
 import statistics
 import threading
@@ -93,28 +94,32 @@ def small(group: Group, host: int, mbit: int, callers: int) -> Figures:
 
 def large(group: Group, host: int, mbit: int, callers: int) -> Figures:
     """Commands of 3 MB, for 20 s, or 3 s at the highest rate. Each host sends at the given rate. All bytes between the members count as
-    repeated, except one copy of each applied command for each follower. etcd's default options refuse such commands."""
+    repeated, except one copy of each applied command for each follower. That includes the share to the leader, which has the commands
+    that a follower forwards for a client. etcd's default options refuse such commands."""
     load = Load(callers, 3_000_000, interval=0.02, slots=20, back_off=10)  # Encoding refused commands would occupy the processors.
     group.network.cards(HOSTS, up=mbit)
     meter = apply_load(group, host, load, 20 if mbit < 1000 else 3)
     drained = drain(group)
+    to_leader = group.network.sent(group.members, [group.status(1).leader])
     return {"elections": str(meter.elections()), "repeated": f"{1 - meter.needed(host, load.size):.2f}",
+            "to the leader": f"{to_leader / group.network.sent(group.members, group.members):.2f}",
             "between members": f"{meter.traffic() / 1e6:.0f} MB", "from the client": f"{group.network.sent([CLIENT], HOSTS) / 1e6:.0f} MB",
             "median call": meter.latency(), "failed calls": meter.failed(), "drained after": drained}
 
 
 def overload(group: Group, host: int, mbit: int) -> Figures:
     """For a minute, commands of 25 kB arrive twice as fast as the leader can send them to both followers. First copies are that minute's
-    traffic between the members less the repeated share, as a part of one link's rate. TCP's headers leave at most 0.96."""
+    traffic to the followers less the repeated share, as a part of one link's rate. TCP's headers leave at most 0.96."""
     rate, size = mbit * BYTES_IN_MBIT, 25_000
     group.network.cards(group.members, up=mbit)
     before = apply_load(group, host, LIGHT, 3).latency()
-    meter = Meter(group)
+    to_followers = functools.partial(group.network.sent, group.members, group.others(group.leader()))
+    meter, sent = Meter(group), to_followers()
     with group.putting(host, Load(callers=15 * rate // size, size=size, interval=size / rate, slots=60_000)):  # More than can be waiting.
         time.sleep(60)
-        used = meter.traffic() / meter.seconds() / rate
+        used = (to_followers() - sent) / meter.seconds() / rate
     drained = drain(group)
-    return {"elections": str(meter.elections()), "first copies": f"{used * meter.copies() * size / meter.traffic():.2f}",
+    return {"elections": str(meter.elections()), "first copies": f"{used * meter.copies() * size / (to_followers() - sent):.2f}",
             "repeated": f"{1 - meter.needed(host, size):.2f}", "failed calls": meter.failed(), "drained after": drained,
             "median call before": before, "afterwards": apply_load(group, host, LIGHT, 3).latency()}
 
