@@ -279,7 +279,7 @@ public:
     /// message. Report them before each step that sends regular heartbeats.
     void on_progress(member_id peer, std::uint64_t written, std::size_t arriving, time_point now)
     {
-        replica_.on_progress(peer, written, arriving, now);
+        replica_.on_progress(peer, written, arriving + tails_.take_arriving(peer), now);
     }
     /// See peer_listener::peer_idle.
     void on_idle(member_id peer, idle_point at, time_point now)

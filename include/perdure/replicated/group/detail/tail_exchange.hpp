@@ -110,12 +110,21 @@ public:
         t.received.insert(t.received.end(), m.entries.begin(), m.entries.end());
         t.attempt = m.attempt;
         t.is_interrupted = false;
+        t.has_grown = true;
         if (!p->is_last)
             return std::nullopt;
         m.first = t.first;
         m.entries = std::move(t.received);
         transfers_.erase(from);
         return m;
+    }
+    /// The bytes of an incomplete message, if a part has come since the last call. The connection
+    /// alone would report a pause between any two parts.
+    std::size_t take_arriving(member_id from)
+    {
+        auto const t = transfers_.find(from);
+        bool const has_grown = t != transfers_.end() && std::exchange(t->second.has_grown, false);
+        return has_grown ? size_of(t->second.received) : 0;
     }
 
     /// The peer may return with another release.
@@ -168,6 +177,7 @@ private:
         std::vector<log_entry> received{};
         ballot attempt{};
         bool is_interrupted = false;
+        bool has_grown = false;  ///< Since the last take_arriving().
         bool has_failed = false; ///< The next attempt must not rely on the log.
     };
 
