@@ -54,9 +54,10 @@ private:
         if (tail_exchange::asks_for_tail(m))
             send_one(tails.report(to));
         auto const parts = tails.split(to, m);
+        // The first parts count as in transit, or their copies would keep the queue full.
         for (auto const& part : parts)
             if (auto const ec = send_one(part))
-                return ec;
+                return &part == parts.data() ? ec : error_code();
         return parts.empty() ? peers_.send_parts(to, channel, encode(m)) : error_code();
     }
 
