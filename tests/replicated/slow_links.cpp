@@ -6,11 +6,13 @@
 #include "support/catch.hpp"
 #include "support/simulated_group.hpp"
 #include <perdure/replicated/consensus/detail/transit.hpp>
+#include <perdure/replicated/group/detail/member_links.hpp>
 #include <perdure/replicated/group/detail/tail_exchange.hpp>
 #include <perdure/replicated/replicated.hpp>
 #include <perdure/replicated/shared_connections.hpp>
 #include <perdure/simulation/cluster.hpp>
 
+#include <array>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -38,17 +40,35 @@ struct byte_count {
     void serialize(auto& archive, unsigned) { archive& count; }
 };
 
+/// The peers and the core of a member_sender.
+struct short_queue {
+    detail::tail_exchange const* exchange = nullptr;
+    int room = 0; ///< In messages.
+    bool is_in_transit = false;
+
+    error_code send_parts(member_id, std::uint8_t, detail::message_parts)
+    {
+        return room-- > 0 ? error_code() : error_code(errc::overloaded);
+    }
+    static detail::channel_progress progress(member_id, std::uint8_t) { return {}; }
+    void on_queued(member_id, message const&, std::uint64_t) { is_in_transit = true; }
+    static void on_dropped(member_id, message const&) {}
+    detail::tail_exchange const& tails() const { return *exchange; }
+};
+
 class slow_group : public simulated_group<> {
 public:
     using member = basic_replicated<byte_count, std::string, simulation::world>;
 
-    slow_group(std::uint64_t rate, std::chrono::milliseconds round_trip, bool shares = false)
+    slow_group(std::uint64_t rate, std::chrono::milliseconds round_trip, bool shares = false,
+               std::size_t message_bytes = replicated_options().consensus.message_bytes)
         : simulated_group(1, {.network = {.delay_min = round_trip / 2,
                                           .stream_window = 4 << 20,
                                           .bytes_per_second = rate}})
     {
-        install(3, [shares](simulation::world const& w, replicated_options o) {
+        install(3, [shares, message_bytes](simulation::world const& w, replicated_options o) {
             o.patience = 2min;
+            o.consensus.message_bytes = message_bytes;
             o.group = "slow";
             if (shares)
                 o.connections = std::make_shared<shared_connections>();
@@ -172,6 +192,35 @@ TEST_CASE(
         CHECK(!receiver.join(1, body(parts.front())));
         CHECK(!receiver.join(1, body(parts.back())));
     }
+    SECTION("parts are repeated, reordered, or mixed with those of another log")
+    {
+        auto other = whole;
+        other.attempt = {10, 1};
+        for (auto& e : std::span(other.entries).subspan(2))
+            e.proposed = {7, 3};
+        std::array const sent{ask(), sender.split(2, other)};
+        int joins = 0;
+        for (std::size_t order = 0; order != 4096; ++order) { // Each bit keeps one part.
+            for (std::size_t i = 0; i != 12; ++i) {
+                if ((order >> i & 1) == 0)
+                    continue;
+                if (auto const m = receiver.join(1, body(sent[i % 2][i / 2]))) {
+                    REQUIRE(encoded(*m) == encoded(i % 2 == 0 ? whole : other));
+                    ++joins;
+                }
+            }
+        }
+        CHECK(joins != 0);
+    }
+    SECTION("the send queue takes only some parts")
+    {
+        ask();
+        int const room = GENERATE(0, 3);
+        short_queue queue{.exchange = &sender, .room = room};
+        std::vector<outgoing_message> const all{{2, whole}};
+        detail::member_sender<short_queue>(queue).send(all, queue);
+        CHECK(queue.is_in_transit == (room != 0));
+    }
     SECTION("the log differs from its report")
     {
         log.append({.proposed = {1, 3}});
@@ -235,6 +284,23 @@ TEST_CASE("slow links: a new leader does not repeat entries that a follower has"
     g.machines.run_for(98ms); // The entries have arrived, and no acknowledgement has.
     g.machines.kill(g.name(g.leader));
     CHECK(g.traffic_until(bytes) / bytes < 0.2);
+}
+
+TEST_CASE("slow links: a candidate waits for all parts of a long promise", "[replicated][sim]")
+{
+    constexpr std::size_t bytes = 3'600'000;
+    slow_group g(500'000, 20ms, false, 1000);
+    g.machines.kill(g.name(g.follower % 3 + 1));
+    g.machines.kill(g.name(g.follower));
+    g.submit(g.leader, 1200, bytes / 1200);
+    g.machines.run_for(2s);
+    g.machines.kill(g.name(g.leader));
+    g.machines.restart(g.name(g.follower)); // It campaigns first, with the shorter log.
+    g.machines.run_for(1s);
+    g.machines.restart(g.name(g.leader));
+    g.machines.run_for(10ms);
+    CHECK(g.traffic_until(bytes) / bytes < 1.3);
+    CHECK(g.at(g.follower).status().leader == g.follower);
 }
 
 TEST_CASE("slow links: a connection that stalls in a burst causes no election", "[replicated][sim]")
