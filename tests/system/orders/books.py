@@ -110,6 +110,7 @@ def customer(shop: Shop, number: int, stop: threading.Event, orders: dict[str, i
 
     The keys that the bank sees are opaque, so no two orders have the same count, and the amount of a charge names its order.
     """
+    delivered = 0
     for i in itertools.count():
         if stop.wait(shop.seconds_between_orders):
             break
@@ -117,10 +118,11 @@ def customer(shop: Shop, number: int, stop: threading.Event, orders: dict[str, i
         for _ in range(2):
             assert shop.call("POST", f"/orders/{'lamp' if i % 11 else 'unicorn'}/{count}", key)[0] == 202
         orders[key] = count
-        assert shop.call("POST", "/stock/lamp/1", key) == shop.call("POST", "/stock/lamp/1", key)
+        assert shop.call("POST", f"/stock/lamp/{count}", key) == shop.call("POST", f"/stock/lamp/{count}", key)
+        delivered += count  # So the stock never runs out.
         if i % 5 == 0:
             shop.call("DELETE", f"/orders/{key}")
-    return i
+    return delivered
 
 
 def faults(shop: Shop, old: str, new: str, draw: random.Random) -> None:
@@ -176,8 +178,8 @@ def check_books(shop: Shop, bank: Bank, orders: dict[str, int], delivered: int) 
 
 
 @contextlib.contextmanager
-def under_load(shop: Shop) -> Iterator[None]:
-    """Customers order until the block ends. Then it checks the books."""
+def under_load(shop: Shop) -> Iterator[dict[str, int]]:
+    """Customers order until the block ends, which sees their orders. Then it checks the books."""
     bank, stop = Bank(f"{HOST}:9000"), threading.Event()
     threading.Thread(target=bank.serve_forever, daemon=True).start()
     assert shop.call("POST", f"/stock/lamp/{STOCK}", "first") == (200, str(STOCK))
@@ -185,7 +187,7 @@ def under_load(shop: Shop) -> Iterator[None]:
     with concurrent.futures.ThreadPoolExecutor() as pool:
         customers = [pool.submit(customer, shop, number, stop, orders) for number in range(CUSTOMERS)]
         try:
-            yield
+            yield orders
         finally:
             stop.set()
     check_books(shop, bank, orders, sum(c.result() for c in customers))

@@ -56,7 +56,7 @@ class Deployment(Shop):
     def __init__(self, build: pathlib.Path, s3_port: int, megabytes: int) -> None:
         super().__init__(pathlib.Path.cwd())
         self.megabytes = megabytes  # The size of the state.
-        self.build = build
+        self.build, self.tools, self.preload = build, build / "tools", "./faults.so"
         self.program = build / "tests/system/orders/orders_before"
         self.joins, self.history, self.authority = "", 1, "orders"
         self.holders: list[int | str] = [*self.members, "operator"]
@@ -71,7 +71,7 @@ class Deployment(Shop):
         for node in nodes:
             self.start(node, str(self.program), ORDERS_GROUP="orders", ORDERS_JOINS=self.joins, ORDERS_TLS=f"tls-{node}",
                        ORDERS_BACKUP=BACKUP, ORDERS_HISTORY=str(self.history), **self.s3,
-                       LD_PRELOAD="./faults.so", FAULTS=f"faults-{node}", MEMBER=str(node))
+                       LD_PRELOAD=self.preload, FAULTS=f"faults-{node}", MEMBER=str(node))
 
     def restart(self, *nodes: int) -> None:
         """One at a time, as in docs/upgrading.md."""
@@ -101,7 +101,7 @@ class Deployment(Shop):
 
     def tool(self, name: str, arguments: str) -> tuple[int, str]:
         addresses = [f"{HOST}:{7000 + node}" for node in self.members]
-        return run_tool(self.build / "tools" / name, arguments, addresses, TMPDIR=str(self.work), **self.s3)
+        return run_tool(self.tools / name, arguments, addresses, TMPDIR=str(self.work), **self.s3)
 
     def ctl(self, arguments: str, exits_with: int = 0) -> str:
         code, output = self.tool("perdure-ctl", arguments)

@@ -86,8 +86,8 @@ class Writers:
             if self.stopped.wait(0.2):
                 return
             sent = time.time()
-            answer = self.site.call("POST", f"/stock/{item}/1", f"{item}-{count}")
-            assert answer == (200, str(count)), f"delivery {count} of {item} gets {answer}"
+            answer = self.site.call("POST", f"/stock/{item}/1", f"{item[-20:]}-{count}")
+            assert answer == (200, str(count)), f"delivery {count} of {item[-20:]} gets {answer}"
             self.writes[item].append(Write(sent, time.time()))
 
     def expect_progress(self) -> None:
@@ -107,7 +107,7 @@ class Writers:
 
     def check(self) -> None:
         for (item, writes), node in itertools.product(self.writes.items(), self.site.members):
-            assert (stock := stock_at(node, item)) == len(writes), f"member {node} has {stock} of {len(writes)} deliveries of {item}"
+            assert (stock := stock_at(node, item)) == len(writes), f"member {node} has {stock} of {len(writes)} deliveries of {item[-20:]}"
 
 
 def upgrade(site: Deployment, writers: Writers) -> None:
