@@ -337,6 +337,8 @@ public:
     }
 
 private:
+    friend struct detail::census;
+
     struct keepsake {
         virtual ~keepsake() = default;
     };

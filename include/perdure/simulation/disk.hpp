@@ -27,6 +27,10 @@
 
 namespace perdure::simulation {
 
+namespace detail {
+struct census; // perdure's own tests define it, to count open files and sockets.
+}
+
 /** A disk as a sequence of timed operations; a power cut at time T is a function from that sequence
  *  to a state.
  *
@@ -485,6 +489,8 @@ public:
     void watch(observer f) { observer_ = std::move(f); }
 
 private:
+    friend struct detail::census;
+
     static constexpr file_id root = 1;
 
     struct file {

@@ -283,6 +283,8 @@ public:
     }
 
 private:
+    friend struct census;
+
     using port_id = std::pair<std::uint32_t, std::uint32_t>; // machine, port
 
     // IPv6 has ports of its own.

@@ -1,0 +1,278 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_TESTS_MONTH_CELL_RUN_HPP
+#define PERDURE_TESTS_MONTH_CELL_RUN_HPP
+
+#include "month/census.hpp"
+#include "month/recipe.hpp"
+
+#include <algorithm>
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <iomanip>
+#include <memory>
+#include <ostream>
+#include <span>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+namespace month {
+
+/// A quantity that must level off, with its value of each day.
+struct series {
+    std::string_view name{};
+    std::uint64_t noise = 0;
+    /// A stock rises and falls with each cycle, so its peak counts. For a cost, the cheapest day
+    /// counts, because some days have a snapshot or an election more.
+    bool is_stock = false;
+    std::vector<std::uint64_t> days{};
+
+    /// The first third fills caches and retentions. Steady growth from 0 adds half in the last one.
+    void require_level() const
+    {
+        auto const third = days.size() / 3;
+        auto const level = [&](std::size_t from_end) {
+            auto const part = std::span(days).last(from_end).first(third);
+            return is_stock ? std::ranges::max(part) : std::ranges::min(part);
+        };
+        auto const before = level(2 * third), after = level(third);
+        require(after <= before + before / 5 + noise, rule::levels_off, name, " grows from ", before,
+                " to ", after, " in ", third, " days");
+    }
+};
+
+/// Takes a recipe through the days of one cell, and applies the rules.
+class cell_run {
+public:
+    cell_run(cell& c, std::ostream& diary) : cell_(c), diary_(diary), recipe_(c.of.make(c))
+    {
+        machines_.trace().listen([this](simulation::trace_record const& t) {
+            using enum simulation::event;
+            if (t.event == bytes_delivered || t.event == message_delivered)
+                today_.traffic += t.amount;
+        });
+    }
+
+    void run()
+    {
+        start();
+        for (auto const& s : series_)
+            diary_ << std::setw(14) << s.name;
+        diary_ << std::endl;
+        for (unsigned day = 1; day <= given_.days; ++day)
+            live(day);
+        // Even an idle service must still work.
+        start_calls(1, 1);
+        await_calls(0);
+        recipe_->check();
+        for (auto const& s : series_)
+            s.require_level();
+    }
+
+private:
+    using census = simulation::detail::census;
+
+    void start()
+    {
+        bool const is_away = given_.event == routine::outage_at_start;
+        if (is_away)
+            recipe_->set_away(true);
+        recipe_->start();
+        if (is_away)
+            sit_out_outage();
+        recover();
+    }
+
+    void live(unsigned day)
+    {
+        today_ = {.events_before = machines_.trace().size()};
+        auto const midnight = machines_.now() + cell_.of.day;
+        if (day == 2 && given_.burst != 0)
+            burst();
+        start_calls(given_.callers, given_.calls);
+        await_calls(given_.calls / 2);
+        if (is_daily(given_.event) || (given_.event == routine::outage && day == 2))
+            interrupt();
+        await_calls(0);
+        recipe_->check();
+        do {
+            machines_.run_for(cell_.of.day / 24);
+            observe();
+        } while (machines_.now() < midnight);
+        record_day();
+    }
+
+    // ---- faults
+
+    static bool is_daily(routine r) { return r == routine::restart || r == routine::kill || r == routine::deployment; }
+
+    void interrupt()
+    {
+        machines_.run_for(1us * machines_.random().below(12'000)); // To any phase of a call.
+        well_since_ = never;
+        if (given_.event == routine::restart) {
+            recipe_->restart();
+        } else if (given_.event == routine::kill) {
+            recipe_->kill();
+        } else if (given_.event == routine::deployment) {
+            recipe_->deploy();
+        } else {
+            recipe_->set_away(true);
+            sit_out_outage();
+        }
+        recover();
+    }
+
+    void sit_out_outage()
+    {
+        machines_.run_for(cell_.of.hour);
+        auto const listed = recipe_->problems();
+        require(listed.find(cell_.of.cause) != listed.npos, rule::names_problems,
+                "an outage is not reported as ", cell_.of.cause, ": ", listed);
+        recipe_->set_away(false);
+    }
+
+    void burst()
+    {
+        well_since_ = never;
+        start_calls(given_.burst, given_.burst);
+        await_calls(0);
+        recover();
+    }
+
+    void recover()
+    {
+        auto const limit = machines_.now() + 5min;
+        while (!recipe_->is_ready() || !recipe_->problems().empty()) {
+            require(machines_.now() < limit, rule::recovers, "the service does not come back: ",
+                    recipe_->problems());
+            machines_.run_for(100ms);
+        }
+        well_since_ = machines_.now();
+    }
+
+    // ---- callers
+
+    void start_calls(unsigned callers, unsigned calls)
+    {
+        unstarted_ = unfinished_ = calls;
+        for (unsigned caller = 0; caller != callers; ++caller)
+            call_after(0s, caller);
+    }
+
+    void await_calls(unsigned left)
+    {
+        while (unfinished_ > left) {
+            auto const before = unfinished_;
+            bool const advances = machines_.run_until([&] { return unfinished_ != before; }, 5min);
+            require(advances, rule::recovers, "no call succeeds: ", recipe_->problems());
+            observe();
+        }
+    }
+
+    void call_after(duration pause, unsigned caller)
+    {
+        if (unstarted_ == 0)
+            return;
+        --unstarted_;
+        machines_.after(pause, [this, caller] {
+            auto const key = static_cast<unsigned>(machines_.random().below(given_.keys));
+            auto const call = std::make_shared<running_call>(*this, caller);
+            recipe_->call({++last_id_, caller, key}, [call](error_code ec) { call->end(ec); });
+        });
+    }
+
+    struct running_call {
+        running_call(cell_run& r, unsigned by) : run(r), caller(by) {}
+        ~running_call()
+        {
+            if (!has_ended)
+                end(boost::asio::error::connection_aborted);
+        }
+        void end(error_code ec)
+        {
+            require(!std::exchange(has_ended, true), rule::right_results, "a call ends twice");
+            run.ended(*this, ec);
+        }
+        cell_run& run;
+        unsigned caller = 0;
+        duration began = run.machines_.now();
+        bool has_ended = false;
+    };
+
+    void ended(running_call const& call, error_code ec)
+    {
+        bool const is_disturbed = call.began < well_since_;
+        if (ec) {
+            bool const is_hidden =
+                cell_.of.hides_restarts && is_daily(given_.event);
+            require(is_disturbed && !is_hidden, rule::right_results, "a call fails: ", ec.message());
+            ++unstarted_;
+            return call_after(1s, call.caller);
+        }
+        --unfinished_;
+        if (!is_disturbed) {
+            ++today_.calls;
+            today_.waited += machines_.now() - call.began;
+        }
+        call_after(given_.pause == 1min ? cell_.of.minute : given_.pause, call.caller);
+    }
+
+    // ---- measurements
+
+    void observe()
+    {
+        today_.disk = std::max(today_.disk, census::disk_bytes(machines_));
+        if (well_since_ == never)
+            return;
+        auto const listed = recipe_->problems();
+        require(listed.empty(), rule::names_problems, "a problem without a fault: ", listed);
+    }
+
+    void record_day()
+    {
+        auto const heap = std::max(census::memory_bytes(machines_), heap_before_);
+        usage used{heap - heap_before_, today_.disk, census::descriptors(machines_)};
+        recipe_->adjust(used);
+        auto const latency = static_cast<std::uint64_t>(today_.waited / 1us) / std::max(today_.calls, 1U);
+        auto const events = machines_.trace().size() - today_.events_before;
+        std::size_t i = 0;
+        for (auto const value : {used.memory, used.disk, used.descriptors, today_.traffic, events, latency}) {
+            series_.at(i++).days.push_back(value);
+            diary_ << std::setw(14) << value;
+        }
+        diary_ << std::endl;
+    }
+
+    static constexpr auto never = duration::max();
+
+    struct day_totals {
+        std::uint64_t events_before = 0, traffic = 0, disk = 0;
+        unsigned calls = 0;
+        duration waited{};
+    };
+
+    cell& cell_;
+    circumstances const& given_ = cell_.given;
+    simulation::cluster& machines_ = cell_.machines;
+    std::ostream& diary_;
+    std::uint64_t heap_before_ = search::heap_bytes();
+    std::unique_ptr<recipe> recipe_;
+    duration well_since_ = never;
+    unsigned unstarted_ = 0, unfinished_ = 0;
+    std::uint64_t last_id_ = 0;
+    day_totals today_;
+    std::array<series, 6> series_{{{"memory", 16'384 + given_.command_bytes, true},
+                                   {"disk", given_.cycle_bytes(), true},
+                                   {"descriptors", 1, true},
+                                   {"traffic", 1000},
+                                   {"events", 100},
+                                   {"us_per_call", 1000}}};
+};
+
+} // namespace month
+
+#endif

@@ -1,0 +1,76 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_TESTS_MONTH_CIRCUMSTANCES_HPP
+#define PERDURE_TESTS_MONTH_CIRCUMSTANCES_HPP
+
+#include <perdure/simulation/options.hpp>
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <string_view>
+#include <vector>
+
+namespace month {
+
+using namespace std::chrono_literals;
+namespace simulation = perdure::simulation;
+using simulation::duration;
+
+/// It interrupts the calls of each day. An outage happens only once.
+enum class routine { none, restart, kill, deployment, outage, outage_at_start };
+
+/// A column of the table. The default values describe an ordinary day with a steady load.
+struct circumstances {
+    std::string_view name{};
+    unsigned callers = 4;
+    unsigned keys = 16;
+    unsigned calls = 96;   ///< The successful calls of a day, by all callers together.
+    duration pause = 10ms; ///< Between two calls of one caller.
+    unsigned burst = 0;    ///< More callers, who all call once on the second day.
+    std::size_t command_bytes = 10;
+    unsigned state_factor = 1; ///< The state has this many times its usual size.
+    std::uint64_t megabits = 0; ///< Per second and machine; 0: no limit.
+    duration round_trip = 200us;
+    duration sync = 500us;
+    bool has_small_volume = false;
+    routine event = routine::none;
+    unsigned days = 12;
+
+    /// Replaces the 64 MiB of a segment and between snapshots, so that a cycle takes about a day.
+    std::uint64_t cycle_bytes() const { return (4 + calls * command_bytes / 4096) * 4096; }
+};
+
+inline std::vector<circumstances> columns()
+{
+    return {
+        {.name = "steady"},
+        {.name = "1_caller", .callers = 1},
+        {.name = "2_callers", .callers = 2},
+        {.name = "2_on_one_key", .callers = 2, .keys = 1},
+        {.name = "64_callers", .callers = 64, .keys = 64, .calls = 256},
+        {.name = "64_on_one_key", .callers = 64, .keys = 1, .calls = 256},
+        {.name = "idle", .calls = 0},
+        {.name = "one_a_minute", .callers = 1, .pause = 1min},
+        {.name = "burst", .burst = 2000},
+        {.name = "1_MB", .callers = 1, .calls = 2, .command_bytes = 1'000'000},
+        {.name = "large_state", .state_factor = 10},
+        // Small commands would not notice the link.
+        {.name = "50_Mbit", .calls = 4, .command_bytes = 1'000'000, .megabits = 50},
+        {.name = "100_ms_trip", .round_trip = 100ms},
+        {.name = "20_ms_sync", .sync = 20ms},
+        // A single caller's commands take the most space, because they share no write.
+        {.name = "small_volume", .callers = 1, .has_small_volume = true},
+        {.name = "restart", .event = routine::restart},
+        {.name = "kill", .event = routine::kill},
+        {.name = "deployment", .event = routine::deployment},
+        {.name = "outage", .event = routine::outage},
+        {.name = "outage_at_start", .event = routine::outage_at_start},
+        {.name = "month", .days = 30},
+    };
+}
+
+} // namespace month
+
+#endif

@@ -1,0 +1,136 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_TESTS_MONTH_RECIPE_HPP
+#define PERDURE_TESTS_MONTH_RECIPE_HPP
+
+#include "month/circumstances.hpp"
+#include <perdure/durable/options.hpp>
+#include <perdure/error.hpp>
+#include <perdure/simulation/cluster.hpp>
+
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <sstream>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace month {
+
+using perdure::error_code;
+using simulation::world;
+
+/// The four rules that hold in every cell.
+enum class rule { right_results = 1, levels_off, recovers, names_problems };
+
+/// Ends the cell's process.
+[[noreturn]] void fail(rule broken, std::string const& how);
+
+void require(bool holds, rule r, auto const&... words)
+{
+    if (holds)
+        return;
+    std::ostringstream how;
+    (how << ... << words);
+    fail(r, how.str());
+}
+
+struct request {
+    std::uint64_t id = 0; ///< Counts from 1. A failed request is not repeated.
+    unsigned caller = 0;  ///< Below `callers + burst`. Each has one call at a time.
+    unsigned key = 0;     ///< Below `keys`.
+};
+
+/// Ends a call. The call also fails if all copies are destroyed, as by a kill.
+using reply = std::function<void(error_code)>;
+
+/// The resources of all machines together.
+struct usage {
+    std::uint64_t memory = 0, disk = 0, descriptors = 0;
+};
+
+struct cell;
+
+/** A service as the manual describes it, with a model that knows the right results.
+ *
+ *  All functions but call(), is_ready(), problems() and adjust() may run the machines. The model
+ *  counts as memory, so it must not grow. A recipe is never destroyed.
+ */
+class recipe {
+public:
+    virtual ~recipe() = default;
+
+    /// Adds the machines, and does not wait for them.
+    virtual void start() = 0;
+    virtual bool is_ready() = 0;
+    /// Starts a call, and checks its result. The service may be down.
+    virtual void call(request, reply) = 0;
+    /// Compares all data with the model, each evening. No call is running.
+    virtual void check() = 0;
+    /// The problems of all processes, in any words; empty if there is none.
+    virtual std::string problems() = 0;
+
+    /// Stops the processes in good order, and starts them again.
+    virtual void restart() = 0;
+    /// Kills a process, and starts it again.
+    virtual void kill() = 0;
+    /// Deploys a new program, and rolls it back.
+    virtual void deploy() { fail(rule::recovers, "this recipe has no deployment"); }
+    /// Takes the dependency away or brings it back, perhaps before start().
+    virtual void set_away(bool) { fail(rule::recovers, "this recipe has no dependency"); }
+    /// Accounts for resources that the simulator does not know, such as an object store.
+    virtual void adjust(usage&) {}
+};
+
+/// Columns that a row leaves out.
+struct omission {
+    std::string_view columns{}; ///< Their names, with spaces between them.
+    std::string_view reason{};
+};
+
+struct row {
+    std::string_view name{};
+    std::unique_ptr<recipe> (*make)(cell&) = nullptr;
+    /// Heartbeats make idle time dear, so a row may shorten these. A day lasts until its calls end.
+    duration day = 24h, hour = 1h, minute = 1min;
+    unsigned volume_cycles = 16; ///< The size of a small volume, in cycle_bytes().
+    std::string_view cause{};    ///< problems() must contain it at the end of an outage.
+    bool hides_restarts = false; ///< No call may fail in a restart, a kill or a deployment.
+    std::string_view in_ci{};    ///< The names of the columns that `--brief` runs.
+    std::vector<omission> left_out{};
+};
+
+/// One recipe in one circumstance.
+struct cell {
+    row const& of;
+    circumstances const given;
+    simulation::cluster machines;
+
+    /// The simulated time since 1970.
+    duration wall_time() const { return 500'000h + machines.now(); }
+    /// Shortens a retention as the row shortens its days.
+    std::chrono::seconds scaled(duration retention) const;
+    /// The default options, with the simulated clock, scaled sizes and a scaled retention of keys.
+    perdure::durable_options storage(std::string directory = {}) const;
+    /// Runs the machines until `reached`. The cell fails if that takes five minutes.
+    void await(std::string_view what, std::function<bool()> const& reached);
+};
+
+/// Adds a row to the table. Call it in the initialiser of a global variable.
+bool add_row(row);
+
+template <class Recipe>
+std::unique_ptr<recipe> make(cell& c)
+{
+    return std::make_unique<Recipe>(c);
+}
+
+/// For recipe::problems(): the kind and the text of each.
+std::string describe(std::vector<perdure::health_problem> const&);
+
+} // namespace month
+
+#endif
