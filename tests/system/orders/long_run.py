@@ -24,6 +24,7 @@ SNAPSHOTS_MIN = 5  # The disk reaches its level with the third, which must come 
 # The shop keeps every order, and perdure keeps idempotency keys for a day. Each takes about 150 bytes, again while a snapshot is tested,
 # and less in each encoded snapshot.
 MEGABYTES_PER_RETAINED = 400e-6
+SEGMENT_MEGABYTES = 68  # Segments and snapshots are not in step, so some cycles need one more. A third of two hours fills four.
 PLOT = """set terminal svg size 800,800 background 'white'; set output 'long_run.svg'; set datafile separator ','
 set multiplot layout 4,1; set lmargin 10; set rmargin 18; set key outside; set grid; set style data lines; set yrange [0:*]
 do for [what in 'memory disk descriptors'] {
@@ -81,9 +82,9 @@ def growing(samples: list[Sample]) -> Iterator[str]:
     """Compares the last third of the run with the second. Sizes rise and fall with each snapshot, so their peaks count."""
     third = len(samples) // 3
     retention = (samples[-1]["retained"] - samples[-third - 1]["retained"]) * MEGABYTES_PER_RETAINED
-    sizes = [f"memory {node}" for node in LASTING] + [f"disk {node}" for node in (*LASTING, RESTARTED)]
-    margins = ({name: (1.1, retention) for name in sizes} | {f"descriptors {node}": (1.1, 5) for node in LASTING}
-               | {"median latency": (2, 1)})
+    sizes = {f"memory {node}": (1.1, retention) for node in LASTING}
+    sizes |= {f"disk {node}": (1, retention + SEGMENT_MEGABYTES) for node in (*LASTING, RESTARTED)}
+    margins = sizes | {f"descriptors {node}": (1.1, 5) for node in LASTING} | {"median latency": (2, 1)}
     for name, (factor, extra) in margins.items():
         values = [sample[name] for sample in samples]
         before, after = (max(part) if name in sizes else statistics.median(part) for part in (values[third:-third], values[-third:]))
