@@ -1,0 +1,68 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+// The row of docs/coordination.md, on three members.
+
+#include "month/processes.hpp"
+#include <perdure/replicated/coordination.hpp>
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <string>
+
+namespace month::locks {
+
+struct resource {
+    std::weak_ptr<perdure::coordination_lease> holder{};
+    std::uint64_t epoch = 0;
+};
+std::map<std::string, resource> resources;
+
+struct member : process {
+    using process::process;
+
+    task open() override { co_await shared.async_open(); }
+    task serve(request r) override
+    {
+        auto const name = std::to_string(r.key);
+        auto const lock = std::make_shared<perdure::coordination_lease>();
+        *lock = co_await shared.async_lock(name);
+        auto& last = resources[name];
+        require(last.holder.expired() || !last.holder.lock()->held(), rule::right_results, "a lock has two holders");
+        require(lock->epoch() > last.epoch, rule::right_results, "epoch ", lock->epoch(), " follows ", last.epoch);
+        last = {lock, lock->epoch()};
+        co_await sleep(r.id % 400 == 0 ? 12s : 2ms); // Some work needs renewals.
+        require(lock->held() || is_closing, rule::right_results, "a living holder loses its lock");
+    }
+    task check() override
+    {
+        while (!shared.state().leases().empty())
+            co_await sleep(100ms);
+        require(shared.state().list("").values.empty(), rule::right_results, "a lock outlives its lease");
+    }
+    task close() override
+    {
+        is_closing = true;
+        co_await shared.async_close();
+    }
+    std::string problems() override { return describe(shared.problems()); }
+    /// The state keeps its last 4096 changes for watchers, which no option shortens.
+    void adjust(usage& used) override
+    {
+        std::uint64_t kept = 0, oldest = 0;
+        while (!shared.state().changes_after(oldest, [&](std::string const&) { ++kept; }))
+            ++oldest;
+        require(kept <= 4096, rule::levels_off, kept, " changes are kept");
+        used.memory -= kept * 72; // A revision, a string and its text.
+    }
+
+    perdure::basic_coordination<world> shared{w, group("7001")};
+    bool is_closing = false;
+};
+
+bool const has_row = add_row({.name = "locks", .make = on_machines<member, 3>, .day = 15s, .hour = 2min, .minute = 500ms,
+     .cause = "member_unreachable", .in_ci = "2_on_one_key kill",
+     .left_out = {no_versions, {"1_MB large_state 50_Mbit", "a lock has no data"}}});
+
+} // namespace month::locks
