@@ -46,6 +46,8 @@ enum class problem_kind : std::uint8_t {
     primary_away,
     /// A backup's object store ignores conditional writes, so a replaced writer may erase history.
     backup_unfenced,
+    /// A coordinator of transactions gets errors or no answer from a participant.
+    participant_away,
 };
 
 /// The enumerator's name, which is also its label in metrics. Empty for any other value.
@@ -92,6 +94,8 @@ constexpr std::string_view to_string(problem_kind k) noexcept
         return "primary_away";
     case problem_kind::backup_unfenced:
         return "backup_unfenced";
+    case problem_kind::participant_away:
+        return "participant_away";
     }
     return {};
 }

@@ -4,6 +4,7 @@
 #ifndef PERDURE_TRANSACTION_DETAIL_SETTLER_HPP
 #define PERDURE_TRANSACTION_DETAIL_SETTLER_HPP
 
+#include <perdure/durable/detail/problem_list.hpp>
 #include <perdure/error.hpp>
 #include <perdure/time.hpp>
 #include <perdure/transaction/commit_log.hpp>
@@ -69,6 +70,11 @@ public:
     void start(decision_store& log)
     {
         log_ = &log;
+        log.engine()->add_problem_source(
+            [weak = weak_from_this()](std::vector<health_problem>& out) {
+                auto const self = weak.lock();
+                return self && self->report_absent(out);
+            });
         settle_after(period());
     }
     void stop(error_code why)
@@ -198,6 +204,7 @@ private:
         std::vector<std::string> untold;          // keys, from before the participants were asked
         std::multiset<std::string> waits_for;     // once for each call that has no answer
         std::set<std::string> heard;              // participants whose answers are complete
+        std::set<std::string> asked;              // participants that did not rest
         std::set<std::string> lost;               // see transaction_report
         std::map<std::string, time_point> before; // see doubts_
         bool leftovers = false;                   // A try has left some since it began.
@@ -275,6 +282,7 @@ private:
     void ask(std::shared_ptr<settlement> const& s, std::string const& name)
     {
         auto const asked = world_.now();
+        s->asked.insert(name);
         rests_until_[name] = asked + question_age_max;
         participants_->in_doubt(name, [self = shared_from_this(), s, name,
                                        asked](error_code ec, std::vector<std::string> const& keys) {
@@ -419,7 +427,33 @@ private:
         for (auto const& key : s.lost)
             lost_ids_.emplace(commit_log::id_of(key));
         s.report.lost.assign(s.lost.begin(), s.lost.end());
+        note_absent(s);
         complete({});
+    }
+
+    void note_absent(settlement const& s)
+    {
+        auto const before = absent_;
+        for (auto const& name : s.asked)
+            absent_.erase(name);
+        for (auto const& [name, reason] : s.report.silent)
+            if (s.asked.contains(name))
+                absent_.emplace(name, reason);
+        if (log_ && absent_ != before)
+            log_->engine()->check_health();
+    }
+
+    /// The problem has no `cause`, because the list would then keep its first text and names.
+    bool report_absent(std::vector<health_problem>& out) const
+    {
+        std::string names;
+        for (auto const& [name, reason] : absent_)
+            names += (names.empty() ? "'" : ", '") + name + "' (" + participant_error(reason) + ')';
+        if (log_ && !names.empty())
+            out.push_back(make_problem(problem_kind::participant_away,
+                                       "cannot finish transactions with " + names,
+                                       "check these participants, and it continues"));
+        return log_ != nullptr;
     }
 
     void complete(error_code ec)
@@ -440,6 +474,7 @@ private:
     std::shared_ptr<settlement> settling_;
     std::set<std::string> heard_, ending_, lost_ids_;
     std::vector<std::string> unwritten_ends_; // a part of ending_
+    std::map<std::string, error_code> absent_; // participants that failed their last settlement
     bool is_report_due_ = false;
     bool leftovers_ = true;
     /// Prepared changes of other members' transactions, with the time when each was first seen.
