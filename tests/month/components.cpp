@@ -37,7 +37,8 @@ struct table {
 
     void apply(perdure::position at, record r)
     {
-        require(at == ++applied, rule::right_results, "record ", at, " comes in place of ", applied);
+        require(at == ++applied, rule::right_results, "record ", at, " comes in place of ",
+                applied);
         values[static_cast<unsigned>(r[0])] = {at, perdure::hash_key(r)};
     }
     void serialize(auto& archive, unsigned) { archive& ballast& values& applied; }
@@ -70,9 +71,12 @@ struct server : process {
     task check() override
     {
         for (auto const& [key, last] : acknowledged[self])
-            require(data.values[key] == last || data.values[key].first > last.first, rule::right_results, "record ", last.first, " is lost");
-        auto const ratio = all_up.value(w.now()).value() / availability::series({plan.plan, plan.plan, plan.plan}).value();
-        require((ratio > 1.01) == has_seen_outage, rule::right_results, "the downtime is ", ratio, " times the plan");
+            require(data.values[key] == last || data.values[key].first > last.first,
+                    rule::right_results, "record ", last.first, " is lost");
+        auto const ratio = all_up.value(w.now()).value() /
+                           availability::series({plan.plan, plan.plan, plan.plan}).value();
+        require((ratio > 1.01) == has_seen_outage, rule::right_results, "the downtime is ", ratio,
+                " times the plan");
         co_return;
     }
     task close() override { co_await log.async_close(); }
@@ -91,7 +95,8 @@ struct server : process {
         for (perdure::position saved = 0;;) {
             co_await sleep(1500ms);
             if (std::exchange(saved, data.applied) != data.applied || save_error)
-                co_await checkpoints.async_save(data, saved, asio::redirect_error(use_awaitable, save_error));
+                co_await checkpoints.async_save(data, saved,
+                                                asio::redirect_error(use_awaitable, save_error));
         }
     }
     task watch_peers()
@@ -104,20 +109,34 @@ struct server : process {
         }
     }
 
-    perdure::basic_wal<world> log{w, {.directory = "log", .segment_bytes = here.given.cycle_bytes()}};
+    perdure::basic_wal<world> log{w,
+                                  {.directory = "log", .segment_bytes = here.given.cycle_bytes()}};
     perdure::checkpointer<table> checkpoints{log, "snapshots"};
     table data{std::string(std::size_t{4000} * here.given.state_factor, 'x')};
     error_code save_error;
     perdure::basic_heartbeats<perdure::phi_accrual, world> peers{
-        w, {.cluster = 1, .node = self, .peers = {{1, {}, "10.0.0.1:7000"}, {2, {}, "10.0.0.2:7000"}, {3, {}, "10.0.0.3:7000"}}}};
+        w,
+        {.cluster = 1,
+         .node = self,
+         .peers = {{1, {}, "10.0.0.1:7000"}, {2, {}, "10.0.0.2:7000"}, {3, {}, "10.0.0.3:7000"}}}};
     perdure::published<node_ring> ring{node_ring({1, 2, 3})};
     perdure::published<node_ring>::reader view{ring};
-    availability::assumption plan{availability::two_state(availability::mtbf(720h), availability::mttr(1min))};
-    availability::live<> all_up{[](auto nodes) { return availability::series(nodes); }, {{"1", plan}, {"2", plan}, {"3", plan}}, w.now()};
+    availability::assumption plan{
+        availability::two_state(availability::mtbf(720h), availability::mttr(1min))};
+    availability::live<> all_up{[](auto nodes) { return availability::series(nodes); },
+                                {{"1", plan}, {"2", plan}, {"3", plan}},
+                                w.now()};
     bool has_seen_outage = false;
 };
 
-bool const has_row = add_row({.name = "components", .make = on_machines<server, 3>, .day = 20s, .hour = 5min, .minute = 2s,
-     .cause = "node 3 is down", .in_ci = "small_volume kill outage", .left_out = {no_versions}});
+bool const has_row = add_row({.name = "components",
+                              .make = on_machines<server, 3>,
+                              .day = 10s,
+                              .hour = 5min,
+                              .minute = 2s,
+                              .snapshots_min = 3,
+                              .cause = "node 3 is down",
+                              .in_ci = "small_volume kill outage",
+                              .left_out = {no_versions, as_states}});
 
 } // namespace month::components

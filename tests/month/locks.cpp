@@ -29,8 +29,10 @@ struct member : process {
         auto const lock = std::make_shared<perdure::coordination_lease>();
         *lock = co_await shared.async_lock(name);
         auto& last = resources[name];
-        require(last.holder.expired() || !last.holder.lock()->held(), rule::right_results, "a lock has two holders");
-        require(lock->epoch() > last.epoch, rule::right_results, "epoch ", lock->epoch(), " follows ", last.epoch);
+        require(last.holder.expired() || !last.holder.lock()->held(), rule::right_results,
+                "a lock has two holders");
+        require(lock->epoch() > last.epoch, rule::right_results, "epoch ", lock->epoch(),
+                " follows ", last.epoch);
         last = {lock, lock->epoch()};
         co_await sleep(r.id % 400 == 0 ? 12s : 2ms); // Some work needs renewals.
         require(lock->held() || is_closing, rule::right_results, "a living holder loses its lock");
@@ -39,7 +41,8 @@ struct member : process {
     {
         while (!shared.state().leases().empty())
             co_await sleep(100ms);
-        require(shared.state().list("").values.empty(), rule::right_results, "a lock outlives its lease");
+        require(shared.state().list("").values.empty(), rule::right_results,
+                "a lock outlives its lease");
     }
     task close() override
     {
@@ -47,22 +50,22 @@ struct member : process {
         co_await shared.async_close();
     }
     std::string problems() override { return describe(shared.problems()); }
-    /// The state keeps its last 4096 changes for watchers, which no option shortens.
-    void adjust(usage& used) override
-    {
-        std::uint64_t kept = 0, oldest = 0;
-        while (!shared.state().changes_after(oldest, [&](std::string const&) { ++kept; }))
-            ++oldest;
-        require(kept <= 4096, rule::levels_off, kept, " changes are kept");
-        used.memory -= kept * 72; // A revision, a string and its text.
-    }
 
     perdure::basic_coordination<world> shared{w, group("7001")};
     bool is_closing = false;
 };
 
-bool const has_row = add_row({.name = "locks", .make = on_machines<member, 3>, .day = 15s, .hour = 2min, .minute = 500ms,
-     .cause = "member_unreachable", .in_ci = "2_on_one_key kill",
-     .left_out = {no_versions, {"1_MB large_state 50_Mbit", "a lock has no data"}}});
+// A lock is two commands. Each member caches their changes and the digests of their results.
+bool const has_row = add_row(
+    {.name = "locks",
+     .make = on_machines<member, 3>,
+     .day = 2s,
+     .hour = 1min,
+     .minute = 100ms,
+     .snapshots_min = 3,
+     .cached_per_call = 3 * 2 * (80 + 26),
+     .cause = "member_unreachable",
+     .in_ci = "kill",
+     .left_out = {no_versions, as_states, {"1_MB large_state 50_Mbit", "a lock has no data"}}});
 
 } // namespace month::locks

@@ -44,7 +44,6 @@ struct process : place {
     virtual std::string problems() = 0;
     /// The process that must serve the request; 0: none can.
     virtual unsigned route(request) { return self; }
-    virtual void adjust(usage&) {}
 
     task sleep(duration time) const
     {
@@ -67,9 +66,13 @@ struct process : place {
     }
     perdure::replicated_options group(std::string const& port) const
     {
-        return {.directory = port, .self = self,
-                .members = {{1, "10.0.0.1:" + port}, {2, "10.0.0.2:" + port}, {3, "10.0.0.3:" + port}},
-                .storage = here.storage()};
+        perdure::replicated_options o{
+            .directory = port,
+            .self = self,
+            .members = {{1, "10.0.0.1:" + port}, {2, "10.0.0.2:" + port}, {3, "10.0.0.3:" + port}},
+            .storage = here.storage()};
+        o.consensus.bytes_kept = here.given.cycle_bytes() / 4; // As with the defaults.
+        return o;
     }
     /// Replaces a retention of a million ids, so that they expire after six days.
     unsigned ids_kept() const { return 6 * here.given.calls + here.given.burst + 1; }
@@ -138,11 +141,6 @@ public:
         if (all_.contains(3))
             is_away ? cell_.machines.crash("3") : cell_.machines.restart("3");
     }
-    void adjust(usage& used) override
-    {
-        for (auto const& [id, p] : all_)
-            p.lock()->adjust(used);
-    }
 
 private:
     static task then_set(task work, bool& is_done)
@@ -188,7 +186,9 @@ std::unique_ptr<recipe> on_machines(cell& c)
     });
 }
 
-inline constexpr omission no_versions{"deployment", "its program has no versions, so a deployment is a restart"};
+inline constexpr omission no_versions{"deployment",
+                                      "its program has no versions, so a deployment is a restart"};
+inline constexpr omission as_states{"tight_volume", "the rows of states cover it"};
 
 } // namespace month
 

@@ -22,7 +22,7 @@ struct shop : process {
         co_await s->sleep(s->here.given.round_trip);
         if (s->is_away)
             throw boost::system::system_error(asio::error::connection_refused);
-        s->busy_until = std::max(s->busy_until, s->w.now()) + s->here.given.sync + 5ms;
+        s->busy_until = std::max(s->busy_until, s->w.now()) + s->here.given.sync + 1ms;
         co_await s->sleep(s->busy_until - s->w.now());
         if (order % 20 == 19 && *attempts == 1)
             throw boost::system::system_error(asio::error::eof);
@@ -36,11 +36,13 @@ struct shop : process {
         auto const began = w.now();
         auto const receipt = co_await bank.async_call(pay, this, r.id, &attempts);
         require(receipt == r.id && attempts <= 3 && w.now() - began <= 2s, rule::right_results,
-                "order ", r.id, " gets receipt ", receipt, " after ", attempts, " attempts and ", (w.now() - began) / 1ms, " ms");
+                "order ", r.id, " gets receipt ", receipt, " after ", attempts, " attempts and ",
+                (w.now() - began) / 1ms, " ms");
     }
     task check() override
     {
-        require(bank.status().running + bank.status().waiting == 0, rule::right_results, "a call is left over");
+        require(bank.status().running + bank.status().waiting == 0, rule::right_results,
+                "a call is left over");
         co_return;
     }
     std::string problems() override
@@ -53,7 +55,13 @@ struct shop : process {
     perdure::time_point busy_until{};
 };
 
-bool const has_row = add_row({.name = "retry", .make = on_machines<shop, 1>, .cause = "breaker_open", .in_ci = "one_a_minute burst outage month",
-     .left_out = {no_versions, {"1_MB large_state 50_Mbit small_volume outage_at_start", "it holds no data, and does nothing at its start"}}});
+bool const has_row =
+    add_row({.name = "retry",
+             .make = on_machines<shop, 1>,
+             .cause = "breaker_open",
+             .in_ci = "one_a_minute outage month",
+             .left_out = {no_versions,
+                          {"1_MB large_state 50_Mbit small_volume tight_volume outage_at_start",
+                           "it holds no data, and does nothing at its start"}}});
 
 } // namespace month::retries

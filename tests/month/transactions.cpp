@@ -9,6 +9,8 @@
 #include <perdure/transaction/replicated_transactional.hpp>
 #include <perdure/transaction/replicated_transactions.hpp>
 
+#include <any>
+#include <functional>
 #include <map>
 #include <string>
 #include <utility>
@@ -48,15 +50,47 @@ struct accounts {
     void serialize(auto& archive, unsigned) { archive& cents& held& ballast; }
 };
 
+/// Stands for the connection to a participant in another system.
+struct connection : perdure::transaction_participant {
+    connection(process const& p, transaction_participant& other) : from(p), to(other) {}
+
+    void prepare(std::string const& key, std::vector<std::any> changes,
+                 std::function<void(error_code, perdure::vote)> f) override
+    {
+        from.is_away ? refuse(f) : to.prepare(key, std::move(changes), f);
+    }
+    void decide(std::string const& key, bool commit,
+                std::function<void(error_code, bool)> f) override
+    {
+        from.is_away ? refuse(f) : to.decide(key, commit, f);
+    }
+    void in_doubt(std::function<void(error_code, std::vector<std::string>)> f) override
+    {
+        from.is_away ? refuse(f) : to.in_doubt(f);
+    }
+    void refuse(auto const& f) const
+    {
+        asio::post(from.w.get_executor(), [f] { f(asio::error::connection_refused, {}); });
+    }
+
+    process const& from;
+    transaction_participant& to;
+};
+
 struct alone : process {
     using process::process;
-    perdure::basic_transactional<accounts, booking, world> a{w, here.storage("a")}, b{w, here.storage("b")};
-    perdure::basic_transactions<world> money{w, {.directory = "money", .ids_kept = ids_kept(), .storage = here.storage()}};
+    perdure::basic_transactional<accounts, booking, world> a{w, here.storage("a")},
+        b{w, here.storage("b")};
+    connection to_b{*this, b};
+    perdure::basic_transactions<world> money{
+        w, {.directory = "money", .ids_kept = ids_kept(), .storage = here.storage()}};
 };
 
 struct in_groups : process {
     using process::process;
-    perdure::basic_replicated_transactional<accounts, booking, world> a{w, group("7001")}, b{w, group("7002")};
+    perdure::basic_replicated_transactional<accounts, booking, world> a{w, group("7001")},
+        b{w, group("7002")};
+    perdure::transaction_participant& to_b = b;
     perdure::basic_replicated_transactions<world> money{w, group("7003"), {.ids_kept = ids_kept()}};
 };
 
@@ -67,7 +101,7 @@ struct bank : Parts {
     task open() override
     {
         money.add("a", a);
-        money.add("b", b);
+        money.add("b", this->to_b);
         co_await a.async_open();
         co_await b.async_open();
         co_await money.async_open();
@@ -76,26 +110,30 @@ struct bank : Parts {
     task serve(request r) override
     {
         bool const is_back = r.caller % 2 != 0, is_covered = r.id % 8 != 0;
-        long const cents = is_covered ? 5 : 2 * credit;
+        long const cents = (is_covered ? 5 : 2 * credit) * (is_back ? -1 : 1);
         auto const size = 4000 * this->here.given.state_factor;
-        std::vector const parts{(is_back ? b : a).change(r.key, size, -cents, this->text_of(r)),
-                                (is_back ? a : b).change(r.key, size, cents, this->text_of(r))};
+        std::vector parts{a.change(r.key, size, -cents, this->text_of(r))};
+        parts.emplace(is_back ? parts.begin() : parts.end(), this->to_b,
+                      booking{r.key, size, cents, this->text_of(r)});
         auto const id = std::to_string(r.id);
         auto const result = co_await money.async_commit(id, parts);
         if (result.reason)
             throw boost::system::system_error(result.reason);
-        require(result.committed == is_covered && result.contradicted.empty(), rule::right_results, cents, " cents: ", result);
+        require(result.committed == is_covered && result.contradicted.empty(), rule::right_results,
+                cents, " cents: ", result);
         if (result)
-            moved[r.key] += is_back ? -cents : cents;
+            moved[r.key] += cents;
     }
     task check() override
     {
         do // The first pause lets followers apply the last commit.
-            co_await this->sleep(1s);
+            co_await this->sleep(300ms);
         while (!a.in_doubt().empty() || !b.in_doubt().empty() || !money.untold().empty());
         for (auto const& [key, cents] : moved)
-            require(a.state().cents[key] == -cents && b.state().cents[key] == cents && a.state().held[key] == 0 && b.state().held[key] == 0,
-                    rule::right_results, "a has ", a.state().cents[key], " and b ", b.state().cents[key], " after moving ", cents);
+            require(a.state().cents[key] == -cents && b.state().cents[key] == cents &&
+                        a.state().held[key] == 0 && b.state().held[key] == 0,
+                    rule::right_results, "a has ", a.state().cents[key], " and b ",
+                    b.state().cents[key], " after moving ", cents);
     }
     task close() override
     {
@@ -106,15 +144,32 @@ struct bank : Parts {
     std::string problems() override
     {
         using inside = perdure::detail::transaction_access;
-        return describe(inside::decisions(money).check_health()) + describe(inside::store(a).problems()) + describe(inside::store(b).problems());
+        return describe(inside::decisions(money).check_health()) +
+               describe(inside::store(a).problems()) + describe(inside::store(b).problems());
     }
 };
 
-// Three states share the volume.
-bool const has_alone = add_row({.name = "transactions", .make = on_machines<bank<alone>, 1>, .day = 1h, .volume_cycles = 48, .in_ci = "2_on_one_key kill",
-     .left_out = {no_versions, {"50_Mbit 100_ms_trip outage outage_at_start", "it uses no other machine"}}});
+// Three states share the volume. Participants cache their commits, and members six digests for each.
+bool const has_alone = add_row(
+    {.name = "transactions",
+     .make = on_machines<bank<alone>, 1>,
+     .hour = 5min,
+     .snapshots_min = 3,
+     .cached_per_call = 2 * 72,
+     .volume_cycles = 48,
+     .cause = "participant_away (cannot finish transactions with 'b'",
+     .in_ci = "2_on_one_key kill outage outage_at_start",
+     .left_out = {no_versions, as_states, {"50_Mbit 100_ms_trip", "it uses no other machine"}}});
 
-bool const has_groups = add_row({.name = "transactions_3", .make = on_machines<bank<in_groups>, 3>, .day = 10s, .hour = 2min, .minute = 200ms,
-     .volume_cycles = 48, .cause = "member_unreachable", .left_out = {no_versions}});
+bool const has_groups = add_row({.name = "transactions_3",
+                                 .make = on_machines<bank<in_groups>, 3>,
+                                 .day = 1s,
+                                 .hour = 1min,
+                                 .minute = 100ms,
+                                 .snapshots_min = 3,
+                                 .cached_per_call = 3 * (2 * 72 + 6 * 26),
+                                 .volume_cycles = 48,
+                                 .cause = "member_unreachable",
+                                 .left_out = {no_versions, as_states}});
 
 } // namespace month::transfers

@@ -39,10 +39,12 @@ task refund(perdure::step_info step, std::string order)
 task report(perdure::step_info step, std::string job, unsigned night)
 {
     co_await reach_bank(step);
-    require(night - nights[job] <= 1, rule::right_results, "night ", night, " follows ", nights[job]);
+    require(night - nights[job] <= 1, rule::right_results, "night ", night, " follows ",
+            nights[job]);
     nights[job] = night;
 }
 
+template <int Version>
 perdure::workflow<std::size_t> buy(perdure::steps& run, std::string item)
 {
     co_await run("charge", charge, run.id()).retry(often).undo("refund", refund);
@@ -50,15 +52,15 @@ perdure::workflow<std::size_t> buy(perdure::steps& run, std::string item)
     auto late = run.sleep(1min);
     if (auto const first = co_await run.first(sent, late); first == 1)
         throw std::runtime_error("not sent in time");
-    if (run.version() >= 2)
+    if (Version == 2)
         co_await run("confirm", reach_bank).retry(often);
     co_return item.size();
 }
-perdure::workflow<void> nightly(perdure::steps& run, unsigned night)
+perdure::workflow<void> nightly(perdure::steps& run, unsigned night, std::string ballast)
 {
     co_await run("report", report, run.id(), night).retry(often);
     co_await run.sleep(24h);
-    co_await run.again(nightly, night + 1);
+    co_await run.again(nightly, night + 1, ballast);
 }
 
 struct shop : process {
@@ -66,13 +68,15 @@ struct shop : process {
 
     task open() override
     {
-        flows.add("buy", version, buy);
+        flows.add("buy", 1, buy<1>);
+        flows.add("buy", 2, buy<2>); // Without it, a rollback would park the new orders.
         flows.add("nightly", 1, nightly);
         flows.provide<process>(*this);
         co_await flows.async_open();
-        for (unsigned job = 0; job != 10 * here.given.state_factor; ++job) {
+        std::string const ballast(std::size_t{400} * here.given.state_factor, 'x');
+        for (unsigned job = 0; job != 10; ++job) {
             auto const id = "job " + std::to_string(job);
-            co_await flows.async_start(id, nightly, 0U);
+            co_await flows.async_start(id, nightly, 0U, ballast);
         }
     }
     /// Every eighth order is never sent.
@@ -80,20 +84,25 @@ struct shop : process {
     {
         auto const id = std::to_string(r.id), item = text_of(r);
         bool const is_sent = r.id % 8 != 0;
-        co_await flows.async_start(id, buy, item);
+        auto* const function = version == 1 ? &buy<1> : &buy<2>;
+        co_await flows.async_start(id, function, item);
         if (is_sent)
             co_await flows.async_signal(id, "sent", id);
         auto const result = co_await flows.async_result(id);
-        require(is_sent ? result.get<std::size_t>() == item.size() : result.failed(), rule::right_results, "order ", id, " has a wrong result");
-        require(charges[id].size() == (is_sent ? 1U : 0U), rule::right_results, "order ", id, " has ", charges[id].size(), " charges");
+        require(is_sent ? result.get<std::size_t>() == item.size() : result.failed(),
+                rule::right_results, "order ", id, " has a wrong result");
+        require(charges[id].size() == (is_sent ? 1U : 0U), rule::right_results, "order ", id,
+                " has ", charges[id].size(), " charges");
         charges.erase(id);
     }
     task check() override
     {
         co_await sleep(1s);
-        require(charges.empty() && flows.list().size() == nights.size(), rule::right_results, "an order outlives its result, or a job has ended");
+        require(charges.empty() && flows.list().size() == nights.size(), rule::right_results,
+                "an order outlives its result, or a job has ended");
         for (auto const& [job, night] : nights)
-            require(here.machines.now() >= night * 24h && here.machines.now() < night * 24h + 26h, rule::right_results, job, " is at night ", night);
+            require(here.machines.now() >= night * 24h && here.machines.now() < night * 24h + 26h,
+                    rule::right_results, job, " is at night ", night);
     }
     task close() override { co_await flows.async_close(); }
     std::string problems() override
@@ -104,11 +113,22 @@ struct shop : process {
         return all.str() + (is_open ? describe(engine_of(flows)->check_health()) : "");
     }
 
-    perdure::basic_workflows<world> flows{w, {.directory = "orders", .results_kept = here.given.calls + here.given.burst + 1,
-          .wall_clock = here.storage().wall_clock, .storage = here.storage(), .ids_kept = ids_kept() / 2}};
+    perdure::basic_workflows<world> flows{w,
+                                          {.directory = "orders",
+                                           .results_kept = here.given.calls + here.given.burst + 1,
+                                           .wall_clock = here.storage().wall_clock,
+                                           .storage = here.storage(),
+                                           .ids_kept = ids_kept() / 2}};
 };
 
-bool const has_row = add_row({.name = "workflows", .make = on_machines<shop, 1>, .cause = "the bank is away", .in_ci = "kill outage",
-     .left_out = {{"50_Mbit", "its bank is outside the simulated network"}}});
+// The journals cache five changes for each order.
+bool const has_row =
+    add_row({.name = "workflows",
+             .make = on_machines<shop, 1>,
+             .snapshots_min = 3,
+             .cached_per_call = 5 * 34,
+             .cause = "the bank is away",
+             .in_ci = "kill deployment outage",
+             .left_out = {as_states, {"50_Mbit", "its bank is outside the simulated network"}}});
 
 } // namespace month::orders

@@ -473,7 +473,7 @@ private:
     std::function<bool(std::string const&)> runs_;
     std::shared_ptr<settlement> settling_;
     std::set<std::string> heard_, ending_, lost_ids_;
-    std::vector<std::string> unwritten_ends_; // a part of ending_
+    std::vector<std::string> unwritten_ends_;  // a part of ending_
     std::map<std::string, error_code> absent_; // participants that failed their last settlement
     bool is_report_due_ = false;
     bool leftovers_ = true;
