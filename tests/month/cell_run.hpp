@@ -92,9 +92,11 @@ private:
         auto const midnight = machines_.now() + cell_.of.day;
         if (day == 2 && given_.burst != 0)
             burst();
-        start_calls(given_.callers, given_.calls);
-        await_calls(given_.calls / 2);
-        if (is_daily(given_.event) || (given_.event == routine::outage && day == 2))
+        // An outage gets the calls of several cycles, so that logs are trimmed meanwhile.
+        bool const has_outage = day == 2 && given_.event == routine::outage;
+        start_calls(given_.callers, given_.calls * (has_outage ? 5 : 1));
+        await_calls(unfinished_ - given_.calls / 2);
+        if (has_outage || is_daily(given_.event))
             interrupt();
         await_calls(0);
         recipe_->check();
@@ -146,11 +148,11 @@ private:
     void recover()
     {
         auto const limit = machines_.now() + 5min;
-        while (!recipe_->is_ready() || !recipe_->problems().empty()) {
+        do {
             require(machines_.now() < limit, rule::recovers, "the service does not come back: ",
                     recipe_->problems());
             machines_.run_for(100ms);
-        }
+        } while (!recipe_->is_ready() || !recipe_->problems().empty());
         well_since_ = machines_.now();
     }
 

@@ -1,0 +1,92 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+// The row of a group with clients: docs/replicated.md and docs/upgrading.md.
+
+#include "month/group.hpp"
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <string>
+#include <utility>
+
+namespace month::group {
+
+/// The new program. Its effect must never show, because one member stays old.
+struct next_counters : counters {
+    static constexpr int apply_version = 2;
+    long apply(std::string const& command, std::uint8_t version = apply_version)
+    {
+        return version == 1 ? counters::apply(command) : 0;
+    }
+};
+
+class in_memory : public group_recipe {
+public:
+    using group_recipe::group_recipe;
+
+    void check() override
+    {
+        group_recipe::check();
+        cell_.await("equal members", [&] {
+            return members_[1].values() == members_[2].values() && members_[2].values() == members_[3].values();
+        });
+        compare("each member", members_[1].values());
+    }
+    void deploy() override
+    {
+        for (bool const is_new : {true, false}) {
+            starts_new_program_ = is_new;
+            replace(3);
+            replace(2);
+        }
+    }
+
+private:
+    /// A process of either program. The functions are empty until it is open.
+    struct member {
+        std::function<bool()> can_stop{};
+        std::function<std::string()> problems{};
+        std::function<counts()> values{};
+        std::function<void(completion)> close{};
+    };
+
+    template <class State>
+    std::shared_ptr<void> run(world const& w, member_id id)
+    {
+        auto made = std::make_shared<perdure::basic_replicated<State, std::string, world>>(w, options_of(id));
+        members_[id] = {};
+        made->async_open(when_open([this, id, m = made.get()] {
+            members_[id] = {[m] { return can_spare_any(m->status()); },
+                            [m] { return describe(m->problems()); },
+                            [m] { return m->state().values; },
+                            [m](completion done) { m->async_close(std::move(done)); }};
+        }));
+        return made;
+    }
+    void add_member(member_id id) override
+    {
+        machines_.add(name(id), [this, id](world const& w) {
+            return starts_new_program_ ? run<next_counters>(w, id) : run<counters>(w, id);
+        });
+    }
+    bool can_stop(member_id id) override { return members_[id].can_stop && members_[id].can_stop(); }
+    std::string problems_of(member_id id) override { return members_[id].problems ? members_[id].problems() : ""; }
+    void close(member_id id) override { complete("closing", members_[id].close); }
+
+    std::map<member_id, member> members_;
+    bool starts_new_program_ = false;
+};
+
+bool const has_row = add_row({.name = "group",
+     .make = make<in_memory>,
+     .day = 10s,
+     .hour = 2min,
+     .minute = 500ms,
+     .cause = "member_unreachable",
+     .hides_restarts = true,
+     .in_ci = "50_Mbit small_volume kill deployment outage"});
+
+} // namespace month::group
