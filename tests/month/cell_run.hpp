@@ -39,7 +39,9 @@ struct series {
             return is_stock ? std::ranges::max(part) : std::ranges::min(part);
         };
         auto const before = level(2 * third), after = level(third);
-        require(after <= before + before / 5 + noise, rule::levels_off, name, " grows from ", before,
+        // Fixed buffers of some megabytes must not widen the tolerance.
+        auto const fixed = is_stock ? std::ranges::min(days) : 0;
+        require(after <= before + (before - fixed) / 5 + noise, rule::levels_off, name, " grows from ", before,
                 " to ", after, " in ", third, " days");
     }
 };
@@ -70,6 +72,8 @@ public:
         recipe_->check();
         for (auto const& s : series_)
             s.require_level();
+        auto const snapshots = census::snapshots(machines_);
+        require(given_.calls == 0 || snapshots >= cell_.of.snapshots_min, rule::levels_off, "only ", snapshots, " snapshots were taken");
     }
 
 private:

@@ -8,6 +8,7 @@
 #include <perdure/simulation/cluster.hpp>
 #include <perdure/simulation/seed_search.hpp>
 
+#include <algorithm>
 #include <cstdint>
 #include <string>
 
@@ -30,6 +31,17 @@ struct perdure::simulation::detail::census {
             for (auto const& [id, file] : p->disk.files_)
                 sum += static_cast<std::uint64_t>(file.opened);
         return sum;
+    }
+
+    /// The highest number in the name of a snapshot.
+    static std::uint64_t snapshots(cluster const& c)
+    {
+        std::uint64_t most = 0;
+        for (auto const& p : c.processes_)
+            for (auto const& path : p->disk.paths())
+                if (path.ends_with(".snap"))
+                    most = std::max<std::uint64_t>(most, std::stoull(path.substr(path.rfind('-') + 1)));
+        return most;
     }
 
     /// The disks are on the heap too, so a copy of this process frees them before it counts.

@@ -84,7 +84,7 @@ bool const has_row = add_row({.name = "group",
      .make = make<in_memory>,
      .day = 10s,
      .hour = 2min,
-     .minute = 500ms,
+     .minute = 500ms, .snapshots_min = 6,
      .cause = "member_unreachable",
      .hides_restarts = true,
      .in_ci = "50_Mbit small_volume kill deployment outage"});

@@ -90,7 +90,7 @@ bool const has_row = add_row({.name = "sqlite",
      .make = make<in_database>,
      .day = 5s,
      .hour = 1min,
-     .minute = 200ms,
+     .minute = 200ms, .snapshots_min = 6,
      .volume_cycles = 128, // The pages of SQLite and its own log are not scaled.
      .cause = "member_unreachable",
      .hides_restarts = true,

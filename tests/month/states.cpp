@@ -122,6 +122,7 @@ private:
     void opened(world const& w) override
     {
         perdure::backup_options o;
+o.keep_for = cell_.scaled(o.keep_for);
         o.unix_time_ms = [this] { return static_cast<std::uint64_t>(cell_.wall_time() / 1ms); };
         backup_ = std::make_unique<perdure::basic_backup<world>>(w, *state_, storage(), o);
         backup_->async_open([this](error_code ec) {
@@ -208,12 +209,12 @@ private:
 constexpr omission no_rollback{"deployment", "an older program refuses newer commands, so only a restart can be rolled back"};
 
 bool const has_alone = add_row({.name = "durable",
-     .make = make<alone>,
+     .make = make<alone>, .load = 8, .snapshots_min = 6,
      .in_ci = "64_on_one_key one_a_minute small_volume kill month",
      .left_out = {no_rollback, {"50_Mbit 100_ms_trip outage outage_at_start", "it uses no other machine"}}});
 
 bool const has_backup = add_row({.name = "backup",
-     .make = make<with_backup>,
+     .make = make<with_backup>, .day = 5min, .minute = 500ms, .load = 5, .snapshots_min = 6,
      .cause = "backup_failed",
      .in_ci = "kill outage outage_at_start month",
      .left_out = {no_rollback, {"50_Mbit 100_ms_trip", "the object store is outside the simulated network"}}});
@@ -221,7 +222,7 @@ bool const has_backup = add_row({.name = "backup",
 bool const has_standby = add_row({.name = "standby",
      .make = make<with_standby>,
      .day = 10s,
-     .minute = 1s,
+     .hour = 5min, .minute = 200ms, .load = 5, .snapshots_min = 6,
      .cause = "standby_away",
      .in_ci = "restart kill",
      .left_out = {no_rollback}});

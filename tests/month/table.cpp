@@ -136,8 +136,10 @@ private:
         return broken > 0 ? "RULE " + std::to_string(broken) : "CRASH";
     }
 
-    [[noreturn]] void play(row const& r, circumstances const& given) const
+    [[noreturn]] void play(row const& r, circumstances given) const
     {
+        if (given.command_bytes == circumstances().command_bytes)
+            given.calls *= r.load;
         rlimit const seconds{600, 601};
         ::setrlimit(RLIMIT_CPU, &seconds);
         std::ostream diary(shows_days_ ? std::cout.rdbuf() : nullptr);
