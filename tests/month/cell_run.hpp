@@ -41,8 +41,8 @@ struct series {
         auto const before = level(2 * third), after = level(third);
         // Fixed buffers of some megabytes must not widen the tolerance.
         auto const fixed = is_stock ? std::ranges::min(days) : 0;
-        require(after <= before + (before - fixed) / 5 + noise, rule::levels_off, name, " grows from ", before,
-                " to ", after, " in ", third, " days");
+        require(after <= before + (before - fixed) / 5 + noise, rule::levels_off, name,
+                " grows from ", before, " to ", after, " in ", third, " days");
     }
 };
 
@@ -70,10 +70,12 @@ public:
         start_calls(1, 1);
         await_calls(0);
         recipe_->check();
+        diary_ << census::snapshots(machines_) << " snapshots" << std::endl;
         for (auto const& s : series_)
             s.require_level();
         auto const snapshots = census::snapshots(machines_);
-        require(given_.calls == 0 || snapshots >= cell_.of.snapshots_min, rule::levels_off, "only ", snapshots, " snapshots were taken");
+        require(given_.calls == 0 || snapshots >= cell_.of.snapshots_min, rule::levels_off, "only ",
+                snapshots, " snapshots were taken");
     }
 
 private:
@@ -113,7 +115,10 @@ private:
 
     // ---- faults
 
-    static bool is_daily(routine r) { return r == routine::restart || r == routine::kill || r == routine::deployment; }
+    static bool is_daily(routine r)
+    {
+        return r == routine::restart || r == routine::kill || r == routine::deployment;
+    }
 
     void interrupt()
     {
@@ -153,8 +158,8 @@ private:
     {
         auto const limit = machines_.now() + 5min;
         do {
-            require(machines_.now() < limit, rule::recovers, "the service does not come back: ",
-                    recipe_->problems());
+            require(machines_.now() < limit, rule::recovers,
+                    "the service does not come back: ", recipe_->problems());
             machines_.run_for(100ms);
         } while (!recipe_->is_ready() || !recipe_->problems().empty());
         well_since_ = machines_.now();
@@ -213,9 +218,9 @@ private:
     {
         bool const is_disturbed = call.began < well_since_;
         if (ec) {
-            bool const is_hidden =
-                cell_.of.hides_restarts && is_daily(given_.event);
-            require(is_disturbed && !is_hidden, rule::right_results, "a call fails: ", ec.message());
+            bool const is_hidden = cell_.of.hides_restarts && is_daily(given_.event);
+            require(is_disturbed && !is_hidden, rule::right_results,
+                    "a call fails: ", ec.message());
             ++unstarted_;
             return call_after(1s, call.caller);
         }
@@ -243,10 +248,12 @@ private:
         auto const heap = std::max(census::memory_bytes(machines_), heap_before_);
         usage used{heap - heap_before_, today_.disk, census::descriptors(machines_)};
         recipe_->adjust(used);
-        auto const latency = static_cast<std::uint64_t>(today_.waited / 1us) / std::max(today_.calls, 1U);
+        auto const latency =
+            static_cast<std::uint64_t>(today_.waited / 1us) / std::max(today_.calls, 1U);
         auto const events = machines_.trace().size() - today_.events_before;
         std::size_t i = 0;
-        for (auto const value : {used.memory, used.disk, used.descriptors, today_.traffic, events, latency}) {
+        for (auto const value :
+             {used.memory, used.disk, used.descriptors, today_.traffic, events, latency}) {
             series_.at(i++).days.push_back(value);
             diary_ << std::setw(14) << value;
         }
@@ -271,7 +278,9 @@ private:
     unsigned unstarted_ = 0, unfinished_ = 0;
     std::uint64_t last_id_ = 0;
     day_totals today_;
-    std::array<series, 6> series_{{{"memory", 16'384 + given_.command_bytes, true},
+    std::uint64_t cached_ =
+        std::uint64_t{cell_.of.cached_per_call} * given_.calls * given_.days / 3;
+    std::array<series, 6> series_{{{"memory", 16'384 + given_.command_bytes + cached_, true},
                                    {"disk", given_.cycle_bytes(), true},
                                    {"descriptors", 1, true},
                                    {"traffic", 1000},

@@ -9,8 +9,10 @@
 #include <perdure/simulation/seed_search.hpp>
 
 #include <algorithm>
+#include <cstddef>
 #include <cstdint>
 #include <string>
+#include <vector>
 
 /// Counts the resources of all simulated machines.
 struct perdure::simulation::detail::census {
@@ -40,8 +42,17 @@ struct perdure::simulation::detail::census {
         for (auto const& p : c.processes_)
             for (auto const& path : p->disk.paths())
                 if (path.ends_with(".snap"))
-                    most = std::max<std::uint64_t>(most, std::stoull(path.substr(path.rfind('-') + 1)));
+                    most = std::max<std::uint64_t>(most,
+                                                   std::stoull(path.substr(path.rfind('-') + 1)));
         return most;
+    }
+
+    /// glibc counts the freed blocks in its cache as used, so only a full cache gives equal counts.
+    static void fill_allocator_cache()
+    {
+        for (std::size_t size = 24; size <= 1032; size += 16) {
+            std::vector<std::vector<char>> const blocks(16, std::vector<char>(size));
+        }
     }
 
     /// The disks are on the heap too, so a copy of this process frees them before it counts.
@@ -50,6 +61,7 @@ struct perdure::simulation::detail::census {
         return std::stoull(failure_in_child([&] {
             for (auto const& p : c.processes_)
                 p->disk = disk();
+            fill_allocator_cache();
             return std::to_string(search::heap_bytes());
         }));
     }

@@ -30,11 +30,11 @@ struct circumstances {
     duration pause = 10ms; ///< Between two calls of one caller.
     unsigned burst = 0;    ///< More callers, who all call once on the second day.
     std::size_t command_bytes = 10;
-    unsigned state_factor = 1; ///< The state has this many times its usual size.
+    unsigned state_factor = 1;  ///< The state has this many times its usual size.
     std::uint64_t megabits = 0; ///< Per second and machine; 0: no limit.
     duration round_trip = 200us;
     duration sync = 500us;
-    bool has_small_volume = false;
+    double volume = 0; ///< Each disk's size, as a share of the row's small volume; 0: no limit.
     routine event = routine::none;
     unsigned days = 12;
 
@@ -61,7 +61,13 @@ inline std::vector<circumstances> columns()
         {.name = "100_ms_trip", .round_trip = 100ms},
         {.name = "20_ms_sync", .sync = 20ms},
         // A single caller's commands take the most space, because they share no write.
-        {.name = "small_volume", .callers = 1, .has_small_volume = true},
+        {.name = "small_volume", .callers = 1, .volume = 1},
+        // It stands for 64 callers with commands of 1 MB on 256 MiB.
+        {.name = "tight_volume",
+         .callers = 64,
+         .calls = 64,
+         .command_bytes = 16'000,
+         .volume = 0.25},
         {.name = "restart", .event = routine::restart},
         {.name = "kill", .event = routine::kill},
         {.name = "deployment", .event = routine::deployment},

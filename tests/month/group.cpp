@@ -31,7 +31,8 @@ public:
     {
         group_recipe::check();
         cell_.await("equal members", [&] {
-            return members_[1].values() == members_[2].values() && members_[2].values() == members_[3].values();
+            return members_[1].values() == members_[2].values() &&
+                   members_[2].values() == members_[3].values();
         });
         compare("each member", members_[1].values());
     }
@@ -56,7 +57,8 @@ private:
     template <class State>
     std::shared_ptr<void> run(world const& w, member_id id)
     {
-        auto made = std::make_shared<perdure::basic_replicated<State, std::string, world>>(w, options_of(id));
+        auto made = std::make_shared<perdure::basic_replicated<State, std::string, world>>(
+            w, options_of(id));
         members_[id] = {};
         made->async_open(when_open([this, id, m = made.get()] {
             members_[id] = {[m] { return can_spare_any(m->status()); },
@@ -72,8 +74,14 @@ private:
             return starts_new_program_ ? run<next_counters>(w, id) : run<counters>(w, id);
         });
     }
-    bool can_stop(member_id id) override { return members_[id].can_stop && members_[id].can_stop(); }
-    std::string problems_of(member_id id) override { return members_[id].problems ? members_[id].problems() : ""; }
+    bool can_stop(member_id id) override
+    {
+        return members_[id].can_stop && members_[id].can_stop();
+    }
+    std::string problems_of(member_id id) override
+    {
+        return members_[id].problems ? members_[id].problems() : "";
+    }
     void close(member_id id) override { complete("closing", members_[id].close); }
 
     std::map<member_id, member> members_;
@@ -81,12 +89,13 @@ private:
 };
 
 bool const has_row = add_row({.name = "group",
-     .make = make<in_memory>,
-     .day = 10s,
-     .hour = 2min,
-     .minute = 500ms, .snapshots_min = 6,
-     .cause = "member_unreachable",
-     .hides_restarts = true,
-     .in_ci = "50_Mbit small_volume kill deployment outage"});
+                              .make = make<in_memory>,
+                              .day = 10s,
+                              .hour = 1min,
+                              .minute = 200ms,
+                              .snapshots_min = 6,
+                              .cause = "member_unreachable",
+                              .hides_restarts = true,
+                              .in_ci = "50_Mbit small_volume kill deployment outage"});
 
 } // namespace month::group

@@ -43,15 +43,19 @@ public:
             });
     }
     bool is_ready() override { return can_stop(1) && can_stop(2) && can_stop(3); }
-    void call(request r, reply done) override { count(*clients_[r.caller % 2], r, std::move(done)); }
+    void call(request r, reply done) override
+    {
+        count(*clients_[r.caller % 2], r, std::move(done));
+    }
     void check() override
     {
         complete("a query", [&](completion const& done) {
-            clients_[0]->async_query(&counters::all, [this, done](error_code ec, counts const& found) {
-                if (!ec)
-                    compare("the group", found);
-                done(ec);
-            });
+            clients_[0]->async_query(&counters::all,
+                                     [this, done](error_code ec, counts const& found) {
+                                         if (!ec)
+                                             compare("the group", found);
+                                         done(ec);
+                                     });
         });
     }
     std::string problems() override
@@ -88,7 +92,10 @@ protected:
 
     perdure::replicated_options options_of(member_id id) const
     {
-        return {.directory = "state", .self = id, .members = listed_, .storage = cell_.storage()};
+        perdure::replicated_options o{
+            .directory = "state", .self = id, .members = listed_, .storage = cell_.storage()};
+        o.consensus.bytes_kept = cell_.given.cycle_bytes() / 4; // As with the defaults.
+        return o;
     }
     /// One step of docs/upgrading.md.
     void replace(member_id id)

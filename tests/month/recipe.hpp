@@ -96,8 +96,10 @@ struct row {
     std::unique_ptr<recipe> (*make)(cell&) = nullptr;
     /// Heartbeats make idle time dear, so a row may shorten these. A day lasts until its calls end.
     duration day = 24h, hour = 1h, minute = 1min;
-    unsigned load = 1; ///< Multiplies the calls of a day, if they are small.
+    unsigned load = 1;          ///< Multiplies the calls of a day, if they are small.
     unsigned snapshots_min = 0; ///< A busy cell with fewer was too short to show anything.
+    /// The bytes that a call may add to a documented cache, if no option scales that cache.
+    unsigned cached_per_call = 0;
     unsigned volume_cycles = 16; ///< The size of a small volume, in cycle_bytes().
     std::string_view cause{};    ///< problems() must contain it at the end of an outage.
     bool hides_restarts = false; ///< No call may fail in a restart, a kill or a deployment.

@@ -27,8 +27,11 @@ struct counter_table : perdure::sqlite_state {
     long apply(std::string const& command)
     {
         long const key = static_cast<unsigned char>(command.at(0));
-        execute("INSERT OR IGNORE INTO ballast VALUES (?, randomblob(?))", key, 1000L * command.at(1));
-        execute("INSERT INTO counters VALUES (?, 1) ON CONFLICT (key) DO UPDATE SET value = value + 1", key);
+        execute("INSERT OR IGNORE INTO ballast VALUES (?, randomblob(?))", key,
+                1000L * command.at(1));
+        execute(
+            "INSERT INTO counters VALUES (?, 1) ON CONFLICT (key) DO UPDATE SET value = value + 1",
+            key);
         return value<long>("SELECT value FROM counters WHERE key = ?", key).value();
     }
     counts all() const
@@ -86,14 +89,17 @@ private:
     std::map<member_id, mailbox> mail_;
 };
 
-bool const has_row = add_row({.name = "sqlite",
-     .make = make<in_database>,
-     .day = 5s,
-     .hour = 1min,
-     .minute = 200ms, .snapshots_min = 6,
-     .volume_cycles = 128, // The pages of SQLite and its own log are not scaled.
-     .cause = "member_unreachable",
-     .hides_restarts = true,
-     .left_out = {{"deployment", "a migration is a command, and the row `group` replaces programs"}}});
+bool const has_row =
+    add_row({.name = "sqlite",
+             .make = make<in_database>,
+             .day = 10s,
+             .hour = 1min,
+             .minute = 200ms,
+             .snapshots_min = 6,
+             .volume_cycles = 128, // The pages of SQLite and its own log are not scaled.
+             .cause = "member_unreachable",
+             .hides_restarts = true,
+             .left_out = {{"deployment",
+                           "a migration is a command, and the row `group` replaces programs"}}});
 
 } // namespace month::sqlite

@@ -122,11 +122,12 @@ private:
     void opened(world const& w) override
     {
         perdure::backup_options o;
-o.keep_for = cell_.scaled(o.keep_for);
+        o.keep_for = cell_.scaled(o.keep_for);
         o.unix_time_ms = [this] { return static_cast<std::uint64_t>(cell_.wall_time() / 1ms); };
         backup_ = std::make_unique<perdure::basic_backup<world>>(w, *state_, storage(), o);
         backup_->async_open([this](error_code ec) {
-            require(!ec || store_->fail_at != 0, rule::recovers, "the backup does not open: ", ec.message());
+            require(!ec || store_->fail_at != 0, rule::recovers,
+                    "the backup does not open: ", ec.message());
             is_open_ = true;
         });
     }
@@ -167,16 +168,20 @@ public:
     void check() override
     {
         alone::check();
-        complete("catching up", [&](completion done) { standby_->async_reach(state_->applied(), std::move(done)); });
+        complete("catching up", [&](completion done) {
+            standby_->async_reach(state_->applied(), std::move(done));
+        });
         compare("the standby", (*standby_)->state().values);
     }
     std::string problems() override
     {
-        return alone::problems() + (is_following_ && !is_away_ ? describe((*standby_)->problems()) : "");
+        return alone::problems() +
+               (is_following_ && !is_away_ ? describe((*standby_)->problems()) : "");
     }
     void restart() override
     {
-        complete("closing the standby", [&](completion done) { standby_->async_close(std::move(done)); });
+        complete("closing the standby",
+                 [&](completion done) { standby_->async_close(std::move(done)); });
         machines_.restart("b");
         alone::restart();
     }
@@ -206,25 +211,40 @@ private:
     unsigned kills_ = 0;
 };
 
-constexpr omission no_rollback{"deployment", "an older program refuses newer commands, so only a restart can be rolled back"};
+constexpr omission no_rollback{
+    "deployment", "an older program refuses newer commands, so only a restart can be rolled back"};
 
-bool const has_alone = add_row({.name = "durable",
-     .make = make<alone>, .load = 8, .snapshots_min = 6,
+bool const has_alone = add_row(
+    {.name = "durable",
+     .make = make<alone>,
+     .load = 8,
+     .snapshots_min = 6,
      .in_ci = "64_on_one_key one_a_minute small_volume kill month",
-     .left_out = {no_rollback, {"50_Mbit 100_ms_trip outage outage_at_start", "it uses no other machine"}}});
+     .left_out = {no_rollback,
+                  {"50_Mbit 100_ms_trip outage outage_at_start", "it uses no other machine"}}});
 
-bool const has_backup = add_row({.name = "backup",
-     .make = make<with_backup>, .day = 5min, .minute = 500ms, .load = 5, .snapshots_min = 6,
+bool const has_backup = add_row(
+    {.name = "backup",
+     .make = make<with_backup>,
+     .day = 5min,
+     .minute = 500ms,
+     .load = 5,
+     .snapshots_min = 6,
+     .cached_per_call = 72, // The times of commits, in a vector that doubles up to 1 MiB.
      .cause = "backup_failed",
      .in_ci = "kill outage outage_at_start month",
-     .left_out = {no_rollback, {"50_Mbit 100_ms_trip", "the object store is outside the simulated network"}}});
+     .left_out = {no_rollback,
+                  {"50_Mbit 100_ms_trip", "the object store is outside the simulated network"}}});
 
 bool const has_standby = add_row({.name = "standby",
-     .make = make<with_standby>,
-     .day = 10s,
-     .hour = 5min, .minute = 200ms, .load = 5, .snapshots_min = 6,
-     .cause = "standby_away",
-     .in_ci = "restart kill",
-     .left_out = {no_rollback}});
+                                  .make = make<with_standby>,
+                                  .day = 10s,
+                                  .hour = 5min,
+                                  .minute = 200ms,
+                                  .load = 5,
+                                  .snapshots_min = 6,
+                                  .cause = "standby_away",
+                                  .in_ci = "restart kill",
+                                  .left_out = {no_rollback}});
 
 } // namespace month::states

@@ -47,14 +47,16 @@ simulation::options surroundings(row const& r, circumstances const& given)
     o.network.stream_window = 4 << 20;
     o.network.delay_min = given.round_trip / 2;
     o.disk.sync_min = given.sync;
-    if (given.has_small_volume)
-        o.disk.capacity = r.volume_cycles * given.cycle_bytes();
+    if (given.volume > 0)
+        o.disk.capacity =
+            static_cast<std::uint64_t>(given.volume * r.volume_cycles) * given.cycle_bytes();
     return o;
 }
 
 class table {
 public:
-    table(std::string program, std::vector<std::string> const& arguments) : program_(std::move(program))
+    table(std::string program, std::vector<std::string> const& arguments)
+        : program_(std::move(program))
     {
         for (auto const& word : arguments) {
             auto const is_named = [&](auto const& x) { return x.name == word; };
@@ -108,7 +110,8 @@ private:
     {
         if (std::ranges::count(reasons_, reason) == 0)
             reasons_.push_back(reason);
-        return '(' + std::to_string(std::ranges::find(reasons_, reason) - reasons_.begin() + 1) + ')';
+        return '(' + std::to_string(std::ranges::find(reasons_, reason) - reasons_.begin() + 1) +
+               ')';
     }
 
     /// Each cell has its own process, so that a crash or an endless loop fails only that cell.
@@ -123,7 +126,8 @@ private:
         if (child < 0 || ::wait4(child, &status, 0, &used) != child)
             throw std::runtime_error("the system refuses a child process");
         if (status == 0) {
-            std::cout << "ok, " << used.ru_utime.tv_sec * 1000 + used.ru_utime.tv_usec / 1000 << " ms\n";
+            std::cout << "ok, " << used.ru_utime.tv_sec * 1000 + used.ru_utime.tv_usec / 1000
+                      << " ms\n";
             ++passed_;
             return "ok";
         }
@@ -208,7 +212,8 @@ int main(int argc, char** argv)
 try {
     return month::table(argv[0], {argv + 1, argv + argc}).run() ? 0 : 1;
 } catch (std::exception const& e) {
-    std::cerr << e.what() << "\nusage: " << argv[0] << " [--brief] [--days] [ROW...] [COLUMN...]\nrows:";
+    std::cerr << e.what() << "\nusage: " << argv[0]
+              << " [--brief] [--days] [ROW...] [COLUMN...]\nrows:";
     for (auto const& r : month::rows())
         std::cerr << ' ' << r.name;
     std::cerr << "\ncolumns:";
