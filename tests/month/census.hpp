@@ -8,8 +8,11 @@
 #include <perdure/simulation/cluster.hpp>
 #include <perdure/simulation/seed_search.hpp>
 
+#include <algorithm>
+#include <cstddef>
 #include <cstdint>
 #include <string>
+#include <vector>
 
 /// Counts the resources of all simulated machines.
 struct perdure::simulation::detail::census {
@@ -32,12 +35,33 @@ struct perdure::simulation::detail::census {
         return sum;
     }
 
+    /// The highest number in the name of a snapshot.
+    static std::uint64_t snapshots(cluster const& c)
+    {
+        std::uint64_t most = 0;
+        for (auto const& p : c.processes_)
+            for (auto const& path : p->disk.paths())
+                if (path.ends_with(".snap"))
+                    most = std::max<std::uint64_t>(most,
+                                                   std::stoull(path.substr(path.rfind('-') + 1)));
+        return most;
+    }
+
+    /// glibc counts the freed blocks in its cache as used, so only a full cache gives equal counts.
+    static void fill_allocator_cache()
+    {
+        for (std::size_t size = 24; size <= 1032; size += 16) {
+            std::vector<std::vector<char>> const blocks(16, std::vector<char>(size));
+        }
+    }
+
     /// The disks are on the heap too, so a copy of this process frees them before it counts.
     static std::uint64_t memory_bytes(cluster& c)
     {
         return std::stoull(failure_in_child([&] {
             for (auto const& p : c.processes_)
                 p->disk = disk();
+            fill_allocator_cache();
             return std::to_string(search::heap_bytes());
         }));
     }
