@@ -15,6 +15,8 @@
 
 #include <boost/asio/redirect_error.hpp>
 
+#include <cstddef>
+#include <cstdint>
 #include <map>
 #include <span>
 #include <string>
@@ -133,7 +135,7 @@ bool const has_row = add_row({.name = "components",
                               .make = on_machines<server, 3>,
                               .day = 10s,
                               .hour = 5min,
-                              .minute = 2s,
+                              .minute = 500ms,
                               .snapshots_min = 3,
                               .cause = "node 3 is down",
                               .in_ci = "small_volume kill outage",

@@ -74,8 +74,12 @@ struct process : place {
         o.consensus.bytes_kept = here.given.cycle_bytes() / 4; // As with the defaults.
         return o;
     }
-    /// Replaces a retention of a million ids, so that they expire after six days.
-    unsigned ids_kept() const { return 6 * here.given.calls + here.given.burst + 1; }
+    /// Replaces a retention of a million ids. It fills early, but outlasts the calls of any day.
+    unsigned ids_kept() const
+    {
+        auto const days = here.given.event == routine::outage ? 6U : 2U;
+        return days * here.given.calls + here.given.burst + 1;
+    }
 
     bool is_open = false;
 };

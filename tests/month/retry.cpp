@@ -22,7 +22,7 @@ struct shop : process {
         co_await s->sleep(s->here.given.round_trip);
         if (s->is_away)
             throw boost::system::system_error(asio::error::connection_refused);
-        s->busy_until = std::max(s->busy_until, s->w.now()) + s->here.given.sync + 1ms;
+        s->busy_until = std::max(s->busy_until, s->w.now()) + s->here.given.sync + 5ms;
         co_await s->sleep(s->busy_until - s->w.now());
         if (order % 20 == 19 && *attempts == 1)
             throw boost::system::system_error(asio::error::eof);

@@ -6,6 +6,7 @@
 #include "month/processes.hpp"
 #include <perdure/workflow.hpp>
 
+#include <cstddef>
 #include <map>
 #include <set>
 #include <sstream>
