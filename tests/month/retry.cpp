@@ -15,7 +15,7 @@ namespace month::retries {
 struct shop : process {
     using process::process;
 
-    /// The bank works in turn, even for callers that have left. It hangs up on every 20th order once.
+    /// The bank works in turn, even for callers that have left. It hangs up on every 20th call once.
     static asio::awaitable<std::uint64_t> pay(shop* s, std::uint64_t order, unsigned* attempts)
     {
         ++*attempts;
@@ -24,7 +24,7 @@ struct shop : process {
             throw boost::system::system_error(asio::error::connection_refused);
         s->busy_until = std::max(s->busy_until, s->w.now()) + s->here.given.sync + 5ms;
         co_await s->sleep(s->busy_until - s->w.now());
-        if (order % 20 == 19 && *attempts == 1)
+        if (*attempts == 1 && ++s->first_attempts % 20 == 0)
             throw boost::system::system_error(asio::error::eof);
         co_return order;
     }
@@ -53,6 +53,7 @@ struct shop : process {
 
     perdure::basic_retry<world> bank{w, {.deadline = 2s, .idempotent = true}};
     perdure::time_point busy_until{};
+    unsigned first_attempts = 0;
 };
 
 bool const has_row =
