@@ -13,6 +13,7 @@
 #include <cstdint>
 #include <iomanip>
 #include <memory>
+#include <numeric>
 #include <ostream>
 #include <span>
 #include <string_view>
@@ -25,7 +26,7 @@ namespace month {
 struct series {
     std::string_view name{};
     std::uint64_t noise = 0;
-    /// A stock rises and falls with each cycle, so its peak counts. For a cost, the cheapest day
+    /// A stock rises and falls with each cycle, so its mean counts. For a cost, the cheapest day
     /// counts, because some days have a snapshot or an election more.
     bool is_stock = false;
     std::vector<std::uint64_t> days{};
@@ -36,7 +37,8 @@ struct series {
         auto const third = days.size() / 3;
         auto const level = [&](std::size_t from_end) {
             auto const part = std::span(days).last(from_end).first(third);
-            return is_stock ? std::ranges::max(part) : std::ranges::min(part);
+            return is_stock ? std::reduce(part.begin(), part.end()) / third
+                            : std::ranges::min(part);
         };
         auto const before = level(2 * third), after = level(third);
         // Fixed buffers of some megabytes must not widen the tolerance.
@@ -60,6 +62,8 @@ public:
 
     void run()
     {
+        require(heap_before_ != 0, rule::levels_off,
+                "memory cannot be measured without glibc 2.33");
         start();
         for (auto const& s : series_)
             diary_ << std::setw(14) << s.name;

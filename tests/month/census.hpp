@@ -9,10 +9,8 @@
 #include <perdure/simulation/seed_search.hpp>
 
 #include <algorithm>
-#include <cstddef>
 #include <cstdint>
 #include <string>
-#include <vector>
 
 /// Counts the resources of all simulated machines.
 struct perdure::simulation::detail::census {
@@ -47,21 +45,12 @@ struct perdure::simulation::detail::census {
         return most;
     }
 
-    /// glibc counts the freed blocks in its cache as used, so only a full cache gives equal counts.
-    static void fill_allocator_cache()
-    {
-        for (std::size_t size = 24; size <= 1032; size += 16) {
-            std::vector<std::vector<char>> const blocks(16, std::vector<char>(size));
-        }
-    }
-
     /// The disks are on the heap too, so a copy of this process frees them before it counts.
     static std::uint64_t memory_bytes(cluster& c)
     {
         return std::stoull(failure_in_child([&] {
             for (auto const& p : c.processes_)
                 p->disk = disk();
-            fill_allocator_cache();
             return std::to_string(search::heap_bytes());
         }));
     }

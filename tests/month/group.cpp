@@ -94,8 +94,9 @@ bool const has_row = add_row({.name = "group",
                               .hour = 1min,
                               .minute = 200ms,
                               .snapshots_min = 6,
+                              .cached_per_call = digest_bytes,
                               .cause = "member_unreachable",
                               .hides_restarts = true,
-                              .in_ci = "50_Mbit small_volume kill deployment outage"});
+                              .in_ci = "50_Mbit deployment outage"});
 
 } // namespace month::group

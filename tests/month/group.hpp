@@ -18,6 +18,9 @@ namespace month {
 
 using perdure::member_id;
 
+/// Each of three members keeps the digests of at least 8192 results: see docs/tuning.md.
+inline constexpr unsigned digest_bytes = 3 * 26;
+
 inline bool can_spare_any(perdure::replicated_status const& s)
 {
     return std::ranges::count(s.members, true, &perdure::member_status::can_stop) == 3;

@@ -89,17 +89,19 @@ private:
     std::map<member_id, mailbox> mail_;
 };
 
-bool const has_row =
-    add_row({.name = "sqlite",
-             .make = make<in_database>,
-             .day = 10s,
-             .hour = 1min,
-             .minute = 200ms,
-             .snapshots_min = 6,
-             .volume_cycles = 128, // The pages of SQLite and its own log are not scaled.
-             .cause = "member_unreachable",
-             .hides_restarts = true,
-             .left_out = {{"deployment",
-                           "a migration is a command, and the row `group` replaces programs"}}});
+bool const has_row = add_row(
+    {.name = "sqlite",
+     .make = make<in_database>,
+     .day = 10s,
+     .hour = 1min,
+     .minute = 200ms,
+     .snapshots_min = 6,
+     .cached_per_call = digest_bytes,
+     .volume_cycles = 128, // The pages of SQLite and its own log are not scaled.
+     .cause = "member_unreachable",
+     .hides_restarts = true,
+     .left_out = {
+         {"tight_volume", "the row `group` covers it, and SQLite's own log is not scaled"},
+         {"deployment", "a migration is a command, and the row `group` replaces programs"}}});
 
 } // namespace month::sqlite

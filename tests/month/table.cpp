@@ -53,6 +53,18 @@ simulation::options surroundings(row const& r, circumstances const& given)
     return o;
 }
 
+/// glibc counts the freed blocks in each thread's cache as used, and they would look like a leak.
+void restart_without_allocator_cache(char** argv)
+{
+    auto const* const wanted = "glibc.malloc.tcache_count=0";
+    if (auto const* const set = std::getenv("GLIBC_TUNABLES");
+        set && std::string_view(set) == wanted)
+        return;
+    ::setenv("GLIBC_TUNABLES", wanted, 1);
+    ::execv("/proc/self/exe", argv);
+    throw std::runtime_error("the program cannot restart itself through /proc/self/exe");
+}
+
 class table {
 public:
     table(std::string program, std::vector<std::string> const& arguments)
@@ -210,6 +222,7 @@ void cell::await(std::string_view what, std::function<bool()> const& reached)
 
 int main(int argc, char** argv)
 try {
+    month::restart_without_allocator_cache(argv);
     return month::table(argv[0], {argv + 1, argv + argc}).run() ? 0 : 1;
 } catch (std::exception const& e) {
     std::cerr << e.what() << "\nusage: " << argv[0]
