@@ -26,7 +26,8 @@ examples | all examples that need no server | tests/run.sh --label example --wit
 examples replicated | a gRPC service, whose leader is killed | examples/3_advanced/grpc/run.sh
 examples | the order service's files for Kubernetes and systemd | tests/system/orders/validate.sh
 examples | copies of the order service and the gRPC service | tests/packages/starter.sh --services
-examples system | system tests that need no server | tests/run.sh --label system --without services
+examples system | system tests that need no server | tests/run.sh --label system --without services '^(?!month/)'
+month | the manual's recipes on ordinary days | tests/run.sh month/all
 system wal snapshot durable databases replicated | power cuts under real file systems | tests/system/power_cuts/run.sh
 system replicated | network faults on hosts with real TCP | tests/system/network/run.sh
 benchmarks | benchmarks, with tiny sizes | tests/run.sh --label benchmark
