@@ -284,7 +284,8 @@ private:
     day_totals today_;
     std::uint64_t cached_ =
         std::uint64_t{cell_.of.cached_per_call} * given_.calls * given_.days / 3;
-    std::array<series, 6> series_{{{"memory", 16'384 + given_.command_bytes + cached_, true},
+    // Each of three machines holds its last command on some evenings, and not on others.
+    std::array<series, 6> series_{{{"memory", 16'384 + 3 * given_.command_bytes + cached_, true},
                                    {"disk", given_.cycle_bytes(), true},
                                    {"descriptors", 1, true},
                                    {"traffic", 1000},

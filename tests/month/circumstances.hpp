@@ -58,7 +58,8 @@ inline std::vector<circumstances> columns()
         {.name = "large_state", .state_factor = 10},
         // Small commands would not notice the link.
         {.name = "50_Mbit", .calls = 4, .command_bytes = 1'000'000, .megabits = 50},
-        {.name = "100_ms_trip", .round_trip = 100ms},
+        // Without a rate, a simulated segment waits for later ones, which multiplies the round trip.
+        {.name = "100_ms_trip", .megabits = 1000, .round_trip = 100ms},
         {.name = "20_ms_sync", .sync = 20ms},
         // A single caller's commands take the most space, because they share no write.
         {.name = "small_volume", .callers = 1, .volume = 1},

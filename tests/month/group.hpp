@@ -53,12 +53,12 @@ public:
     void check() override
     {
         complete("a query", [&](completion const& done) {
-            clients_[0]->async_query(&counters::all,
-                                     [this, done](error_code ec, counts const& found) {
-                                         if (!ec)
-                                             compare("the group", found);
-                                         done(ec);
-                                     });
+            clients_[0]->async_query (&counters::all)(
+                [this, done](error_code ec, counts const& found) {
+                    if (!ec)
+                        compare("the group", found);
+                    done(ec);
+                });
         });
     }
     std::string problems() override
