@@ -18,6 +18,9 @@ namespace month {
 
 using perdure::member_id;
 
+/// Each of three members keeps the digests of at least 8192 results: see docs/tuning.md.
+inline constexpr unsigned digest_bytes = 3 * 26;
+
 inline bool can_spare_any(perdure::replicated_status const& s)
 {
     return std::ranges::count(s.members, true, &perdure::member_status::can_stop) == 3;
@@ -50,12 +53,12 @@ public:
     void check() override
     {
         complete("a query", [&](completion const& done) {
-            clients_[0]->async_query(&counters::all,
-                                     [this, done](error_code ec, counts const& found) {
-                                         if (!ec)
-                                             compare("the group", found);
-                                         done(ec);
-                                     });
+            clients_[0]->async_query (&counters::all)(
+                [this, done](error_code ec, counts const& found) {
+                    if (!ec)
+                        compare("the group", found);
+                    done(ec);
+                });
         });
     }
     std::string problems() override
