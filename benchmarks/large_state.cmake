@@ -1,4 +1,4 @@
-perdure_benchmark(large_state PARTS replicated)
+perdure_benchmark(large_state PARTS replicated LINK perdure::compiled_replicated)
 find_path(PERDURE_rocksdb_INCLUDE rocksdb/db.h)
 find_library(PERDURE_rocksdb_LIBRARY rocksdb)
 if(PERDURE_rocksdb_INCLUDE AND PERDURE_rocksdb_LIBRARY)

@@ -1,4 +1,4 @@
-perdure_benchmark(wal PARTS wal)
+perdure_benchmark(wal PARTS wal LINK perdure::compiled_wal)
 target_sources(benchmark_wal PRIVATE wal/peers.cpp wal/appending.cpp wal/latency.cpp wal/reading.cpp)
 foreach(peer rocksdb leveldb)
   find_path(PERDURE_${peer}_INCLUDE ${peer}/db.h)
