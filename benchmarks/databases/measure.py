@@ -97,12 +97,14 @@ def compare(measure: str, ours: Sequence[float], other: str, theirs: Sequence[fl
 
 
 def throughput() -> None:
-    with running("perdure") as ours, running("dqlite") as theirs:
-        turns = [[group[0].run(at_once) for group in (ours, theirs) for at_once in (64, 1)] for _ in range(options.turns)]
-    many, one, merged, single = ([count / seconds for count, seconds in runs] for runs in zip(*turns, strict=True))
+    with running("perdure") as ours, running("dqlite") as theirs, running("floor") as floor:
+        turns = [[group[0].run(at_once) for group in (ours, theirs, floor) for at_once in (64, 1)] for _ in range(options.turns)]
+    many, one, merged, single, most, most_single = ([count / seconds for count, seconds in runs] for runs in zip(*turns, strict=True))
     compare("small transactions a second, 64 in flight", many, "dqlite, whose writers take turns", single)
     compare("the same", many, "dqlite, 64 merged into one statement", merged)
+    compare("the same", many, "the floor, batches of 64", most)
     compare("small transactions a second, one at a time", one, "dqlite", single)
+    compare("the same", one, "the floor", most_single)
 
 
 def microseconds(group: list[Process], member: int, batch: int, count: float) -> float:
