@@ -8,7 +8,7 @@
 //   chains      Markov chains of 820 to 2.4 million states
 //
 // Peers are Boost.Math's distributions and the textbook's elimination where they answer the same
-// question. No tool for fault trees can be installed from Debian; their published times are on other machines.
+// question. availability/scram.py compares fault trees with SCRAM.
 // Names of sections as arguments run only these.
 
 #include "availability/chains.hpp"

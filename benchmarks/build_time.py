@@ -24,6 +24,10 @@ MORE_TARGETS = f"""
 add_executable(plain plain.cpp)
 target_compile_features(plain PRIVATE cxx_std_20)
 target_link_libraries(plain PRIVATE Boost::serialization Threads::Threads)
+add_executable(plain_precompiled plain.cpp)
+target_compile_features(plain_precompiled PRIVATE cxx_std_20)
+target_link_libraries(plain_precompiled PRIVATE Boost::serialization Threads::Threads)
+target_precompile_headers(plain_precompiled PRIVATE <boost/archive/binary_iarchive.hpp> <boost/archive/binary_oarchive.hpp> ${{common_headers}})
 add_executable(counter "{ROOT}/examples/1_tutorial/counter.cpp")
 target_link_libraries(counter PRIVATE perdure::compiled_durable)
 add_executable(headers_alone "{ROOT}/examples/1_tutorial/counter.cpp")
@@ -76,17 +80,39 @@ def measure(project: Path) -> dict[str, list[float]]:
     return samples
 
 
+def measure_beside_go(project: Path) -> dict[str, list[float]]:
+    peers = shutil.copytree(ROOT / "benchmarks/replicated/peers", project / "peers")
+    build = ["cmake", "--build", str(project / "build"), "--target"]
+    go = ["bash", "-c", 'source scripts/toolchains.sh; need_go; CGO_ENABLED=0 go build -C "$0" -buildvcs=false', str(peers / "hashicorp")]
+    edits = {
+        "the plain program with a precompiled header": (project / "plain.cpp", [*build, "plain_precompiled"]),
+        "the starter's `replicated` after an edit of the state": (project / "counter.hpp", [*build, "replicated"]),
+        "a member on hashicorp/raft, in Go, after an edit": (peers / "hashicorp/main.go", go),
+    }
+    print("building the engines", file=sys.stderr)
+    run(*build, "replicated", "plain_precompiled", "--parallel", str(len(os.sched_getaffinity(0))))
+    run(*go)
+    samples: dict[str, list[float]] = defaultdict(list)
+    for title, (file, command) in [*edits.items()] * EDITS:
+        file.write_text("\n" + file.read_text())  # Go ignores a file's time. This moves all lines, so it compiles and links again.
+        samples[title].append(run(*command))
+        print(f"{title}: {samples[title][-1]:.1f} s", file=sys.stderr)
+    return samples
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--compiler", default="g++")
-    compiler = parser.parse_args().compiler
+    parser.add_argument("--beside-go", action="store_true", help="only an edit of a group's program, beside one on hashicorp/raft")
+    given = parser.parse_args()
     run("bash", "-c", "source scripts/system.sh; refresh_package_lists; need_build_tools; install_needed")
     with tempfile.TemporaryDirectory() as place:
-        samples = measure(configure(Path(place), compiler))
+        samples = (measure_beside_go if given.beside_go else measure)(configure(Path(place), given.compiler))
+    plain = statistics.median(next(iter(samples.values())))
     print("| compiling and linking | runs | processor seconds, median | times the plain program |\n|---|---|---|---|")
     for title, seconds in samples.items():
         median = statistics.median(seconds)
-        print(f"| {title} | {len(seconds)} | {median:.1f} | {median / statistics.median(samples[PLAIN]):.1f} |")
+        print(f"| {title} | {len(seconds)} | {median:.1f} | {median / plain:.1f} |")
 
 
 if __name__ == "__main__":

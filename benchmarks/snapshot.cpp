@@ -4,7 +4,7 @@
 /* What it costs to save a state to a verified file and to load it.
  *
  *   map:     2 million entries of an unordered_map<string, string> with keys of 20 and values of 64
- *            bytes. Peer: Boost's binary archive to a file, with a sync and without checksums.
+ *            bytes. Peers: Boost's and cereal's binary archives, with a sync and without checksums.
  *            Floor: a bare loop over the same map into a 1 MiB buffer, written and synced; for
  *            loading, a read of the file and a bare loop that inserts.
  *   vector:  1 GiB of std::vector<std::uint64_t>. Floor: the same bytes written and synced.
@@ -14,7 +14,9 @@
  * is on disk. The measures take turns, and every second turn goes backwards: a disk that was just written
  * to may be slower or faster for whoever comes next. The medians of all turns are printed.
  *
- *     benchmark_snapshot [--smoke]
+ *     benchmark_snapshot [--smoke] [--small-map]
+ *
+ * --small-map only saves and loads a map, of 500 000 entries.
  */
 
 #include "support/measure.hpp"
@@ -27,6 +29,9 @@
 #include <boost/asio/io_context.hpp>
 #include <boost/serialization/string.hpp>
 #include <boost/serialization/unordered_map.hpp>
+#include <cereal/archives/binary.hpp>
+#include <cereal/types/string.hpp>
+#include <cereal/types/unordered_map.hpp>
 
 #include <algorithm>
 #include <chrono>
@@ -151,22 +156,31 @@ map load_bare(std::string const& path, std::size_t n)
     return m;
 }
 
-void save_boost(std::string const& path, map const& m)
+template <class Archive>
+void save_peer(std::string const& path, map const& m)
 {
     {
-        std::ofstream out(path, std::ios::binary | std::ios::trunc);
-        boost::archive::binary_oarchive ar(out);
+        std::vector<char> buffer(1 << 20);
+        std::ofstream out;
+        out.rdbuf()->pubsetbuf(buffer.data(), std::ssize(buffer));
+        out.open(path, std::ios::binary | std::ios::trunc);
+        Archive ar(out);
         ar << m;
     }
     int const fd = ::open(path.c_str(), O_RDWR);
     sync_and_close(fd);
 }
 
-map load_boost(std::string const& path)
+template <class Archive>
+map load_peer(std::string const& path, std::size_t n)
 {
     map m;
-    std::ifstream in(path, std::ios::binary);
-    boost::archive::binary_iarchive ar(in);
+    m.reserve(n); // cereal would not.
+    std::vector<char> buffer(1 << 20);
+    std::ifstream in;
+    in.rdbuf()->pubsetbuf(buffer.data(), std::ssize(buffer));
+    in.open(path, std::ios::binary);
+    Archive ar(in);
     ar >> m;
     return m;
 }
@@ -234,7 +248,8 @@ private:
 int main(int argc, char** argv)
 {
     auto const settings = benchmark::settings::from(argc, argv);
-    std::size_t const entries = settings.smoke ? 1000 : 2'000'000;
+    bool const small_map = std::count(argv + 1, argv + argc, std::string("--small-map")) != 0;
+    std::size_t const entries = settings.smoke ? 1000 : small_map ? 500'000 : 2'000'000;
     std::size_t const numbers = settings.smoke ? 10'000 : std::size_t{1} << 27;
     int const turns = settings.smoke ? 1 : 7;
 
@@ -243,6 +258,7 @@ int main(int argc, char** argv)
         fail("mkdtemp");
     std::string const ours = directory + "/ours";
     std::string const boosts = directory + "/boost";
+    std::string const cereals = directory + "/cereal";
     std::string const bare = directory + "/bare";
 
     auto const the_map = [&] { return make_map(entries); };
@@ -258,18 +274,36 @@ int main(int argc, char** argv)
         [&] { return in_own_process(the_map, [&](map& m) { return perdure::save(ours, m), 0; }); },
         [&] {
             return in_own_process(the_map, [&](map& m) {
-                return replace(boosts, [&](std::string const& path) { save_boost(path, m); });
+                return replace(boosts, [&](std::string const& path) {
+                    save_peer<boost::archive::binary_oarchive>(path, m);
+                });
             });
         },
         [&] {
             return in_own_process(the_map, [&](map& m) {
                 return replace(bare, [&](std::string const& path) { save_bare(path, m); });
             });
+        },
+        [&] {
+            return in_own_process(the_map, [&](map& m) {
+                return replace(cereals, [&](std::string const& path) {
+                    save_peer<cereal::BinaryOutputArchive>(path, m);
+                });
+            });
         }};
     measure loading{
         [&] { return in_own_process(nothing, [&](int) { return checked(perdure::load<map>(ours)); }); },
-        [&] { return in_own_process(nothing, [&](int) { return checked(load_boost(boosts)); }); },
-        [&] { return in_own_process(nothing, [&](int) { return checked(load_bare(bare, entries)); }); }};
+        [&] {
+            return in_own_process(nothing, [&](int) {
+                return checked(load_peer<boost::archive::binary_iarchive>(boosts, entries));
+            });
+        },
+        [&] { return in_own_process(nothing, [&](int) { return checked(load_bare(bare, entries)); }); },
+        [&] {
+            return in_own_process(nothing, [&](int) {
+                return checked(load_peer<cereal::BinaryInputArchive>(cereals, entries));
+            });
+        }};
     measure saving_numbers{
         [&] {
             return in_own_process(the_numbers, [&](vector& v) { return perdure::save(ours, v), 0; });
@@ -289,6 +323,18 @@ int main(int argc, char** argv)
     for (int turn = 0; turn != turns; ++turn) {
         saving.take_turn(turn);
         loading.take_turn(turn);
+    }
+    auto const print_map = [&](std::string const& verb, measure& m) {
+        auto const title = verb + " a map of " + std::to_string(entries) + " entries";
+        benchmark::print_row(title, m[0], "s", m[1], "Boost binary archive", m[2]);
+        benchmark::print_row(title, m[0], "s", m[3], "cereal", m[2]);
+    };
+    benchmark::print_header();
+    print_map("save", saving);
+    print_map("load", loading);
+    if (small_map) {
+        std::filesystem::remove_all(directory);
+        return 0;
     }
     auto const peak_of = [&](std::function<void()> const& work) {
         rusage usage{};
@@ -314,13 +360,7 @@ int main(int argc, char** argv)
         loading_numbers.take_turn(turn);
     std::filesystem::remove_all(directory);
 
-    benchmark::print_header();
-    std::string const entries_text = std::to_string(entries) + " entries";
     std::string const bytes_text = std::to_string(8 * numbers) + " bytes";
-    benchmark::print_row("save a map of " + entries_text, saving[0], "s", saving[1],
-                         "Boost binary archive", saving[2]);
-    benchmark::print_row("load a map of " + entries_text, loading[0], "s", loading[1],
-                         "Boost binary archive", loading[2]);
     benchmark::print_row("save a vector of " + bytes_text, saving_numbers[0], "s", 0, "",
                          saving_numbers[1]);
     benchmark::print_row("load a vector of " + bytes_text, loading_numbers[0], "s");

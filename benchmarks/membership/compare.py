@@ -18,6 +18,8 @@ import subprocess
 import time
 from collections.abc import Callable
 
+KINDS = ["perdure", "memberlist", "observer"]
+
 
 class Node:
     def __init__(self, command: list[str], node: int) -> None:
@@ -118,7 +120,7 @@ def members(name: str, command: list[str], options: argparse.Namespace) -> None:
         cluster.wait(lambda: all(len(node.up) == options.nodes - 1 for node in cluster.nodes))
         cost = cluster.cost(cluster.nodes, options.seconds)
         times = [cluster.crash() for _ in range(options.crashes)]
-        spread = f"{statistics.median(times):.1f} s ({min(times):.1f} to {max(times):.1f})"
+        spread = f"{statistics.median(times):.2f} s ({min(times):.2f} to {max(times):.2f})"
         print(f"| {name} | {spread} | {cluster.false_downs} | {cost} |", flush=True)
 
 
@@ -138,9 +140,10 @@ def observer(program: str, options: argparse.Namespace) -> None:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("programs", help="the directory with perdure_node and memberlist_node")
-    parser.add_argument("--only", choices=["perdure", "memberlist", "observer"])
+    parser.add_argument("--only", nargs="+", choices=KINDS, default=KINDS)
     parser.add_argument("--nodes", type=int, default=100)
     parser.add_argument("--intervals", type=int, nargs="+", default=[300, 100], help="of perdure's nodes, in ms")
+    parser.add_argument("--probe-interval", type=int, default=1000, help="of memberlist's nodes, in ms; 1000 is its default")
     parser.add_argument("--peers", type=int, default=1000, help="of the single observer")
     parser.add_argument("--observer-interval", type=int, default=1300, help="of those peers, in ms")
     parser.add_argument("--loss", type=float, default=0.01)
@@ -155,12 +158,12 @@ def main() -> None:
     print(f"| {options.nodes} nodes | all know of a crash after | false downs | datagrams/s for each node | of a core for each node |")
     print("|---|---|---|---|---|")
     ours = f"{options.programs}/perdure_node"
-    if options.only in (None, "memberlist"):
-        members("memberlist, LAN defaults", [f"{options.programs}/memberlist_node"], options)
-    if options.only in (None, "perdure"):
+    if "memberlist" in options.only:
+        members(f"memberlist, {options.probe_interval} ms", [f"{options.programs}/memberlist_node", str(options.probe_interval)], options)
+    if "perdure" in options.only:
         for interval in options.intervals:
             members(f"perdure, {interval} ms", [ours, "member", str(interval)], options)
-    if options.only in (None, "observer"):
+    if "observer" in options.only:
         observer(ours, options)
 
 

@@ -1,7 +1,8 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-// One node of hashicorp/memberlist with its LAN defaults. ../compare.py describes the arguments and the output.
+// One node of hashicorp/memberlist with its LAN defaults, whose times are scaled to the given interval between probes.
+// ../compare.py describes the arguments and the output.
 package main
 
 import (
@@ -51,23 +52,25 @@ func must[T any](value T, err error) T {
 }
 
 func main() {
-	if len(os.Args) != 4 {
-		log.Fatal("usage: memberlist NODE SEED_PORT LOSS")
+	if len(os.Args) != 5 {
+		log.Fatal("usage: memberlist INTERVAL_MS NODE SEED_PORT LOSS")
 	}
 	quiet := log.New(io.Discard, "", 0)
 	sockets := must(memberlist.NewNetTransport(&memberlist.NetTransportConfig{BindAddrs: []string{"127.0.0.1"}, Logger: quiet}))
-	transport := &lossy{NetTransport: sockets, loss: must(strconv.ParseFloat(os.Args[3], 64))}
+	transport := &lossy{NetTransport: sockets, loss: must(strconv.ParseFloat(os.Args[4], 64))}
 
 	config := memberlist.DefaultLANConfig()
-	config.Name = os.Args[1]
+	config.ProbeInterval = must(time.ParseDuration(os.Args[1] + "ms"))
+	config.ProbeTimeout, config.GossipInterval = config.ProbeInterval/2, config.ProbeInterval/5
+	config.Name = os.Args[2]
 	config.AdvertiseAddr = "127.0.0.1"
 	config.AdvertisePort = sockets.GetAutoBindPort()
 	config.Transport = transport
 	config.Events = events{}
 	config.Logger = quiet
 	list := must(memberlist.Create(config))
-	if os.Args[2] != "0" {
-		must(list.Join([]string{"127.0.0.1:" + os.Args[2]}))
+	if os.Args[3] != "0" {
+		must(list.Join([]string{"127.0.0.1:" + os.Args[3]}))
 	}
 	fmt.Println("port", config.AdvertisePort)
 	for in := bufio.NewScanner(os.Stdin); in.Scan(); {
