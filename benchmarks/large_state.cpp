@@ -278,7 +278,7 @@ void measure(std::uint64_t keys, perdure::durable_options const& options,
             continue;
         }
         auto const& f = all[row] = shared->writing;
-        std::printf("| %s | %.0f | %.2f | %.2f | %.0f %% | %.2f | %.0f |\n", row.c_str(), f.rate,
+        std::printf("| %s | %.0f | %.2f | %.3f | %.0f %% | %.2f | %.0f |\n", row.c_str(), f.rate,
                     f.processor_us, f.longest_pause, 100 * f.paused, f.written, f.peak_mb);
         if (restarts)
             notes = measure_restart(options, keys);

@@ -49,6 +49,7 @@ comparisons benchmarks | groups beside other libraries, in two short turns | ben
 comparisons benchmarks | groups on slow links beside etcd, in two short rows | benchmarks/slow_links/compare.sh small-10-1 large-100-1
 comparisons benchmarks | the detector beside memberlist, with few nodes | benchmarks/membership/compare.sh --nodes 5 --peers 20 --seconds 1 --crashes 1
 figures | the tables of benchmarks/RESULTS.md | examples/tools/choosing_avoidance.sh
+figures | the headline table and the README's chart | benchmarks/headline/run.py
 figures | new figures for benchmarks/RESULTS.md | benchmarks/run.sh
 figures | the pictures of how soon each detector model notices a crash | build/benchmarks/benchmarks/benchmark_detector_quality --svg docs
 CLAIMS

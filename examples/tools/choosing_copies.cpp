@@ -1,7 +1,7 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-/* Prints the table in benchmarks/RESULTS.md: the same state on one machine, with a standby, and
+/* Prints a table that compares the same state on one machine, with a standby, and
  * replicated. Simulated clients send commands, and then the machine that takes them is lost with
  * its disk.
  *

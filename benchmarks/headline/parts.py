@@ -1,0 +1,112 @@
+# Copyright (c) 2026 The perdure authors
+# SPDX-License-Identifier: BSL-1.0
+"""The benchmarks behind the headline table, and the cells of their own tables that it takes."""
+
+import re
+from collections.abc import Callable, Iterator
+from statistics import median
+from typing import NamedTuple
+
+from report import Figure
+
+Rows = list[list[str]]
+
+
+def cell(rows: Rows, column: int, *patterns: str) -> float:
+    """The first number in a column, after any "name:". The row's first cells must match the patterns, and several rows give their median."""
+    texts = [row[column].rpartition(":")[2] for row in rows if len(row) > column and all(map(re.fullmatch, patterns, row))]
+    found = [float(number[0].replace(" ", "")) for text in texts if (number := re.search(r"\d[\d .]*(e[-+]\d+)?", text))]
+    if not found or min(found) <= 0:
+        raise LookupError(f"the row '{' | '.join(patterns)}' has no figure above 0 in column {column + 1}")
+    return median(found)
+
+
+def beside(rows: Rows, title: str, other: str) -> float:
+    """For tables whose third column names the other contender."""
+    return cell(rows, 2, title, ".*", f"{other}.*")
+
+
+def detector(rows: Rows) -> Iterator[Figure]:
+    for what, unit, column, floor in (("until all 25 nodes know of a crash", "s", 1, 0.1), ("a node's datagrams a second", "", 3, 10),
+                                      ("a node's share of a core", "%", 4, None)):
+        yield Figure(what, unit, cell(rows, column, "perdure.*"), {"memberlist": cell(rows, column, "memberlist.*")}, floor)
+
+
+def snapshots(rows: Rows) -> Iterator[Figure]:
+    for what, title in ("saving a map of 500 000 entries", "save a map.*"), ("loading it", "load a map.*"):
+        yield Figure(what, "s", cell(rows, 1, title), {peer: beside(rows, title, peer) for peer in ("Boost", "cereal")}, cell(rows, 3, title))
+
+
+def log(rows: Rows) -> Iterator[Figure]:
+    for what, title in (("synced appends, 256 in flight", "N = 256, defaults"), ("the same with direct_io", "N = 256, direct_io"),
+                        ("synced appends, 1 024 in flight", "N = 1024, defaults")):
+        yield Figure(what, "k/s", cell(rows, 1, title), {"RocksDB": beside(rows, title, "RocksDB")}, beside(rows, title, "raw write"))
+
+
+def ring(rows: Rows) -> Iterator[Figure]:
+    for what, kind in ("a lookup among 1 000 nodes", "dependent"), ("the same if lookups overlap", "throughput"):
+        ours, peer, floor = (cell(rows, column, f"ring, {kind}, N = 1000", ".*", "lower_bound.*") for column in (1, 2, 3))
+        yield Figure(what, "ns", ours, {"binary search": peer, "std::map": beside(rows, f"ring, {kind}, N = 1000", "std::map")}, floor)
+
+
+def availability(rows: Rows) -> Iterator[Figure]:
+    for tree in "Baobab1", "CEA9601":
+        yield Figure(f"solving the fault tree {tree}", "ms", cell(rows, 1, tree), {"SCRAM": cell(rows, 2, tree)}, cell(rows, 3, tree))
+
+
+def durable(rows: Rows) -> Iterator[Figure]:
+    for what, unit, column, ours in (("writes to 300 000 keys", "/s", 1, "whole"), ("their longest pause", "s", 3, "whole"),
+                                     ("the same with slices", "s", 3, "slices"), ("peak memory, without slices", "MB", 6, "whole")):
+        peers = {peer: cell(rows, column, peer.lower()) for peer in ("RocksDB", "Redis")}
+        yield Figure(what, unit, cell(rows, column, ours), peers, cell(rows, column, "floor"))
+
+
+def group(rows: Rows) -> Iterator[Figure]:
+    for size, load in ("256", "256 B, 1 024 in flight"), ("65536", "64 KiB, 64 in flight"):
+        for what, unit, title, scale in ((f"commands of {load}", "/s", "commands.*", 1), ("their longest pause", "ms", "longest.*", 1),
+                                         ("their 99th percentile", "ms", "p99.*", 1e-3), ("processor time for each", "µs", "processor.*", 1)):
+            ours, dragonboat, hashicorp, floor = (scale * cell(rows, column, size, ".*", title) for column in range(3, 7))
+            yield Figure(what, unit, ours, {"dragonboat": dragonboat, "hashicorp/raft": hashicorp}, floor)
+
+
+def failover(rows: Rows) -> Iterator[Figure]:
+    for column, what in enumerate(("the leader freezes; timeout 1 s", "the leader is killed"), 1):
+        peers = {peer: cell(rows, column, peer) for peer in ("dragonboat", "hashicorp/raft")}
+        yield Figure(what, "ms", cell(rows, column, "perdure"), peers, cell(rows, column, "floor"))
+
+
+def sqlite(rows: Rows) -> Iterator[Figure]:
+    many, one = "small transactions.*64 in flight", "small transactions.*one at a time"
+    yield Figure("replicated updates, 64 in flight", "/s", cell(rows, 1, many), {"dqlite": beside(rows, "the same", "dqlite, 64 merged")},
+                 beside(rows, "the same", "the floor, batches"))
+    yield Figure("one at a time", "/s", cell(rows, 1, one), {"dqlite": beside(rows, one, "dqlite")}, beside(rows, "the same", "the floor:"))
+
+
+def edit(rows: Rows) -> Iterator[Figure]:
+    yield Figure("a group's program after an edit", "s", cell(rows, 2, ".*`replicated`.*"),
+                 {"hashicorp/raft, Go": cell(rows, 2, ".*hashicorp.*")}, cell(rows, 2, "the plain program with.*"))
+
+
+class Part(NamedTuple):
+    title: str
+    read: Callable[[Rows], Iterator[Figure]]
+    programs: str  # For build.sh.
+    command: str  # It runs among the programs, and $SOURCE is benchmarks/.
+
+
+MEMBERS = "perdure_member floor_member dragonboat hashicorp"
+PARTS = {part.read.__name__: part for part in (
+    Part("Failure detector", detector, "perdure_node memberlist",
+         'GOMAXPROCS=1 python3 "$SOURCE"/membership/compare.py . --only perdure memberlist '  # One thread costs Go the least.
+         '--nodes 25 --intervals 100 --probe-interval 100 --seconds 10'),
+    Part("Snapshots", snapshots, "benchmark_snapshot", "./benchmark_snapshot --small-map"),
+    Part("Write-ahead log", log, "benchmark_wal", "./benchmark_wal --only batches"),
+    Part("Hash ring", ring, "benchmark_ring", "./benchmark_ring --part rings"),
+    Part("Availability", availability, "solve_tree", '"$SOURCE"/availability/scram.py solve_tree'),
+    Part("Durable state", durable, "benchmark_large_state", "./benchmark_large_state 300000 300000 300000 floor whole slices rocksdb redis"),
+    Part("Group of three", group, MEMBERS,
+         '"$SOURCE"/replicated/compare.py --build . --directory . --only one --brief --rows 256x1024 65536x64 --turns 3'),
+    Part("Failover", failover, MEMBERS, '"$SOURCE"/replicated/failover.py .'),
+    Part("SQLite", sqlite, "benchmark_databases", '"$SOURCE"/databases/measure.py benchmark_databases --rows throughput --seconds 1'),
+    Part("Build", edit, "hashicorp", '"$SOURCE"/build_time.py --beside-go'),
+)}
