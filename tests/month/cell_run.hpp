@@ -26,7 +26,7 @@ namespace month {
 struct series {
     std::string_view name{};
     std::uint64_t noise = 0;
-    /// A stock rises and falls with each cycle, so its mean counts. For a cost, the cheapest day
+    /// A stock rises and falls with each cycle, so its mean counts. For a cost, the median
     /// counts, because some days have a snapshot or an election more.
     bool is_stock = false;
     std::vector<std::uint64_t> days{};
@@ -36,9 +36,10 @@ struct series {
     {
         auto const third = days.size() / 3;
         auto const level = [&](std::size_t from_end) {
-            auto const part = std::span(days).last(from_end).first(third);
-            return is_stock ? std::reduce(part.begin(), part.end()) / third
-                            : std::ranges::min(part);
+            auto const chosen = std::span(days).last(from_end).first(third);
+            std::vector part(chosen.begin(), chosen.end());
+            std::ranges::sort(part);
+            return is_stock ? std::reduce(part.begin(), part.end()) / third : part[(third - 1) / 2];
         };
         auto const before = level(2 * third), after = level(third);
         // Fixed buffers of some megabytes must not widen the tolerance.

@@ -97,6 +97,6 @@ bool const has_row = add_row({.name = "group",
                               .cached_per_call = digest_bytes,
                               .cause = "member_unreachable",
                               .hides_restarts = true,
-                              .in_ci = "50_Mbit deployment outage"});
+                              .in_ci = "kill deployment outage"});
 
 } // namespace month::group

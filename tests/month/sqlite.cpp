@@ -50,8 +50,8 @@ public:
 
     void adjust(usage& used) override
     {
-        if (cell_.given.event == routine::kill)
-            used.memory = 0; // The simulator cannot free the heap of a killed program.
+        if (cell_.given.event == routine::kill || cell_.given.event == routine::restart)
+            used.memory = 0; // The simulator cannot free the heap of a program that has ended.
     }
 
 private:
