@@ -39,8 +39,8 @@ struct table {
 
     void apply(perdure::position at, record r)
     {
-        require(at == ++applied, rule::right_results, "record ", at, " comes in place of ",
-                applied);
+        ++applied;
+        require(at == applied, rule::right_results, "record ", at, " comes in place of ", applied);
         values[static_cast<unsigned>(r[0])] = {at, perdure::hash_key(r)};
     }
     void serialize(auto& archive, unsigned) { archive& ballast& values& applied; }
