@@ -96,7 +96,8 @@ bool const has_row = add_row(
      .hour = 1min,
      .minute = 200ms,
      .snapshots_min = 6,
-     .cached_per_call = digest_bytes,
+     // Members also keep hashes of their rows, in a vector that doubles up to 1 MiB.
+     .cached_per_call = digest_bytes + 3 * 32,
      .volume_cycles = 128, // The pages of SQLite and its own log are not scaled.
      .cause = "member_unreachable",
      .hides_restarts = true,
