@@ -5,6 +5,7 @@
 
 #include "support/catch.hpp"
 #include "support/simulated_group.hpp"
+#include <perdure/replicated/consensus/detail/catch_up.hpp>
 #include <perdure/replicated/consensus/detail/transit.hpp>
 #include <perdure/replicated/group/detail/member_links.hpp>
 #include <perdure/replicated/group/detail/tail_exchange.hpp>
@@ -31,12 +32,7 @@ namespace {
 
 struct byte_count {
     std::size_t count = 0;
-    std::size_t applied_here = 0; ///< A snapshot resets it.
-    std::size_t apply(std::string const& text)
-    {
-        ++applied_here;
-        return count += text.size();
-    }
+    std::size_t apply(std::string const& text) { return count += text.size(); }
     void serialize(auto& archive, unsigned) { archive& count; }
 };
 
@@ -327,27 +323,36 @@ TEST_CASE("slow links: a member catches up from one source", "[replicated][sim]"
     CHECK(g.traffic_until(bytes) / bytes < 1.3);
 }
 
-TEST_CASE("slow links: a pause of its source makes a member fetch no snapshot", "[replicated][sim]")
+TEST_CASE("catch up: a member takes no other snapshot while its source reconnects",
+          "[replicated][core]")
 {
-    constexpr std::size_t bytes = 4'000'000;
-    slow_group g(2'000'000, 2ms);
-    auto const other = g.follower % 3 + 1;
-    g.machines.kill(g.name(g.follower));
-    g.submit(g.leader, 40, bytes / 40);
-    g.traffic_until(bytes);
-    REQUIRE(!g.error_of(g.at(other).async_snapshot()));
-    g.machines.kill(g.name(other));
-    g.machines.restart(g.name(g.follower));
-    g.machines.run_for(100ms);
-    REQUIRE(g.machines.run_until([&] { return g.at(g.follower).state().count != 0; }, 5s));
-    g.machines.restart(g.name(other)); // It has only its snapshot to offer.
-    g.machines.run_for(300ms);
-    REQUIRE(g.at(g.follower).state().count < bytes);
-    g.machines.block(g.name(g.leader), g.name(g.follower));
-    g.machines.run_for(3s); // The connection ends after 2 s.
-    g.machines.heal();
-    g.traffic_until(bytes);
-    CHECK(g.at(g.follower).state().applied_here == 40);
+    replica_options const options{.self = 3};
+    replicated_log log;
+    log_point const applied{};
+    std::optional<quorum_system> const quorum;
+    pulse heartbeats;
+    heartbeats.watch({1, 2});
+    election const timer(300ms, 1);
+    leadership const role{};
+    detail::member_connections connections(300ms);
+    connections.on_connected(1);
+    connections.on_connected(2);
+    detail::member_view const me{options, log,  applied, quorum, heartbeats,
+                                 timer,   role, {},      false,  connections};
+    detail::catch_up catching;
+    following follower(1000);
+    outbox out(3);
+
+    message some{.kind = message_kind::learned, .from = 1, .chosen = 9, .first = 1};
+    some.entries.resize(2);
+    catching.on_response(me, some, follower, log, out, {});
+    connections.on_disconnected(1);
+    catching.on_disconnected(1);
+    bool const is_reachable = GENERATE(true, false);
+    heartbeats.reachable(1, is_reachable);
+    message const offer{.kind = message_kind::learned, .from = 2, .snapshot = 9};
+    catching.on_response(me, offer, follower, log, out, {});
+    CHECK(out.next().fetch == (is_reachable ? 0U : 9U));
 }
 
 TEST_CASE("slow links: short pauses of a process do not delay a failover", "[replicated][sim]")
