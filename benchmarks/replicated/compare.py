@@ -5,7 +5,7 @@
 
 Three members run in three processes of this machine, and sync their logs. The state is a counter, and commands are strings of bytes.
 The libraries take turns, and a figure or ratio is the median of the turns. Where a peer runs with several settings, its best one counts.
-A turn spans at least three snapshots or ten seconds, because shorter turns hide the pauses that follow a snapshot.
+A turn spans at least three of perdure's snapshots or ten seconds, because shorter turns hide the pauses that follow a snapshot.
 """
 import argparse
 import random
@@ -25,7 +25,7 @@ from members import BUILD, Contender, Disturbed, Run, started, wait_until
 T = TypeVar("T")
 Runs = dict[tuple[Contender, int, int], list[Run]]  # By contender, number of groups, and commands in flight.
 ROWS = {f"{size}x{n}": (size, n) for size, n in ((256, 1), (256, 64), (256, 1024), (65536, 64))}  # Bytes, and commands in flight.
-TURN_BYTES = 4 * 64 << 20  # Of commands, for each group. All libraries take a snapshot after 64 MiB.
+TURN_BYTES = 4 * 64 << 20  # Of commands, for each group. A snapshot is due after 64 MiB; hashicorp/raft checks that every 1 to 2 s.
 
 
 def tuned_go(program: str, settings: str = "") -> list[Contender]:
