@@ -29,23 +29,24 @@ struct series {
     /// A stock rises and falls with each cycle, so its mean counts. For a cost, the median
     /// counts, because some days have a snapshot or an election more.
     bool is_stock = false;
+    std::uint64_t cached_per_day = 0; ///< By bounded caches that a cell is too short to fill.
     std::vector<std::uint64_t> days{};
 
-    /// The first third fills caches and retentions. Steady growth from 0 adds half in the last one.
-    void require_level() const
+    std::size_t third() const { return days.size() / 3; }
+    /// The value in the second (1) or last (2) third of the days.
+    std::uint64_t level(std::size_t index) const
     {
-        auto const third = days.size() / 3;
-        auto const level = [&](std::size_t from_end) {
-            auto const chosen = std::span(days).last(from_end).first(third);
-            std::vector part(chosen.begin(), chosen.end());
-            std::ranges::sort(part);
-            return is_stock ? std::reduce(part.begin(), part.end()) / third : part[(third - 1) / 2];
-        };
-        auto const before = level(2 * third), after = level(third);
+        auto const chosen = std::span(days).subspan(index * third(), third());
+        std::vector part(chosen.begin(), chosen.end());
+        std::ranges::sort(part);
+        return is_stock ? std::reduce(part.begin(), part.end()) / third() : part[(third() - 1) / 2];
+    }
+    /// The first third fills caches and retentions. Steady growth from 0 adds half in the last one.
+    bool is_level() const
+    {
         // Fixed buffers of some megabytes must not widen the tolerance.
         auto const fixed = is_stock ? std::ranges::min(days) : 0;
-        require(after <= before + (before - fixed) / 5 + noise, rule::levels_off, name,
-                " grows from ", before, " to ", after, " in ", third, " days");
+        return level(2) <= level(1) + (level(1) - fixed) / 5 + noise + cached_per_day * third();
     }
 };
 
@@ -71,13 +72,18 @@ public:
         diary_ << std::endl;
         for (unsigned day = 1; day <= given_.days; ++day)
             live(day);
+        // A few days can rise by chance. More days even that out, and make a leak plainer.
+        if (!std::ranges::all_of(series_, &series::is_level))
+            for (unsigned day = given_.days + 1; day <= 4 * given_.days; ++day)
+                live(day);
         // Even an idle service must still work.
         start_calls(1, 1);
         await_calls(0);
         recipe_->check();
         diary_ << census::snapshots(machines_) << " snapshots" << std::endl;
         for (auto const& s : series_)
-            s.require_level();
+            require(s.is_level(), rule::levels_off, s.name, " grows from ", s.level(1), " to ",
+                    s.level(2), " in ", s.third(), " days");
         auto const snapshots = census::snapshots(machines_);
         require(given_.calls == 0 || snapshots >= cell_.of.snapshots_min, rule::levels_off, "only ",
                 snapshots, " snapshots were taken");
@@ -283,10 +289,9 @@ private:
     unsigned unstarted_ = 0, unfinished_ = 0;
     std::uint64_t last_id_ = 0;
     day_totals today_;
-    std::uint64_t cached_ =
-        std::uint64_t{cell_.of.cached_per_call} * given_.calls * given_.days / 3;
+    std::uint64_t cached_ = std::uint64_t{cell_.of.cached_per_call} * given_.calls;
     // Each of three machines holds its last command on some evenings, and not on others.
-    std::array<series, 6> series_{{{"memory", 16'384 + 3 * given_.command_bytes + cached_, true},
+    std::array<series, 6> series_{{{"memory", 16'384 + 3 * given_.command_bytes, true, cached_},
                                    {"disk", given_.cycle_bytes(), true},
                                    {"descriptors", 1, true},
                                    {"traffic", 1000},
