@@ -49,6 +49,7 @@ UNITS = [
     Unit("tests of headers and tools", r"tests/(headers|tools)/", starts_first=True),
     Unit("other libraries", r"tests/(types|databases)/|examples/3_advanced/grpc/"),
     Unit("the search", r"tests/search/"),
+    Unit("ordinary days", r"tests/month/"),
     Unit("other tests", r"tests/(?!fuzz/|released/|system/)"),
     Unit("programs", r""),
 ]
