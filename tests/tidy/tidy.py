@@ -116,6 +116,12 @@ def check_min_and_max(path: pathlib.Path, text: str) -> None:
             breach(path, number, "windows.h defines min and max as macros; write (std::min)(a, b)")
 
 
+def check_using_directives(path: pathlib.Path, text: str) -> None:
+    """Such a directive makes a library's names global inside its block, so a program's own `seconds` or `address` is ambiguous."""
+    for found in re.finditer(r"^ *using namespace ((?:std|boost|asio)\b[\w:]*)(?<!literals);", text, re.M):
+        breach(path, text.count("\n", 0, found.start()) + 1, f"the names of {found[1]} clash with a program's global ones; qualify them")
+
+
 def check_markdown(path, text):
     if sum(1 for line in outside_code(text) if line.startswith("# ")) != 1:
         breach(path, 1, "a page has exactly one heading of the first level")
@@ -207,6 +213,7 @@ for path in tracked("include/*.hpp", "tests/*.hpp", "tests/*.cpp", "examples/*.h
         check_decisions(path, text)
         check_forward(path, text)
         check_min_and_max(path, text)
+        check_using_directives(path, text)
         if qt_macros.mended(text) != text:
             breach(path, 1, "its shield against Qt's macros is missing or needless: python3 tests/tidy/qt_macros.py")
 for path in tracked("*.md"):

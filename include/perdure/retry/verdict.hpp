@@ -69,7 +69,6 @@ inline bool is_lost_stream(error_code ec) noexcept
  */
 inline verdict judge(error_code ec) noexcept
 {
-    using namespace boost::system;
     if (ec == perdure::errc::overloaded)
         return verdict::overload;
     if (ec == perdure::errc::unavailable || ec == perdure::errc::circuit_open ||

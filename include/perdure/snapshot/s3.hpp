@@ -321,7 +321,7 @@ private:
 
     static detail::s3_protocol protocol_of(s3_options o)
     {
-        using namespace std::chrono;
+        using std::chrono::floor, std::chrono::seconds, std::chrono::system_clock;
         if (!o.keys && o.access_key.empty() && !o.credential_process.empty())
             o.keys = [process = std::make_shared<detail::credential_process>(o.credential_process,
                                                                              seconds(30))] {

@@ -69,12 +69,12 @@ inline void require_certificates(asio::ssl::context& context)
 /// The last second in which a certificate is valid; 1970 if that cannot be read.
 inline std::chrono::sys_seconds expiry_of(X509 const* certificate)
 {
-    using namespace std::chrono;
+    namespace chrono = std::chrono;
     std::tm end{};
     if (ASN1_TIME_to_tm(X509_get0_notAfter(certificate), &end) != 1)
         return {};
-    return sys_days(year(end.tm_year + 1900) / (end.tm_mon + 1) / end.tm_mday) +
-           hours(end.tm_hour) + minutes(end.tm_min) + seconds(end.tm_sec);
+    return chrono::sys_days(chrono::year(end.tm_year + 1900) / (end.tm_mon + 1) / end.tm_mday) +
+           chrono::hours(end.tm_hour) + chrono::minutes(end.tm_min) + chrono::seconds(end.tm_sec);
 }
 
 /// The first expiry in the chain that OpenSSL builds at that time, even if it rejects the chain.
@@ -103,7 +103,7 @@ inline std::chrono::sys_seconds chain_expiry_at(SSL_CTX* context, std::chrono::s
 /// See stream_security::expires. A renewed authority may take over when the old one expires.
 inline std::optional<std::chrono::sys_seconds> chain_expiry(asio::ssl::context& context)
 {
-    using namespace std::chrono;
+    using std::chrono::floor, std::chrono::seconds, std::chrono::system_clock;
     auto* const native = context.native_handle();
     if (!SSL_CTX_get0_certificate(native))
         return std::nullopt;

@@ -69,7 +69,7 @@ inline std::map<std::string, std::string> json_members(std::string_view json)
 /// Reads a time of RFC 3339. One without a zone is in UTC.
 inline std::chrono::sys_seconds expiration_time(std::string_view text)
 {
-    using namespace std::chrono;
+    using std::chrono::hours, std::chrono::minutes, std::chrono::seconds;
     bool ok = true;
     auto const number = [&](std::size_t digits, unsigned most, std::string_view separators) {
         unsigned n = 0;
@@ -81,8 +81,9 @@ inline std::chrono::sys_seconds expiration_time(std::string_view text)
             text.remove_prefix(1);
         return n;
     };
-    year_month_day const date{year(static_cast<int>(number(4, 9999, "-"))),
-                              month(number(2, 12, "-")), day(number(2, 31, "Tt "))};
+    std::chrono::year_month_day const date{
+        std::chrono::year(static_cast<int>(number(4, 9999, "-"))),
+        std::chrono::month(number(2, 12, "-")), std::chrono::day(number(2, 31, "Tt "))};
     seconds time = hours(number(2, 23, ":"));
     time += minutes(number(2, 59, ":"));
     time += seconds(number(2, 60, ""));
@@ -95,7 +96,7 @@ inline std::chrono::sys_seconds expiration_time(std::string_view text)
     }
     if (!ok || !date.ok() || !(text.empty() || text == "Z" || text == "z"))
         throw std::runtime_error("its Expiration must be a time such as 2026-12-22T15:04:05Z");
-    return sys_days(date) + time;
+    return std::chrono::sys_days(date) + time;
 }
 
 /// Keys from a command, as AWS's setting `credential_process` defines it. Any thread may use it.

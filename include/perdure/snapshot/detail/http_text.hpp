@@ -69,7 +69,7 @@ inline std::uint64_t parse_content_range(std::string_view text)
 // "Sun, 06 Nov 1994 08:49:37 GMT"
 inline std::optional<std::chrono::sys_seconds> parse_http_date(std::string const& text)
 {
-    using namespace std::chrono;
+    namespace chrono = std::chrono;
     constexpr std::string_view months = "JanFebMarAprMayJunJulAugSepOctNovDec";
     unsigned d = 0, h = 0, m = 0, s = 0;
     int y = 0;
@@ -78,11 +78,11 @@ inline std::optional<std::chrono::sys_seconds> parse_http_date(std::string const
         6)
         return std::nullopt;
     auto const at = months.find(name); // npos also gives an invalid month.
-    year_month_day const day(year(y), month(static_cast<unsigned>(at / 3 + 1)),
-                             std::chrono::day(d));
+    chrono::year_month_day const day{
+        chrono::year(y), chrono::month(static_cast<unsigned>(at / 3 + 1)), chrono::day(d)};
     if (at % 3 != 0 || !day.ok())
         return std::nullopt;
-    return sys_days(day) + hours(h) + minutes(m) + seconds(s);
+    return chrono::sys_days(day) + chrono::hours(h) + chrono::minutes(m) + chrono::seconds(s);
 }
 
 /* How long Retry-After asks to wait: seconds, or until a date.

@@ -86,7 +86,7 @@ public:
     /// Call it after the last record. Returns an error if this member must not found the group.
     error_code end(replicated_options const& o, log_owner const& owner, std::string& detail)
     {
-        using namespace std::chrono;
+        using std::chrono::floor, std::chrono::microseconds;
         auto const now = wall_time(o.storage);
         first_ =
             static_cast<log_index>((std::max)(floor<microseconds>(now), microseconds()).count());

@@ -23,7 +23,7 @@ namespace perdure::detail {
 inline std::optional<health_problem> expiry_problem(std::chrono::sys_seconds expires,
                                                     std::chrono::nanoseconds wall)
 {
-    using namespace std::chrono;
+    using std::chrono::days, std::chrono::floor, std::chrono::seconds;
     if (expires.time_since_epoch() >= floor<seconds>(wall) + days(7))
         return std::nullopt;
     if (expires.time_since_epoch() <= floor<seconds>(wall))

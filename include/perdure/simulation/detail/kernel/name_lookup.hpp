@@ -26,11 +26,11 @@ namespace perdure::simulation::detail::kernel {
 /// The addresses of a machine's name, of "localhost" or of a number; IPv4 comes first.
 inline std::vector<asio::ip::address> addresses_of(process& p, char const* name, int flags)
 {
-    using namespace asio::ip;
+    using asio::ip::address_v4, asio::ip::address_v6;
     if (!name && (flags & AI_PASSIVE) != 0)
         return {address_v4::any(), address_v6::any()};
     error_code ec;
-    if (auto const number = make_address(name ? name : "", ec); !ec)
+    if (auto const number = asio::ip::make_address(name ? name : "", ec); !ec)
         return {number};
     if (name && (flags & AI_NUMERICHOST) != 0)
         return {};
