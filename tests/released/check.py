@@ -131,11 +131,11 @@ def errors_of(log: str) -> Results:
     return found
 
 
-def build(directory: pathlib.Path, executables: set[str]) -> Results:
+def build(directory: pathlib.Path, executables: set[str], jobs: int) -> Results:
     """What went wrong for those that do not build."""
     if not executables:  # CMake would build all.
         return {}
-    done = subprocess.run(["cmake", "--build", directory, "--target", *sorted(executables), "--", "-k", "0"],
+    done = subprocess.run(["cmake", "--build", directory, "--target", *sorted(executables), "--", "-k0", f"-j{jobs}"],
                           stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
     (directory / "build.log").write_text(done.stdout)
     errors = errors_of(done.stdout)
@@ -296,7 +296,7 @@ def run_tests(check: Check, tree: pathlib.Path, wanted: Callable[[str], bool], *
     names = sorted(filter(wanted, needed))
     if not names:
         return {}
-    broken = build(directory, {e for name in names for e in needed[name]})
+    broken = build(directory, {e for name in names for e in needed[name]}, concurrent_builds())
     results = {n: "does not compile\n" + "".join(broken[e] for e in needed[n] if e in broken)
                for n in names if any(e in broken for e in needed[n])}
 
@@ -362,7 +362,7 @@ def build_todays_data(check: Check) -> pathlib.Path:
 
 
 def data_program_in(directory: pathlib.Path) -> pathlib.Path:
-    if broken := build(directory, {"data"}):
+    if broken := build(directory, {"data"}, 1):  # Several of these builds run concurrently.
         sys.exit(f"the data programs do not compile in {directory}\n{broken['data']}")
     return directory / "data"
 
