@@ -44,8 +44,8 @@ struct series {
     /// The first third fills caches and retentions. Steady growth from 0 adds half in the last one.
     bool is_level() const
     {
-        // Fixed buffers of some megabytes must not widen the tolerance.
-        auto const fixed = is_stock ? std::ranges::min(days) : 0;
+        // Fixed buffers and filled caches must not widen the tolerance.
+        auto const fixed = is_stock ? std::ranges::min(std::span(days).subspan(third())) : 0;
         return level(2) <= level(1) + (level(1) - fixed) / 5 + noise + cached_per_day * third();
     }
 };
@@ -289,7 +289,9 @@ private:
     unsigned unstarted_ = 0, unfinished_ = 0;
     std::uint64_t last_id_ = 0;
     day_totals today_;
-    std::uint64_t cached_ = std::uint64_t{cell_.of.cached_per_call} * given_.calls;
+    std::uint64_t cached_ =
+        std::uint64_t{given_.calls} *
+        (given_.fills_caches ? cell_.of.unfilled_per_call : cell_.of.cached_per_call);
     // Each of three machines holds its last command on some evenings, and not on others.
     std::array<series, 6> series_{{{"memory", 16'384 + 3 * given_.command_bytes, true, cached_},
                                    {"disk", given_.cycle_bytes(), true},

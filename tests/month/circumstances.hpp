@@ -37,6 +37,7 @@ struct circumstances {
     double volume = 0; ///< Each disk's size, as a share of the row's small volume; 0: no limit.
     routine event = routine::none;
     unsigned days = 12;
+    bool fills_caches = false; ///< Within the first third of the days: see row::cached_per_call.
 
     /// Replaces the 64 MiB of a segment and between snapshots, so that a cycle takes about a day.
     std::uint64_t cycle_bytes() const { return (4 + calls * command_bytes / 4096) * 4096; }
@@ -75,6 +76,7 @@ inline std::vector<circumstances> columns()
         {.name = "outage", .event = routine::outage},
         {.name = "outage_at_start", .event = routine::outage_at_start},
         {.name = "month", .days = 30},
+        {.name = "many_calls", .callers = 16, .calls = 8192, .fills_caches = true},
     };
 }
 

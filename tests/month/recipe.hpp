@@ -100,10 +100,11 @@ struct row {
     unsigned snapshots_min = 0; ///< A busy cell with fewer was too short to show anything.
     /// The bytes that a call may add to a documented cache, if no option scales that cache.
     unsigned cached_per_call = 0;
-    unsigned volume_cycles = 16; ///< The size of a small volume, in cycle_bytes().
-    std::string_view cause{};    ///< problems() must contain it at the end of an outage.
-    bool hides_restarts = false; ///< No call may fail in a restart, a kill or a deployment.
-    std::string_view in_ci{};    ///< The names of the columns that `--brief` runs.
+    unsigned unfilled_per_call = 0; ///< The part of that which remains in a cell that fills caches.
+    unsigned volume_cycles = 16;    ///< The size of a small volume, in cycle_bytes().
+    std::string_view cause{};       ///< problems() must contain it at the end of an outage.
+    bool hides_restarts = false;    ///< No call may fail in a restart, a kill or a deployment.
+    std::string_view in_ci{};       ///< The names of the columns that `--brief` runs.
     std::vector<omission> left_out{};
 };
 

@@ -156,7 +156,7 @@ private:
     {
         if (given.command_bytes == circumstances().command_bytes)
             given.calls *= r.load;
-        rlimit const seconds{600, 601};
+        rlimit const seconds{1500, 1501};
         ::setrlimit(RLIMIT_CPU, &seconds);
         std::ostream diary(shows_days_ ? std::cout.rdbuf() : nullptr);
         cell c{r, given, simulation::cluster(seed_, surroundings(r, given))};

@@ -122,12 +122,13 @@ struct shop : process {
                                            .ids_kept = ids_kept() / 2}};
 };
 
-// The journals cache five changes for each order.
+// The journals cache five changes for each order, and the end of each eighth one.
 bool const has_row =
     add_row({.name = "workflows",
              .make = on_machines<shop, 1>,
              .snapshots_min = 3,
-             .cached_per_call = 5 * 34,
+             .cached_per_call = 5 * 34 + 3,
+             .unfilled_per_call = 3,
              .cause = "the bank is away",
              .in_ci = "kill deployment outage",
              .left_out = {as_states, {"50_Mbit", "its bank is outside the simulated network"}}});
