@@ -434,6 +434,41 @@ TEST_CASE("health: failed snapshots and backups are problems, and probes cause n
     CHECK(s[1].problems().empty());
 }
 
+TEST_CASE("health: probes alone do not make the log of an idle group grow without end")
+{
+    constexpr std::uint64_t cycle_bytes = 16 << 10;
+    site s(3, [](replicated_options& o) {
+        allow(o);
+        o.storage.snapshot_every_bytes = o.storage.log.segment_bytes = cycle_bytes;
+    });
+    caller c(s);
+    auto const objects = std::make_shared<memory_objects>();
+    basic_backup<simulation::world> copy(s.machines.world_of("1"), s[1],
+                                         [=] { return memory_backend(objects); });
+    copy.async_open([](error_code ec) { CHECK(!ec); });
+    s.result(s.execute(1, 1));
+
+    auto const peak_of_probes = [&] {
+        std::uint64_t peak = 0;
+        for (int i = 0; i != 300; ++i) {
+            REQUIRE(proved(c.ask(1, admin::request::probe())) == "123");
+            for (member_id const id : {1U, 2U, 3U}) {
+                REQUIRE(kinds(s[id].problems()).empty());
+                peak = std::max(peak, s.machines.disk(site::name(id)).taken());
+            }
+        }
+        return peak;
+    };
+    auto const level = peak_of_probes();
+    CHECK(peak_of_probes() <= level + cycle_bytes);
+
+    // The backup has not read the probes, and some have left the log.
+    CHECK(s.result(s.execute(1, 1)) == 2);
+    s.result(s.call([&](auto done) { copy.async_reach(s[1].status().applied, done); }));
+    s.pass(5s);
+    CHECK(kinds(s[1].problems()).empty());
+}
+
 TEST_CASE("admin: wrong requests are refused, and too many wait at their caller")
 {
     site s(3, allow);

@@ -172,11 +172,11 @@ public:
     {
         if (retry_at_ && now >= *retry_at_)
             return true;
-        if (logged_ == 0)
+        if (logged_ == 0 && held_ == 0) // A group's probes have no bytes, but fill its log too.
             return false;
         if (exceeds_log_bound())
             return true;
-        if (guess_.count() > 0) {
+        if (guess_.count() > 0 && logged_ != 0) {
             if (!cost_)
                 return logged_ >= std::uint64_t{1} << 16; // Measures the first one early.
             if (auto const every = interval(now); every && now - begun_ >= *every)
