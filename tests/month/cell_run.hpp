@@ -26,9 +26,10 @@ namespace month {
 struct series {
     std::string_view name{};
     std::uint64_t noise = 0;
-    /// A stock rises and falls with each cycle, so its mean counts. For a cost, the median
-    /// counts, because some days have a snapshot or an election more.
-    bool is_stock = false;
+    bool is_stock = false; ///< Otherwise it is a cost.
+    /// A disk rises and falls with each cycle, so its mean counts. Otherwise the median counts,
+    /// because some days have a snapshot, a buffer or an election more.
+    bool has_cycles = false;
     std::uint64_t cached_per_day = 0; ///< By bounded caches that a cell is too short to fill.
     std::vector<std::uint64_t> days{};
 
@@ -39,7 +40,8 @@ struct series {
         auto const chosen = std::span(days).subspan(index * third(), third());
         std::vector part(chosen.begin(), chosen.end());
         std::ranges::sort(part);
-        return is_stock ? std::reduce(part.begin(), part.end()) / third() : part[(third() - 1) / 2];
+        return has_cycles ? std::reduce(part.begin(), part.end()) / third()
+                          : part[(third() - 1) / 2];
     }
     /// The first third fills caches and retentions. Steady growth from 0 adds half in the last one.
     bool is_level() const
@@ -131,6 +133,8 @@ private:
         return r == routine::restart || r == routine::kill || r == routine::deployment;
     }
 
+    bool keeps_majority() const { return given_.members_away == 1; }
+
     void interrupt()
     {
         machines_.run_for(1us * machines_.random().below(12'000)); // To any phase of a call.
@@ -150,10 +154,15 @@ private:
 
     void sit_out_outage()
     {
+        auto const before = unfinished_;
         machines_.run_for(cell_.of.hour);
         auto const listed = recipe_->problems();
-        require(listed.find(cell_.of.cause) != listed.npos, rule::names_problems,
-                "an outage is not reported as ", cell_.of.cause, ": ", listed);
+        auto const cause = keeps_majority() ? cell_.of.cause : "no_leader";
+        require(listed.find(cause) != listed.npos, rule::names_problems,
+                "an outage is not reported as ", cause, ": ", listed);
+        if (cell_.of.serves_in_outage && keeps_majority())
+            require(before - unfinished_ >= std::min(before, given_.calls), rule::recovers, "only ",
+                    before - unfinished_, " calls succeed during an outage");
         recipe_->set_away(false);
     }
 
@@ -229,7 +238,7 @@ private:
     {
         bool const is_disturbed = call.began < well_since_;
         if (ec) {
-            bool const is_hidden = cell_.of.hides_restarts && is_daily(given_.event);
+            bool const is_hidden = cell_.of.hides_faults && given_.burst == 0 && keeps_majority();
             require(is_disturbed && !is_hidden, rule::right_results,
                     "a call fails: ", ec.message());
             ++unstarted_;
@@ -240,7 +249,14 @@ private:
             ++today_.calls;
             today_.waited += machines_.now() - call.began;
         }
-        call_after(given_.pause == 1min ? cell_.of.minute : given_.pause, call.caller);
+        call_after(pause(), call.caller);
+    }
+
+    duration pause() const
+    {
+        if (well_since_ == never && is_daily(given_.event))
+            return 400ms; // The day's calls must last through all steps of a rollout.
+        return given_.pause == 1min ? cell_.of.minute : given_.pause;
     }
 
     // ---- measurements
@@ -293,12 +309,13 @@ private:
         std::uint64_t{given_.calls} *
         (given_.fills_caches ? cell_.of.unfilled_per_call : cell_.of.cached_per_call);
     // Each of three machines holds its last command on some evenings, and not on others.
-    std::array<series, 6> series_{{{"memory", 16'384 + 3 * given_.command_bytes, true, cached_},
-                                   {"disk", given_.cycle_bytes(), true},
-                                   {"descriptors", 1, true},
-                                   {"traffic", 1000},
-                                   {"events", 100},
-                                   {"us_per_call", 1000}}};
+    std::array<series, 6> series_{
+        {{"memory", 16'384 + 3 * given_.command_bytes, true, false, cached_},
+         {"disk", given_.cycle_bytes(), true, true},
+         {"descriptors", 1, true},
+         {"traffic", 1000},
+         {"events", 100},
+         {"us_per_call", 1000}}};
 };
 
 } // namespace month

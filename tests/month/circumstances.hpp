@@ -36,6 +36,7 @@ struct circumstances {
     duration sync = 500us;
     double volume = 0; ///< Each disk's size, as a share of the row's small volume; 0: no limit.
     routine event = routine::none;
+    unsigned members_away = 1; ///< Of three, in an outage.
     unsigned days = 12;
     bool fills_caches = false; ///< Within the first third of the days: see row::cached_per_call.
 
@@ -64,17 +65,20 @@ inline std::vector<circumstances> columns()
         {.name = "20_ms_sync", .sync = 20ms},
         // A single caller's commands take the most space, because they share no write.
         {.name = "small_volume", .callers = 1, .volume = 1},
-        // It stands for 64 callers with commands of 1 MB on 256 MiB.
+        // Nothing is scaled here: 244 MiB, and segments of 61 MiB.
         {.name = "tight_volume",
          .callers = 64,
          .calls = 64,
-         .command_bytes = 16'000,
+         .command_bytes = 1'000'000,
          .volume = 0.25},
         {.name = "restart", .event = routine::restart},
         {.name = "kill", .event = routine::kill},
         {.name = "deployment", .event = routine::deployment},
         {.name = "outage", .event = routine::outage},
         {.name = "outage_at_start", .event = routine::outage_at_start},
+        {.name = "lost_majority", .event = routine::outage, .members_away = 2},
+        // The returning machine needs a snapshot in several parts.
+        {.name = "slow_catch_up", .state_factor = 100, .megabits = 50, .event = routine::outage},
         {.name = "month", .days = 30},
         {.name = "many_calls", .callers = 16, .calls = 8192, .fills_caches = true},
     };

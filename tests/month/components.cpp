@@ -139,6 +139,6 @@ bool const has_row = add_row({.name = "components",
                               .snapshots_min = 3,
                               .cause = "node 3 is down",
                               .in_ci = "small_volume kill outage",
-                              .left_out = {no_versions, as_states}});
+                              .left_out = {no_versions, no_group, as_states}});
 
 } // namespace month::components

@@ -25,14 +25,16 @@ using counts = std::vector<long>;
 inline constexpr std::size_t keys_max = 64;
 
 /// The tutorial's counter, once for each key. A command is a text: its first byte is the key, and
-/// its second is the state's size in kB.
+/// its second is circumstances::state_factor. Filling follows, with a full stop at its end.
 struct counters {
     counts values = counts(keys_max);
     std::string ballast{};
 
     long apply(std::string const& command)
     {
-        ballast.resize(1000 * static_cast<std::size_t>(command.at(1)));
+        require(command.find_first_not_of('x', 2) == command.size() - 1 && command.back() == '.',
+                rule::right_results, "a command has changed");
+        ballast.resize(4000 * static_cast<std::size_t>(command.at(1)));
         return ++values.at(static_cast<std::size_t>(command.at(0)));
     }
     counts all() const { return values; }
@@ -49,25 +51,36 @@ public:
 
 protected:
     using completion = std::function<void(error_code)>;
+    using result_handler = std::function<void(error_code, long)>;
 
-    /// Every eighth command has an idempotency key, so that keys expire too.
+    /// Every eighth command has an idempotency key, so that keys expire too. It is sent twice.
     void count(auto& service, request r, reply done)
     {
         std::string command(cell_.given.command_bytes, 'x');
         command[0] = static_cast<char>(r.key);
-        command[1] = static_cast<char>(4 * cell_.given.state_factor);
+        command[1] = static_cast<char>(cell_.given.state_factor);
+        command.back() = '.';
         auto& known = model_.at(r.key);
         ++known.sent;
-        std::function<void(error_code, long)> counted =
-            [&known, before = known.highest, done = std::move(done)](error_code ec, long value) {
-                if (!ec)
-                    known.acknowledge(value, before);
-                done(ec);
-            };
-        if (r.id % 8 == 0)
-            service.async_execute_once(std::to_string(r.id), command, std::move(counted));
-        else
-            service.async_execute(command, std::move(counted));
+        result_handler counted = [&known, before = known.highest,
+                                  done = std::move(done)](error_code ec, long value) {
+            if (!ec)
+                known.acknowledge(value, before);
+            done(ec);
+        };
+        if (r.id % 8 != 0)
+            return service.async_execute(command, std::move(counted));
+        auto const send = [&service, command, key = std::to_string(r.id)](result_handler then) {
+            service.async_execute_once(key, command, std::move(then));
+        };
+        send([send, counted](error_code failed, long first) {
+            if (failed)
+                return counted(failed, 0);
+            send([counted, first](error_code ec, long second) {
+                require(ec || second == first, rule::right_results, "a key has a second result");
+                counted(ec, first);
+            });
+        });
     }
 
     void compare(char const* place, counts const& found)
@@ -77,7 +90,7 @@ protected:
             require(found.at(key) >= known.highest && found[key] <= known.sent, rule::right_results,
                     place, " has ", found[key], " after ", known.sent, " commands and the result ",
                     known.highest);
-            known.highest = found[key];
+            known.sent = known.highest = found[key];
             known.results.clear();
         }
     }

@@ -96,7 +96,8 @@ bool const has_row = add_row({.name = "group",
                               .snapshots_min = 6,
                               .cached_per_call = digest_bytes,
                               .cause = "member_unreachable",
-                              .hides_restarts = true,
-                              .in_ci = "kill deployment outage"});
+                              .serves_in_outage = true,
+                              .hides_faults = true,
+                              .in_ci = "kill deployment outage lost_majority"});
 
 } // namespace month::group

@@ -19,7 +19,8 @@ namespace month {
 using perdure::member_id;
 
 /// Each of three members keeps the digests of at least 8192 results: see docs/tuning.md.
-inline constexpr unsigned digest_bytes = 3 * 26;
+/// Eight calls are nine commands.
+inline constexpr unsigned digest_bytes = 3 * 29;
 
 inline bool can_spare_any(perdure::replicated_status const& s)
 {
@@ -78,10 +79,8 @@ public:
     void set_away(bool is_away) override
     {
         is_away_ = is_away;
-        if (!is_away)
-            machines_.restart(name(3));
-        else if (!listed_.empty())
-            machines_.crash(name(3));
+        for (member_id id = 4 - cell_.given.members_away; id <= listed_.size(); ++id)
+            is_away ? machines_.crash(name(id)) : machines_.restart(name(id));
     }
 
 protected:
@@ -99,6 +98,13 @@ protected:
             .directory = "state", .self = id, .members = listed_, .storage = cell_.storage()};
         o.consensus.bytes_kept = cell_.given.cycle_bytes() / 4; // As with the defaults.
         return o;
+    }
+    void execute(std::string const& command)
+    {
+        complete("a command", [&](completion const& done) {
+            clients_[0]->async_execute(command,
+                                       result_handler([done](error_code ec, long) { done(ec); }));
+        });
     }
     /// One step of docs/upgrading.md.
     void replace(member_id id)

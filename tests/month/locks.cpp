@@ -35,7 +35,8 @@ struct member : process {
                 " follows ", last.epoch);
         last = {lock, lock->epoch()};
         co_await sleep(r.id % 400 == 0 ? 12s : 2ms); // Some work needs renewals.
-        require(lock->held() || is_closing, rule::right_results, "a living holder loses its lock");
+        require(lock->held() || is_closing || here.given.members_away > 1, rule::right_results,
+                "a living holder loses its lock");
     }
     task check() override
     {
@@ -65,6 +66,7 @@ bool const has_row = add_row(
      .snapshots_min = 3,
      .cached_per_call = 3 * 2 * (80 + 26),
      .cause = "member_unreachable",
+     .serves_in_outage = true,
      .in_ci = "kill",
      .left_out = {no_versions, as_states, {"1_MB large_state 50_Mbit", "a lock has no data"}}});
 

@@ -84,7 +84,7 @@ struct process : place {
     bool is_open = false;
 };
 
-/// Runs a program on one machine, or on three, of which an outage takes the last.
+/// Runs a program on one machine, or on three, of which an outage takes the last ones.
 class processes : public recipe {
 public:
     using program = std::shared_ptr<process> (*)(place const&);
@@ -142,8 +142,9 @@ public:
     void set_away(bool is_away) override
     {
         is_away_ = is_away;
-        if (all_.contains(3))
-            is_away ? cell_.machines.crash("3") : cell_.machines.restart("3");
+        for (unsigned id = 4 - cell_.given.members_away; all_.contains(id); ++id)
+            is_away ? cell_.machines.crash(std::to_string(id))
+                    : cell_.machines.restart(std::to_string(id));
     }
 
 private:

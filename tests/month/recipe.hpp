@@ -91,6 +91,8 @@ struct omission {
     std::string_view reason{};
 };
 
+inline constexpr omission no_group{"lost_majority slow_catch_up", "it has no group"};
+
 struct row {
     std::string_view name{};
     std::unique_ptr<recipe> (*make)(cell&) = nullptr;
@@ -103,7 +105,8 @@ struct row {
     unsigned unfilled_per_call = 0; ///< The part of that which remains in a cell that fills caches.
     unsigned volume_cycles = 16;    ///< The size of a small volume, in cycle_bytes().
     std::string_view cause{};       ///< problems() must contain it at the end of an outage.
-    bool hides_restarts = false;    ///< No call may fail in a restart, a kill or a deployment.
+    bool serves_in_outage = false;  ///< Calls must succeed meanwhile, unless a majority is lost.
+    bool hides_faults = false;      ///< No call may fail, except in a burst or without a majority.
     std::string_view in_ci{};       ///< The names of the columns that `--brief` runs.
     std::vector<omission> left_out{};
 };

@@ -62,6 +62,7 @@ bool const has_row =
              .cause = "breaker_open",
              .in_ci = "one_a_minute outage month",
              .left_out = {no_versions,
+                          no_group,
                           {"1_MB large_state 50_Mbit small_volume tight_volume outage_at_start",
                            "it holds no data, and does nothing at its start"}}});
 

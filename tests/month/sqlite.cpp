@@ -26,12 +26,16 @@ struct counter_table : perdure::sqlite_state {
 
     long apply(std::string const& command)
     {
+        if (command.starts_with("ALTER")) {
+            execute_script(command);
+            return 0;
+        }
         long const key = static_cast<unsigned char>(command.at(0));
         execute("INSERT OR IGNORE INTO ballast VALUES (?, randomblob(?))", key,
-                1000L * command.at(1));
-        execute(
-            "INSERT INTO counters VALUES (?, 1) ON CONFLICT (key) DO UPDATE SET value = value + 1",
-            key);
+                4000L * command.at(1));
+        execute("INSERT INTO counters (key, value) VALUES (?, 1) "
+                "ON CONFLICT (key) DO UPDATE SET value = value + 1",
+                key);
         return value<long>("SELECT value FROM counters WHERE key = ?", key).value();
     }
     counts all() const
@@ -48,6 +52,13 @@ class in_database : public group_recipe {
 public:
     using group_recipe::group_recipe;
 
+    /// A migration, and its reversal. The row `group` replaces programs.
+    void deploy() override
+    {
+        execute("ALTER TABLE counters ADD COLUMN note TEXT DEFAULT 'none'");
+        machines_.run_for(2s);
+        execute("ALTER TABLE counters DROP COLUMN note");
+    }
     void adjust(usage& used) override
     {
         if (cell_.given.event == routine::kill || cell_.given.event == routine::restart)
@@ -89,20 +100,20 @@ private:
     std::map<member_id, mailbox> mail_;
 };
 
-bool const has_row = add_row(
-    {.name = "sqlite",
-     .make = make<in_database>,
-     .day = 10s,
-     .hour = 1min,
-     .minute = 200ms,
-     .snapshots_min = 6,
-     // Members also keep hashes of their rows, in a vector that doubles up to 1 MiB.
-     .cached_per_call = digest_bytes + 3 * 32,
-     .volume_cycles = 128, // The pages of SQLite and its own log are not scaled.
-     .cause = "member_unreachable",
-     .hides_restarts = true,
-     .left_out = {
-         {"tight_volume", "the row `group` covers it, and SQLite's own log is not scaled"},
-         {"deployment", "a migration is a command, and the row `group` replaces programs"}}});
+bool const has_row =
+    add_row({.name = "sqlite",
+             .make = make<in_database>,
+             .day = 10s,
+             .hour = 1min,
+             .minute = 200ms,
+             .snapshots_min = 6,
+             // Members also keep hashes of their rows, in a vector that doubles up to 1 MiB.
+             .cached_per_call = digest_bytes + 3 * 54,
+             .volume_cycles = 128, // The pages of SQLite and its own log are not scaled.
+             .cause = "member_unreachable",
+             .serves_in_outage = true,
+             .hides_faults = true,
+             .left_out = {{"tight_volume",
+                           "the row `group` covers it, and SQLite's own log is not scaled"}}});
 
 } // namespace month::sqlite

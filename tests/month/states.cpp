@@ -221,6 +221,7 @@ bool const has_alone = add_row(
      .snapshots_min = 6,
      .in_ci = "64_on_one_key one_a_minute small_volume kill month",
      .left_out = {no_rollback,
+                  no_group,
                   {"50_Mbit 100_ms_trip outage outage_at_start", "it uses no other machine"}}});
 
 bool const has_backup = add_row(
@@ -232,8 +233,10 @@ bool const has_backup = add_row(
      .snapshots_min = 6,
      .cached_per_call = 72, // The times of commits, in a vector that doubles up to 1 MiB.
      .cause = "backup_failed",
+     .serves_in_outage = true,
      .in_ci = "kill outage outage_at_start month",
      .left_out = {no_rollback,
+                  no_group,
                   {"50_Mbit 100_ms_trip", "the object store is outside the simulated network"}}});
 
 bool const has_standby = add_row({.name = "standby",
@@ -245,6 +248,6 @@ bool const has_standby = add_row({.name = "standby",
                                   .snapshots_min = 6,
                                   .cause = "standby_away",
                                   .in_ci = "restart kill",
-                                  .left_out = {no_rollback}});
+                                  .left_out = {no_rollback, {"lost_majority", no_group.reason}}});
 
 } // namespace month::states

@@ -159,7 +159,8 @@ bool const has_alone = add_row(
      .volume_cycles = 48,
      .cause = "participant_away (cannot finish transactions with 'b'",
      .in_ci = "2_on_one_key kill outage outage_at_start",
-     .left_out = {no_versions, as_states, {"50_Mbit 100_ms_trip", "it uses no other machine"}}});
+     .left_out = {
+         no_versions, no_group, as_states, {"50_Mbit 100_ms_trip", "it uses no other machine"}}});
 
 bool const has_groups = add_row({.name = "transactions_3",
                                  .make = on_machines<bank<in_groups>, 3>,
@@ -170,6 +171,7 @@ bool const has_groups = add_row({.name = "transactions_3",
                                  .cached_per_call = 3 * (2 * 72 + 6 * 26),
                                  .volume_cycles = 48,
                                  .cause = "member_unreachable",
+                                 .serves_in_outage = true,
                                  .left_out = {no_versions, as_states}});
 
 } // namespace month::transfers

@@ -123,14 +123,14 @@ struct shop : process {
 };
 
 // The journals cache five changes for each order, and the end of each eighth one.
-bool const has_row =
-    add_row({.name = "workflows",
-             .make = on_machines<shop, 1>,
-             .snapshots_min = 3,
-             .cached_per_call = 5 * 34 + 3,
-             .unfilled_per_call = 3,
-             .cause = "the bank is away",
-             .in_ci = "kill deployment outage",
-             .left_out = {as_states, {"50_Mbit", "its bank is outside the simulated network"}}});
+bool const has_row = add_row(
+    {.name = "workflows",
+     .make = on_machines<shop, 1>,
+     .snapshots_min = 3,
+     .cached_per_call = 5 * 34 + 3,
+     .unfilled_per_call = 3,
+     .cause = "the bank is away",
+     .in_ci = "kill deployment outage",
+     .left_out = {no_group, as_states, {"50_Mbit", "its bank is outside the simulated network"}}});
 
 } // namespace month::orders
