@@ -16,6 +16,7 @@
 #include <numeric>
 #include <ostream>
 #include <span>
+#include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
@@ -266,6 +267,10 @@ private:
         today_.disk = std::max(today_.disk, census::disk_bytes(machines_));
         if (well_since_ == never)
             return;
+        // A spare segment may briefly take the last space of a tight volume.
+        bool const is_tight = given_.volume > 0 && given_.volume < 1;
+        if (is_tight && recipe_->problems().find("no space") != std::string::npos)
+            cell_.await("space", [&] { return recipe_->problems().empty(); });
         auto const listed = recipe_->problems();
         require(listed.empty(), rule::names_problems, "a problem without a fault: ", listed);
     }
@@ -308,10 +313,12 @@ private:
     std::uint64_t cached_ =
         std::uint64_t{given_.calls} *
         (given_.fills_caches ? cell_.of.unfilled_per_call : cell_.of.cached_per_call);
+    // A sixteenth of the small volume. SQLite's own log keeps the largest size that it ever had.
+    std::uint64_t disk_noise_ = given_.cycle_bytes() * cell_.of.volume_cycles / 16;
     // Each of three machines holds its last command on some evenings, and not on others.
     std::array<series, 6> series_{
         {{"memory", 16'384 + 3 * given_.command_bytes, true, false, cached_},
-         {"disk", given_.cycle_bytes(), true, true},
+         {"disk", disk_noise_, true, true},
          {"descriptors", 1, true},
          {"traffic", 1000},
          {"events", 100},
