@@ -3,6 +3,7 @@
 # SPDX-License-Identifier: BSL-1.0
 """books.py OLD_PROGRAM NEW_PROGRAM [SEED]: orders from the service while it is killed, frozen, wiped, upgraded and moved, then checks the books."""
 
+import collections
 import concurrent.futures
 import contextlib
 import http.client
@@ -28,12 +29,13 @@ from operating import wait_until  # noqa: E402
 
 # Its own loopback address, so that the ports are free.
 HOST = f"127.{os.getpid() // 250 % 250 + 1}.{os.getpid() % 250}.2"
+ADDRESSES: dict[int, str] = collections.defaultdict(lambda: HOST)  # Of each member, and at 0 of the bank. long_run.py sets others.
 STOCK = 1_000_000
 CUSTOMERS = 3
 
 
 def ask(node: int, method: str, path: str, key: str = "", timeout: float = 3) -> tuple[int, str]:
-    connection = http.client.HTTPConnection(HOST, 8080 + node, timeout=timeout)
+    connection = http.client.HTTPConnection(ADDRESSES[node], 8080 + node, timeout=timeout)
     try:
         connection.request(method, path, headers={"Idempotency-Key": key} if key else {})
         answer = connection.getresponse()
@@ -57,8 +59,8 @@ class Shop:
             self.processes[node] = subprocess.Popen(command, stdout=log, stderr=log, env=env)
 
     def start(self, node: int, program: str, **env: str) -> None:
-        members = [f"{m}={HOST}:{7000 + m}" for m in sorted({*self.members, node})]
-        self.launch(node, [program, str(node), f"{self.work}/{node}", f"{HOST}:{8080 + node}", f"{HOST}:9000", *members], env)
+        members = [f"{m}={ADDRESSES[m]}:{7000 + m}" for m in sorted({*self.members, node})]
+        self.launch(node, [program, str(node), f"{self.work}/{node}", f"{ADDRESSES[node]}:{8080 + node}", f"{ADDRESSES[0]}:9000", *members], env)
 
     def entrance(self) -> int:
         """The member that a client asks."""
@@ -180,7 +182,7 @@ def check_books(shop: Shop, bank: Bank, orders: dict[str, int], delivered: int) 
 @contextlib.contextmanager
 def under_load(shop: Shop) -> Iterator[dict[str, int]]:
     """Customers order until the block ends, which sees their orders. Then it checks the books."""
-    bank, stop = Bank(f"{HOST}:9000"), threading.Event()
+    bank, stop = Bank(f"{ADDRESSES[0]}:9000"), threading.Event()
     threading.Thread(target=bank.serve_forever, daemon=True).start()
     assert shop.call("POST", f"/stock/lamp/{STOCK}", "first") == (200, str(STOCK))
     orders: dict[str, int] = {}

@@ -13,7 +13,7 @@ import time
 from collections.abc import Iterator
 from typing import Any
 
-from books import EXAMPLE, HOST, Shop
+from books import ADDRESSES, EXAMPLE, HOST, Shop
 from operating import certify, create_authority, run_tool, trust, wait_until
 
 BACKUP = "s3://snapshots/orders"
@@ -100,7 +100,7 @@ class Deployment(Shop):
         self.expect(HEALTHY)
 
     def tool(self, name: str, arguments: str) -> tuple[int, str]:
-        addresses = [f"{HOST}:{7000 + node}" for node in self.members]
+        addresses = [f"{ADDRESSES[node]}:{7000 + node}" for node in self.members]
         return run_tool(self.tools / name, arguments, addresses, TMPDIR=str(self.work), **self.s3)
 
     def ctl(self, arguments: str, exits_with: int = 0) -> str:

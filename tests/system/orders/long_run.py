@@ -1,6 +1,6 @@
 # Copyright (c) 2026 The perdure authors
 # SPDX-License-Identifier: BSL-1.0
-"""Runs the order service at a steady load, in the current directory. long_run.sh runs this, and describes the arguments."""
+"""Runs the order service on three hosts at a steady load. long_run.sh runs this, and describes the arguments."""
 
 import contextlib
 import os
@@ -12,14 +12,17 @@ import sys
 import time
 from collections.abc import Iterator
 
-from books import cleaned_up, under_load
+from books import ADDRESSES, cleaned_up, under_load
 from deployment import BACKUP, HEALTHY, Deployment
 from drills import Ballast, Writers, wait_for_backup
+from hosts import Network
 from operating import wait_until
 
 Sample = dict[str, float]
 
+SEAWEEDFS = pathlib.Path(__file__).resolve().parents[3] / "scripts/seaweedfs.sh"
 LASTING, RESTARTED = (1, 2), 3
+ROUND_TRIP_SECONDS = 0.001
 SNAPSHOTS_MIN = 5  # The disk reaches its level with the third, which must come before the last third of the run.
 # The shop keeps every order, and perdure keeps idempotency keys for a day. Each takes about 150 bytes, again while a snapshot is tested,
 # and less in each encoded snapshot.
@@ -34,6 +37,32 @@ do for [what in 'memory disk descriptors'] {
 set ylabel 'latency of a write (ms)'; set xlabel 'minutes'; set yrange [*:*]; set logscale y
 plot for [what in 'median p99 longest'] 'samples.csv' using 'minute':(column(what.' latency')) title what
 """
+
+
+class Site(Deployment):
+    """Each member has the host of its number. The clients, the bank and the S3 server are on host 0."""
+
+    seconds_between_orders = 1
+
+    def __init__(self, programs: pathlib.Path, s3_port: int) -> None:
+        super().__init__(programs, s3_port, megabytes=0)
+        self.program, self.tools, self.preload = programs / "orders", programs, ""
+        self.network = Network(programs / "network_wire")
+        self.network.link(self.members, self.members, delay=ROUND_TRIP_SECONDS / 2)
+        ADDRESSES.update({host: self.network.address(host) for host in (0, *self.members)})
+        self.s3["AWS_ENDPOINT_URL"] = f"http://{ADDRESSES[0]}:{s3_port}"
+
+    def launch(self, node: int, command: list[str], env: dict[str, str]) -> None:
+        super().launch(node, [*self.network.on(node).split(), *command], env)
+
+
+@contextlib.contextmanager
+def s3_server(program: str, port: str) -> Iterator[None]:
+    """Listens at all addresses of host 0, so it must start after the hosts."""
+    script = 'source "$0"; seaweedfs=$1; seaweedfs_start "$2" -volume.max=0 -ip.bind=0.0.0.0 >&2 || exit; echo; read -r; seaweedfs_stop KILL'
+    with subprocess.Popen(["bash", "-c", script, SEAWEEDFS, program, port], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as shell:
+        assert shell.stdout and shell.stdout.readline(), "the S3 server does not start"
+        yield
 
 
 def usage_of(node: int, pid: int) -> Sample:
@@ -103,11 +132,11 @@ def check_backup(site: Deployment, writers: Writers) -> None:
     print(f"the group and its backup have all {sum(map(len, writers.writes.values()))} writes")
 
 
-def main(programs: str, s3_port: str, minutes: str) -> int:
-    site = Deployment(pathlib.Path(programs), int(s3_port), megabytes=0)
-    site.program, site.tools, site.preload, site.seconds_between_orders = site.build / "orders", site.build, "", 1
+def main(work: str, programs: str, s3_program: str, s3_port: str, minutes: str) -> int:
+    os.chdir(work)
+    site = Site(pathlib.Path(programs), int(s3_port))
     samples: list[Sample] = []
-    with cleaned_up(site), open("samples.csv", "w", buffering=1) as file:
+    with s3_server(s3_program, s3_port), cleaned_up(site), open("samples.csv", "w", buffering=1) as file:
         site.boot(*site.members)
         wait_for_health(site)
         with under_load(site) as orders:
@@ -124,6 +153,7 @@ def main(programs: str, s3_port: str, minutes: str) -> int:
         grown = list(growing(samples))
         writers.check()
         check_backup(site, writers)
+    print(f"the members have sent each other {site.network.sent(site.members, site.members) / 1e6:.0f} MB")
     assert all(sample["health"] == HEALTHY for sample in samples), "the group was not always healthy; see above"
     if samples[-1]["snapshots"] < SNAPSHOTS_MIN:
         print(f"growth is not judged: that needs {SNAPSHOTS_MIN} snapshots, and the run had {samples[-1]['snapshots']}")
@@ -134,5 +164,4 @@ def main(programs: str, s3_port: str, minutes: str) -> int:
 
 
 if __name__ == "__main__":
-    signal.signal(signal.SIGTERM, signal.default_int_handler)  # So that it ends its processes.
     sys.exit(main(*sys.argv[1:]))
