@@ -97,7 +97,7 @@ def cleaned_up(shop: Shop) -> Iterator[None]:
     try:
         yield
     except BaseException:
-        for log in sorted(shop.work.glob("*.log")):
+        for log in sorted(shop.work.glob("[0-9]*.log")):
             print(log.name, ask(int(log.stem), "GET", "/status")[1][:2000], *log.read_text().splitlines()[-20:], sep="\n  ")
         print("again:", *sys.argv)
         raise

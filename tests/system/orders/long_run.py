@@ -56,13 +56,10 @@ class Site(Deployment):
         super().launch(node, [*self.network.on(node).split(), *command], env)
 
 
-@contextlib.contextmanager
-def s3_server(program: str, port: str) -> Iterator[None]:
-    """Listens at all addresses of host 0, so it must start after the hosts."""
-    script = 'source "$0"; seaweedfs=$1; seaweedfs_start "$2" -volume.max=0 -ip.bind=0.0.0.0 >&2 || exit; echo; read -r; seaweedfs_stop KILL'
-    with subprocess.Popen(["bash", "-c", script, SEAWEEDFS, program, port], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as shell:
-        assert shell.stdout and shell.stdout.readline(), "the S3 server does not start"
-        yield
+def start_s3_server(program: str, port: str) -> None:
+    """It listens at all addresses of host 0, so it must start after the hosts. It ends with this process."""
+    script = 'source "$0"; seaweedfs=$1; seaweedfs_start "$2" -volume.max=0 -ip.bind=0.0.0.0'
+    subprocess.run(["bash", "-c", script, SEAWEEDFS, program, port], check=True)
 
 
 def usage_of(node: int, pid: int) -> Sample:
@@ -135,8 +132,9 @@ def check_backup(site: Deployment, writers: Writers) -> None:
 def main(work: str, programs: str, s3_program: str, s3_port: str, minutes: str) -> int:
     os.chdir(work)
     site = Site(pathlib.Path(programs), int(s3_port))
+    start_s3_server(s3_program, s3_port)
     samples: list[Sample] = []
-    with s3_server(s3_program, s3_port), cleaned_up(site), open("samples.csv", "w", buffering=1) as file:
+    with cleaned_up(site), open("samples.csv", "w", buffering=1) as file:
         site.boot(*site.members)
         wait_for_health(site)
         with under_load(site) as orders:

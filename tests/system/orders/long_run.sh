@@ -39,6 +39,7 @@ refresh_package_lists
 need_test_tools
 need curl curl
 need gnuplot gnuplot-nox
+need pkill procps
 install_needed
 conda_packages drills seaweedfs=4.18
 
@@ -51,6 +52,13 @@ if [[ -z $programs ]]; then
 fi
 programs=$(realpath "$programs") s3_port=$((28000 + $$ % 400 * 10))
 work=$(mktemp -d -p "$build" run-XXXX)
-trap 'rm -rf "$work"/{data,1,2,3}' EXIT
 echo "samples.csv, long_run.svg and the logs go to $work"
-(run_on_hosts tests/system/orders/long_run.py "$work" "$programs" "$toolchains/drills/bin/weed" $s3_port "$minutes")
+run_on_hosts tests/system/orders/long_run.py "$work" "$programs" "$toolchains/drills/bin/weed" $s3_port "$minutes" &
+clean_up() {
+    # The first process of a PID namespace ignores SIGTERM. It ends only after all others have.
+    pkill -KILL -P $! || kill -KILL $! 2>/dev/null || true
+    wait
+    rm -rf "$work"/{data,1,2,3} /tmp/seaweedfs-*-${s3_port%0}?.sock
+}
+trap clean_up EXIT
+wait $!
