@@ -101,9 +101,13 @@ private:
         if (is_away)
             recipe_->set_away(true);
         recipe_->start();
+        // A new group needs all its members, so only a row without a group can serve meanwhile.
+        if (is_away && cell_.of.serves_in_outage && cell_.of.cause != "member_unreachable")
+            start_calls(given_.callers, given_.calls);
         if (is_away)
             sit_out_outage();
         recover();
+        await_calls(0);
     }
 
     void live(unsigned day)
@@ -134,8 +138,6 @@ private:
         return r == routine::restart || r == routine::kill || r == routine::deployment;
     }
 
-    bool keeps_majority() const { return given_.members_away == 1; }
-
     void interrupt()
     {
         machines_.run_for(1us * machines_.random().below(12'000)); // To any phase of a call.
@@ -146,6 +148,7 @@ private:
             recipe_->kill();
         } else if (given_.event == routine::deployment) {
             recipe_->deploy();
+            require(unfinished_ != 0, rule::recovers, "the calls end before the rollback does");
         } else {
             recipe_->set_away(true);
             sit_out_outage();
@@ -158,12 +161,15 @@ private:
         auto const before = unfinished_;
         machines_.run_for(cell_.of.hour);
         auto const listed = recipe_->problems();
-        auto const cause = keeps_majority() ? cell_.of.cause : "no_leader";
+        auto const cause = given_.keeps_majority() ? cell_.of.cause : "no_leader";
         require(listed.find(cause) != listed.npos, rule::names_problems,
                 "an outage is not reported as ", cause, ": ", listed);
-        if (cell_.of.serves_in_outage && keeps_majority())
+        if (cell_.of.serves_in_outage && given_.keeps_majority())
             require(before - unfinished_ >= std::min(before, given_.calls), rule::recovers, "only ",
                     before - unfinished_, " calls succeed during an outage");
+        // A minority can only finish the calls that were committed before.
+        require(given_.keeps_majority() || before - unfinished_ <= given_.callers,
+                rule::right_results, before - unfinished_, " calls succeed without a majority");
         recipe_->set_away(false);
     }
 
@@ -239,7 +245,8 @@ private:
     {
         bool const is_disturbed = call.began < well_since_;
         if (ec) {
-            bool const is_hidden = cell_.of.hides_faults && given_.burst == 0 && keeps_majority();
+            bool const is_hidden =
+                cell_.of.hides_faults && given_.burst == 0 && given_.keeps_majority();
             require(is_disturbed && !is_hidden, rule::right_results,
                     "a call fails: ", ec.message());
             ++unstarted_;
@@ -267,10 +274,16 @@ private:
         today_.disk = std::max(today_.disk, census::disk_bytes(machines_));
         if (well_since_ == never)
             return;
-        // A spare segment may briefly take the last space of a tight volume.
+        // A spare segment may take a snapshot's space on a tight volume. Commands must go on, and
+        // the problem must pass before an alert would fire.
         bool const is_tight = given_.volume > 0 && given_.volume < 1;
-        if (is_tight && recipe_->problems().find("no space") != std::string::npos)
-            cell_.await("space", [&] { return recipe_->problems().empty(); });
+        auto const lacks_space = [&] {
+            auto const now = recipe_->problems();
+            return now.find("no space") != now.npos && now.find("disk_full") == now.npos;
+        };
+        if (is_tight && lacks_space())
+            require(machines_.run_until([&] { return !lacks_space(); }, 1min), rule::recovers,
+                    "the lack of space lasts: ", recipe_->problems());
         auto const listed = recipe_->problems();
         require(listed.empty(), rule::names_problems, "a problem without a fault: ", listed);
     }
@@ -313,12 +326,10 @@ private:
     std::uint64_t cached_ =
         std::uint64_t{given_.calls} *
         (given_.fills_caches ? cell_.of.unfilled_per_call : cell_.of.cached_per_call);
-    // A sixteenth of the small volume. SQLite's own log keeps the largest size that it ever had.
-    std::uint64_t disk_noise_ = given_.cycle_bytes() * cell_.of.volume_cycles / 16;
     // Each of three machines holds its last command on some evenings, and not on others.
     std::array<series, 6> series_{
         {{"memory", 16'384 + 3 * given_.command_bytes, true, false, cached_},
-         {"disk", disk_noise_, true, true},
+         {"disk", given_.cycle_bytes() * cell_.of.noise_cycles, true, true},
          {"descriptors", 1, true},
          {"traffic", 1000},
          {"events", 100},

@@ -36,10 +36,11 @@ struct circumstances {
     duration sync = 500us;
     double volume = 0; ///< Each disk's size, as a share of the row's small volume; 0: no limit.
     routine event = routine::none;
-    unsigned members_away = 1; ///< Of three, in an outage.
+    std::vector<unsigned> members_away{3}; ///< Of three, in an outage. Member 1 leads at first.
     unsigned days = 12;
-    bool fills_caches = false; ///< Within the first third of the days: see row::cached_per_call.
+    bool fills_caches = false; ///< Before the last third of the days: see row::cached_per_call.
 
+    bool keeps_majority() const { return members_away.size() == 1; }
     /// Replaces the 64 MiB of a segment and between snapshots, so that a cycle takes about a day.
     std::uint64_t cycle_bytes() const { return (4 + calls * command_bytes / 4096) * 4096; }
 };
@@ -76,9 +77,10 @@ inline std::vector<circumstances> columns()
         {.name = "deployment", .event = routine::deployment},
         {.name = "outage", .event = routine::outage},
         {.name = "outage_at_start", .event = routine::outage_at_start},
-        {.name = "lost_majority", .event = routine::outage, .members_away = 2},
-        // The returning machine needs a snapshot in several parts.
-        {.name = "slow_catch_up", .state_factor = 100, .megabits = 50, .event = routine::outage},
+        {.name = "lost_leader", .event = routine::outage, .members_away = {1}},
+        {.name = "lost_majority", .event = routine::outage, .members_away = {2, 3}},
+        // The returning member needs a snapshot in several parts, which takes seconds.
+        {.name = "slow_catch_up", .state_factor = 100, .megabits = 1, .event = routine::outage},
         {.name = "month", .days = 30},
         {.name = "many_calls", .callers = 16, .calls = 8192, .fills_caches = true},
     };

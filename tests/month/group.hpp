@@ -79,8 +79,9 @@ public:
     void set_away(bool is_away) override
     {
         is_away_ = is_away;
-        for (member_id id = 4 - cell_.given.members_away; id <= listed_.size(); ++id)
-            is_away ? machines_.crash(name(id)) : machines_.restart(name(id));
+        for (auto const id : cell_.given.members_away)
+            if (id <= listed_.size())
+                is_away ? machines_.crash(name(id)) : machines_.restart(name(id));
     }
 
 protected:

@@ -34,8 +34,10 @@ struct member : process {
         require(lock->epoch() > last.epoch, rule::right_results, "epoch ", lock->epoch(),
                 " follows ", last.epoch);
         last = {lock, lock->epoch()};
+        bool const had_outage = is_away;
         co_await sleep(r.id % 400 == 0 ? 12s : 2ms); // Some work needs renewals.
-        require(lock->held() || is_closing || here.given.members_away > 1, rule::right_results,
+        bool const lacked_majority = !here.given.keeps_majority() && (had_outage || is_away);
+        require(lock->held() || is_closing || lacked_majority, rule::right_results,
                 "a living holder loses its lock");
     }
     task check() override
@@ -57,17 +59,19 @@ struct member : process {
 };
 
 // A lock is two commands. Each member caches their changes and the digests of their results.
-bool const has_row = add_row(
-    {.name = "locks",
-     .make = on_machines<member, 3>,
-     .day = 2s,
-     .hour = 1min,
-     .minute = 100ms,
-     .snapshots_min = 3,
-     .cached_per_call = 3 * 2 * (80 + 26),
-     .cause = "member_unreachable",
-     .serves_in_outage = true,
-     .in_ci = "kill",
-     .left_out = {no_versions, as_states, {"1_MB large_state 50_Mbit", "a lock has no data"}}});
+bool const has_row =
+    add_row({.name = "locks",
+             .make = on_machines<member, 3>,
+             .day = 2s,
+             .hour = 1min,
+             .minute = 100ms,
+             .snapshots_min = 3,
+             .cached_per_call = 3 * 2 * (80 + 26),
+             .cause = "member_unreachable",
+             .serves_in_outage = true,
+             .in_ci = "kill",
+             .left_out = {no_versions,
+                          as_states,
+                          {"1_MB large_state 50_Mbit slow_catch_up", "a lock has no data"}}});
 
 } // namespace month::locks

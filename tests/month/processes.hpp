@@ -27,7 +27,7 @@ struct place {
     cell& here;
     world w;
     unsigned self = 1;
-    bool const& is_away; ///< Whether the dependency of a single process is.
+    bool const& is_away; ///< Whether an outage lasts.
     unsigned version = 1;
 };
 
@@ -142,9 +142,10 @@ public:
     void set_away(bool is_away) override
     {
         is_away_ = is_away;
-        for (unsigned id = 4 - cell_.given.members_away; all_.contains(id); ++id)
-            is_away ? cell_.machines.crash(std::to_string(id))
-                    : cell_.machines.restart(std::to_string(id));
+        for (auto const id : cell_.given.members_away)
+            if (all_.contains(id))
+                is_away ? cell_.machines.crash(std::to_string(id))
+                        : cell_.machines.restart(std::to_string(id));
     }
 
 private:

@@ -91,7 +91,7 @@ struct omission {
     std::string_view reason{};
 };
 
-inline constexpr omission no_group{"lost_majority slow_catch_up", "it has no group"};
+inline constexpr omission no_group{"lost_leader lost_majority slow_catch_up", "it has no group"};
 
 struct row {
     std::string_view name{};
@@ -104,6 +104,7 @@ struct row {
     unsigned cached_per_call = 0;
     unsigned unfilled_per_call = 0; ///< The part of that which remains in a cell that fills caches.
     unsigned volume_cycles = 16;    ///< The size of a small volume, in cycle_bytes().
+    unsigned noise_cycles = 1;      ///< A disk may grow by as many cycle_bytes() by chance.
     std::string_view cause{};       ///< problems() must contain it at the end of an outage.
     bool serves_in_outage = false;  ///< Calls must succeed meanwhile, unless a majority is lost.
     bool hides_faults = false;      ///< No call may fail, except in a burst or without a majority.

@@ -110,6 +110,7 @@ bool const has_row =
              // Members also keep hashes of their rows, in a vector that doubles up to 1 MiB.
              .cached_per_call = digest_bytes + 3 * 54,
              .volume_cycles = 128, // The pages of SQLite and its own log are not scaled.
+             .noise_cycles = 8,    // That log keeps the largest size that it ever had.
              .cause = "member_unreachable",
              .serves_in_outage = true,
              .hides_faults = true,

@@ -248,6 +248,6 @@ bool const has_standby = add_row({.name = "standby",
                                   .snapshots_min = 6,
                                   .cause = "standby_away",
                                   .in_ci = "restart kill",
-                                  .left_out = {no_rollback, {"lost_majority", no_group.reason}}});
+                                  .left_out = {no_rollback, no_group}});
 
 } // namespace month::states
