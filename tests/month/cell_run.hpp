@@ -101,8 +101,7 @@ private:
         if (is_away)
             recipe_->set_away(true);
         recipe_->start();
-        // A new group needs all its members, so only a row without a group can serve meanwhile.
-        if (is_away && cell_.of.serves_in_outage && cell_.of.cause != "member_unreachable")
+        if (is_away && cell_.of.serves_in_outage && !cell_.of.has_group)
             start_calls(given_.callers, given_.calls);
         if (is_away)
             sit_out_outage();
@@ -150,6 +149,8 @@ private:
             recipe_->deploy();
             require(unfinished_ != 0, rule::recovers, "the calls end before the rollback does");
         } else {
+            require(!cell_.of.has_group || recipe_->leader() == 1, rule::recovers,
+                    "member 1 has lost the lead without a fault");
             recipe_->set_away(true);
             sit_out_outage();
         }

@@ -36,6 +36,7 @@ public:
         });
         compare("each member", members_[1].values());
     }
+    unsigned leader() override { return members_[1].status().leader; }
     void deploy() override
     {
         for (bool const is_new : {true, false}) {
@@ -48,7 +49,7 @@ public:
 private:
     /// A process of either program. The functions are empty until it is open.
     struct member {
-        std::function<bool()> can_stop{};
+        std::function<perdure::replicated_status()> status{};
         std::function<std::string()> problems{};
         std::function<counts()> values{};
         std::function<void(completion)> close{};
@@ -61,8 +62,7 @@ private:
             w, options_of(id));
         members_[id] = {};
         made->async_open(when_open([this, id, m = made.get()] {
-            members_[id] = {[m] { return can_spare_any(m->status()); },
-                            [m] { return describe(m->problems()); },
+            members_[id] = {[m] { return m->status(); }, [m] { return describe(m->problems()); },
                             [m] { return m->state().values; },
                             [m](completion done) { m->async_close(std::move(done)); }};
         }));
@@ -76,7 +76,7 @@ private:
     }
     bool can_stop(member_id id) override
     {
-        return members_[id].can_stop && members_[id].can_stop();
+        return members_[id].status && can_spare_any(members_[id].status());
     }
     std::string problems_of(member_id id) override
     {
@@ -96,6 +96,7 @@ bool const has_row = add_row({.name = "group",
                               .snapshots_min = 6,
                               .cached_per_call = digest_bytes,
                               .cause = "member_unreachable",
+                              .has_group = true,
                               .serves_in_outage = true,
                               .hides_faults = true,
                               .in_ci = "kill deployment outage lost_majority"});

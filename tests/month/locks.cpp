@@ -53,6 +53,7 @@ struct member : process {
         co_await shared.async_close();
     }
     std::string problems() override { return describe(shared.problems()); }
+    unsigned leader() override { return shared.status().leader; }
 
     perdure::basic_coordination<world> shared{w, group("7001")};
     bool is_closing = false;
@@ -68,6 +69,7 @@ bool const has_row =
              .snapshots_min = 3,
              .cached_per_call = 3 * 2 * (80 + 26),
              .cause = "member_unreachable",
+             .has_group = true,
              .serves_in_outage = true,
              .in_ci = "kill",
              .left_out = {no_versions,

@@ -42,6 +42,7 @@ struct process : place {
     virtual task check() = 0;
     virtual task close() { co_return; }
     virtual std::string problems() = 0;
+    virtual unsigned leader() { return 0; }
     /// The process that must serve the request; 0: none can.
     virtual unsigned route(request) { return self; }
 
@@ -122,6 +123,7 @@ public:
             all += p.expired() ? "" : p.lock()->problems();
         return all;
     }
+    unsigned leader() override { return serving(1)->leader(); }
     void restart() override
     {
         for (unsigned id = 1; id <= count_; ++id) {

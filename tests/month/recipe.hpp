@@ -81,6 +81,8 @@ public:
     virtual void deploy() { fail(rule::recovers, "this recipe has no deployment"); }
     /// Takes the dependency away or brings it back, perhaps before start().
     virtual void set_away(bool) { fail(rule::recovers, "this recipe has no dependency"); }
+    /// The leader of the group, as member 1 knows it; 0: none.
+    virtual unsigned leader() { fail(rule::recovers, "this recipe has no group"); }
     /// Accounts for resources that the simulator does not know, such as an object store.
     virtual void adjust(usage&) {}
 };
@@ -106,6 +108,7 @@ struct row {
     unsigned volume_cycles = 16;    ///< The size of a small volume, in cycle_bytes().
     unsigned noise_cycles = 1;      ///< A disk may grow by as many cycle_bytes() by chance.
     std::string_view cause{};       ///< problems() must contain it at the end of an outage.
+    bool has_group = false;         ///< A new group serves only after all its members have come.
     bool serves_in_outage = false;  ///< Calls must succeed meanwhile, unless a majority is lost.
     bool hides_faults = false;      ///< No call may fail, except in a burst or without a majority.
     std::string_view in_ci{};       ///< The names of the columns that `--brief` runs.

@@ -59,6 +59,7 @@ public:
         machines_.run_for(2s);
         execute("ALTER TABLE counters DROP COLUMN note");
     }
+    unsigned leader() override { return mail_[1].leader; }
     void adjust(usage& used) override
     {
         if (cell_.given.event == routine::kill || cell_.given.event == routine::restart)
@@ -69,6 +70,7 @@ private:
     /// A program has its own global variables, so the test never calls into it.
     struct mailbox {
         bool can_stop = false, should_close = false;
+        member_id leader = 0;
         std::string problems{};
     };
 
@@ -79,6 +81,7 @@ private:
         member.async_open(when_open([] {}));
         for (mail = {}; !mail.should_close; io.run_for(100ms)) {
             mail.can_stop = can_spare_any(member.status());
+            mail.leader = member.status().leader;
             mail.problems = describe(member.problems());
         }
         mail = {};
@@ -112,6 +115,7 @@ bool const has_row =
              .volume_cycles = 128, // The pages of SQLite and its own log are not scaled.
              .noise_cycles = 8,    // That log keeps the largest size that it ever had.
              .cause = "member_unreachable",
+             .has_group = true,
              .serves_in_outage = true,
              .hides_faults = true,
              .left_out = {{"tight_volume",

@@ -88,6 +88,8 @@ struct alone : process {
 
 struct in_groups : process {
     using process::process;
+    unsigned leader() override { return money.status().leader; }
+
     perdure::basic_replicated_transactional<accounts, booking, world> a{w, group("7001")},
         b{w, group("7002")};
     perdure::transaction_participant& to_b = b;
@@ -171,6 +173,7 @@ bool const has_groups = add_row({.name = "transactions_3",
                                  .cached_per_call = 3 * (2 * 72 + 6 * 26),
                                  .volume_cycles = 48,
                                  .cause = "member_unreachable",
+                                 .has_group = true,
                                  .serves_in_outage = true,
                                  .left_out = {no_versions, as_states}});
 
