@@ -3,11 +3,11 @@
 # Sourced by the commands that use hosts.py, from the root of the checkout.
 source scripts/system.sh
 
-# run_on_hosts <Python script> <arguments>: all processes end with the script, because they share its PID namespace.
-run_on_hosts() {
-    local isolated=(unshare --net --pid --mount-proc --kill-child)
-    export PYTHONPATH=$PWD/tests/support:$PWD/tests/system/network PYTHONDONTWRITEBYTECODE=1 PYTHONUNBUFFERED=1
-    if [[ " $* " =~ \ (--help|-h)\  ]]; then exec python3 "$@"; fi
+isolated=(unshare --net --pid --mount-proc --kill-child)
+export PYTHONPATH=$PWD/tests/support:$PWD/tests/system/network PYTHONDONTWRITEBYTECODE=1 PYTHONUNBUFFERED=1
+
+# Installs the tools, or exits with 77 if this machine refuses such hosts.
+need_hosts() {
     "${isolated[@]}" true || { echo "skipped: this machine refuses private namespaces"; exit 77; }
     {
         refresh_package_lists
@@ -16,5 +16,11 @@ run_on_hosts() {
         install_needed
     } >&2
     python3 tests/system/network/hosts.py
+}
+
+# run_on_hosts <Python script> <arguments>: all processes end with the script, because they share its PID namespace.
+run_on_hosts() {
+    if [[ " $* " =~ \ (--help|-h)\  ]]; then exec python3 "$@"; fi
+    need_hosts
     exec "${isolated[@]}" python3 "$@"
 }

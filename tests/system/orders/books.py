@@ -99,7 +99,7 @@ def cleaned_up(shop: Shop) -> Iterator[None]:
     except BaseException:
         for log in sorted(shop.work.glob("[0-9]*.log")):
             print(log.name, ask(int(log.stem), "GET", "/status")[1][:2000], *log.read_text().splitlines()[-20:], sep="\n  ")
-        print("again:", *sys.argv)
+        print("again:", os.environ.get("PERDURE_AGAIN") or " ".join(sys.argv))  # A shell script sets it to its own command.
         raise
     finally:
         for process in shop.processes.values():

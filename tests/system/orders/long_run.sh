@@ -22,6 +22,7 @@ USAGE
 }
 refuse() { echo "tests/system/orders/long_run.sh: $1" >&2; exit 2; }
 
+export PERDURE_AGAIN="tests/system/orders/long_run.sh ${*@Q}"
 minutes=120 programs= build=$PWD/build/long_run
 while (( $# )); do
     case $1 in
@@ -35,8 +36,7 @@ done
 needed=(orders perdure-ctl network_wire)
 for name in "${needed[@]}"; do [[ -z $programs || -x $programs/$name ]] || refuse "$programs must have the programs ${needed[*]}"; done
 
-refresh_package_lists
-need_test_tools
+need_hosts
 need curl curl
 need gnuplot gnuplot-nox
 need pkill procps
