@@ -354,7 +354,11 @@ private:
                 execute(*primary_, small_command(random), false);
             execute(*primary_, small_command(random), false, done);
         };
-        bool may_be_copying = false;
+        // A copy lasts until the primary hears that the standby has caught up.
+        auto const heard =
+            primary_->lead() ? primary_->lead()->status() : perdure::primary_status();
+        bool may_be_copying = std::ranges::any_of(
+            heard.standbys, [&](auto const& standby) { return standby.last < heard.last; });
         for (auto& n : nodes_) { // Each is lost while it catches up.
             if (&n == primary_)
                 continue;
@@ -364,7 +368,6 @@ private:
             n.host.start();
             cluster_.wait([&] { return has_joined(n); }, 5s);
             all.run_for(cluster::span(random, 20ms));
-            // A copy lasts until the primary hears that the standby has caught up.
             may_be_copying |=
                 !n.copy() || !n.copy()->status().following || n.host.paths(".snap") != snapshots;
             n.host.cut_power();
