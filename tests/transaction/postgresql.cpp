@@ -297,7 +297,7 @@ TEST_CASE("postgresql: what an operator decided otherwise is reported")
             auto const result = p.promise();
             ask(by_hand + " PREPARED '" + ask("SELECT gid FROM pg_prepared_xacts") + "'");
             CHECK(p.settle().contradicted.empty()); // Nothing is decided yet.
-            p.slow.answer({}, decision ? vote::yes : vote::no);
+            std::exchange(p.slow.answer, nullptr)({}, decision ? vote::yes : vote::no);
             p.until([&] { return result->has_value(); });
             CHECK((*result)->committed == decision);
             CHECK((*result)->contradicted.size() == (decision != (by_hand == "COMMIT")));
@@ -436,7 +436,7 @@ TEST_CASE("postgresql: a decision outlasts a crash of the servers")
             ask("UPDATE account SET cents = 100");
             auto const result = p.promise();
             servers("kill");
-            p.slow.answer({}, decision ? vote::yes : vote::no);
+            std::exchange(p.slow.answer, nullptr)({}, decision ? vote::yes : vote::no);
             p.until([&] { return result->has_value(); });
             servers("start");
             CHECK((*result)->committed == decision);

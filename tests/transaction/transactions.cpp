@@ -68,6 +68,8 @@ struct locking_database : transaction_participant {
         ++questions;
         asio::post(executor, [told, ec = outage] { told(ec, {}); });
     }
+    /// The callback may call prepare() again, which replaces `answer`.
+    void cast(vote v) { std::exchange(answer, nullptr)({}, v); }
 
     asio::any_io_executor executor;
     std::string name;
@@ -107,13 +109,13 @@ TEST_CASE("transaction: participants that lock prepare in order, once their plac
     for (auto const* const id : {"1", "2", "3"})
         begin(id);
     CHECK(next_3s() == "x prepares 1. "); // The third place is not enough for another one.
-    x.answer({}, vote::no);
+    x.cast(vote::no);
     CHECK(next_3s() == "x prepares 2. 1 is aborted, since x refused. ");
-    x.answer({}, vote::yes);
+    x.cast(vote::yes);
     CHECK(next_3s() == "y prepares 2. ");
     CHECK(next_3s() == "3 is aborted, since x refused: no place became free in time; "
                        "raise max_prepared_transactions. ");
-    y.answer({}, vote::yes);
+    y.cast(vote::yes);
     CHECK(next_3s() == "x commits 2. y commits 2. 2 is committed. ");
     CHECK(money.untold().empty());
     begin("4");
