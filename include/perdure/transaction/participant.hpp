@@ -40,6 +40,9 @@ struct refusal_details {
  *  means that the outcome is unknown. The coordinator then asks for its in-doubt transactions
  *  later, and repeats the decisions.
  *
+ *  While a callback runs, the coordinator may call the participant again. If you store a callback,
+ *  move it to a local variable before you call it.
+ *
  *  For PostgreSQL: `PREPARE TRANSACTION`, `COMMIT PREPARED` or `ROLLBACK PREPARED`, and
  *  `SELECT gid FROM pg_prepared_xacts`. A key that it does not know any more was told before, or an
  *  operator has decided: see postgresql_database.
