@@ -21,7 +21,7 @@ USAGE
 }
 refuse() { echo "tests/system/orders/drills.sh: $1" >&2; exit 2; }
 
-export PERDURE_AGAIN="tests/system/orders/drills.sh ${*@Q}"
+export PERDURE_AGAIN="${PERDURE_MEGABYTES:+PERDURE_MEGABYTES=$PERDURE_MEGABYTES }tests/system/orders/drills.sh ${*@Q}"
 megabytes=${PERDURE_MEGABYTES:-500} build= drills=()
 while (( $# )); do
     case $1 in

@@ -151,12 +151,12 @@ def main(work: str, programs: str, s3_program: str, s3_port: str, minutes: str) 
         grown = list(growing(samples))
         writers.check()
         check_backup(site, writers)
-    print(f"the members have sent each other {site.network.sent(site.members, site.members) / 1e6:.0f} MB")
-    assert all(sample["health"] == HEALTHY for sample in samples), "the group was not always healthy; see above"
-    if samples[-1]["snapshots"] < SNAPSHOTS_MIN:
-        print(f"growth is not judged: that needs {SNAPSHOTS_MIN} snapshots, and the run had {samples[-1]['snapshots']}")
-        return 77
-    assert not grown, f"these do not level off: {', '.join(grown)}"
+        print(f"the members have sent each other {site.network.sent(site.members, site.members) / 1e6:.0f} MB")
+        assert all(sample["health"] == HEALTHY for sample in samples), "the group was not always healthy; see above"
+        if samples[-1]["snapshots"] < SNAPSHOTS_MIN:
+            print(f"growth is not judged: that needs {SNAPSHOTS_MIN} snapshots, and the run had {samples[-1]['snapshots']}")
+            return 77
+        assert not grown, f"these do not level off: {', '.join(grown)}"
     print(f"passed, with {samples[-1]['snapshots']} snapshots")
     return 0
 
