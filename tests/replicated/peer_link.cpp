@@ -28,6 +28,7 @@
 #include <optional>
 #include <span>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -596,6 +597,48 @@ TEST_CASE("peer_link: incomplete messages share one budget, and others still pas
     g.c.run_for(20s); // Long enough for the link to check its invariants.
     CHECK(g.read(1).size() == 1);
     CHECK(g.all_connected());
+}
+
+TEST_CASE("peer_link: messages of an abandoned connection never follow those of the next one",
+          "[replicated][sim]")
+{
+    bool const is_overtaken = GENERATE(false, true);
+    group g(2);
+    g.start(1);
+    g.c.add("m2", [](world const&) {});
+    struct call {
+        world::stream stream;
+        perdure::detail::peer_outbox out{4096};
+    };
+    auto const flush = [&](call& c) {
+        std::array<std::span<std::byte const>, 1> next;
+        REQUIRE(c.out.gather(next) == 1);
+        asio::async_write(c.stream, asio::buffer(next[0].data(), next[0].size()), asio::detached);
+        g.c.run_for(50ms);
+        c.out.written(next[0].size());
+    };
+    auto const send = [&](call& c, std::string_view message) {
+        c.out.put_message(0, std::as_bytes(std::span(message)));
+        flush(c);
+    };
+    call first{world::stream(g.c.world_of("m2"))}, second{world::stream(g.c.world_of("m2"))};
+    for (auto* const c : {&first, &second}) {
+        c->stream.async_connect({g.c.address("m1"), 7000}, asio::detached);
+        g.c.run_for(50ms);
+        c->out.put_greeting(
+            {.from = 2, .to = 1, .message_bytes_max = 1, .boot = 7, .cluster = "test"});
+        flush(*c);
+    }
+    if (is_overtaken) {
+        send(second, "new");
+        send(first, "old");
+    } else {
+        send(first, "old");
+        send(second, "new");
+    }
+    send(second, "newest");
+    CHECK(g.read(1) ==
+          (is_overtaken ? texts{"2 new", "2 newest"} : texts{"2 old", "2 new", "2 newest"}));
 }
 
 TEST_CASE("peer_link: a peer may be removed while its new connection replaces the old one",

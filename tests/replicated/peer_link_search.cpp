@@ -187,10 +187,11 @@ struct talker : std::enable_shared_from_this<talker> {
 TEST_CASE("peer_link: whatever happens, messages come in order, once and whole",
           "[replicated][sim]")
 {
-    auto const seeds = searched_seeds(25);
+    auto const seeds = searched_seeds(25, {96002634});
+    std::size_t false_duplicates = 0;
     std::map<std::string, int> causes;
     for (auto const seed : seeds) {
-        CAPTURE(seed);
+        INFO("again: PERDURE_SEED=" << seed << " tests/run.sh replicated/peer_link_search");
         simulation::options o;
         o.network.shortened_transfer = 0.2;
         o.network.loss = seed % 3 == 0 ? 0.02 : 0;
@@ -257,14 +258,20 @@ TEST_CASE("peer_link: whatever happens, messages come in order, once and whole",
         CHECK(all.latest.size() == 6);
         for (auto const& [pair, at] : all.latest)
             CHECK(at > before);
-        CHECK(all.wrong.empty());
+        if (!all.wrong.empty())
+            FAIL(all.wrong);
         for (auto const& [id, t] : talkers)
             CHECK(t->waiting_max <= 600'000);
         for (auto const& [who, e] : g.events) {
             ++causes[e.cause.message()];
-            CHECK(e.kind != event::refused);
+            if (e.kind == event::refused) {
+                CHECK(e.cause == errc::duplicate_member);
+                ++false_duplicates;
+            }
         }
     }
+    // The system of a killed process still sends its bytes, which may look like a living twin.
+    CHECK(false_duplicates <= 1 + seeds.size() / 200);
     if (seeds.size() >= 25) {
         CHECK(causes[error_code(errc::timed_out).message()] > 0);
         CHECK(causes[error_code(asio::error::eof).message()] > 0);

@@ -21,7 +21,8 @@ enum class peer_link_event_kind : std::uint8_t {
     connected,    ///< The connection is established.
     disconnected, ///< The connection broke. Messages in flight may be lost.
     unreachable,  ///< Connecting fails. It is reported again only if the cause changes.
-    /// An incoming connection was refused. The same refusal is reported at most once a minute.
+    /// An incoming connection was refused. The same refusal is reported at most once a minute. A
+    /// restarted peer may cause `duplicate_member` while its old process's bytes still arrive.
     refused,
     deaf, ///< Accepting a connection has failed. The link keeps trying.
 };

@@ -535,7 +535,13 @@ private:
             drop(old, asio::error::connection_reset);
         if (c->stage == stage::closed)
             return; // The listener has closed it.
-        std::erase(incoming_, c);
+        // The peer may have sent on an earlier call, whose first frame is still delayed. Those
+        // messages must not follow the ones of this connection.
+        for (auto const& earlier : std::span(incoming_.begin(), std::ranges::find(incoming_, c)))
+            if (earlier->peer == c->peer)
+                close_socket(*earlier);
+        std::erase_if(incoming_,
+                      [&](auto const& i) { return i == c || i->stage == stage::closed; });
         accept();
         peer& p = peers_.find(c->peer)->second;
         if (p.dialling != c)
