@@ -262,6 +262,7 @@ private:
             map_.set_state(pinned_to_, node_state::up);
             map_.hold(before);
             plan(before);
+            hand_over();
         }
         for (int n = 0; n != 600; ++n)
             end_a_move(true);
@@ -304,7 +305,7 @@ placement_map small_map(std::size_t nodes)
 
 TEST_CASE("rebalance: nodes join, drain and fail during moves", "[placement]")
 {
-    for (auto const seed : searched_seeds(400, {410}))
+    for (auto const seed : searched_seeds(400, {410, 96006777}))
         for (bool const with_inventory : {true, false}) {
             INFO("PERDURE_SEED=" << seed << " tests/run.sh placement/rebalance");
             CAPTURE(with_inventory);
