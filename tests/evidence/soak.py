@@ -47,6 +47,9 @@ ROWS = [
     Row("durable state, keys", "durable/keys", "keys: results*", 10),
     Row("replica, all faults", "replicated/search", "*together*", 50),
     Row("replica, leaders cut off", "replicated/search", "*worst*", 50),
+    Row("peer link", "replicated/peer_link_search", "peer_link: whatever*", 50),
+    Row("locks", "replicated/coordination", "coordination: whatever*", 100),
+    Row("rebalancing", "placement/rebalance", "rebalance: nodes join*", 500),
     Row("standby, refused writes", "standby/search", "*refused writes*", 20),
     Row("retried calls", "evidence/call_search", "call search*", 100),
 ]
