@@ -23,9 +23,12 @@ full | the regression checks | tests/full.sh
 released | the examples and tests of all releases | tests/released.sh
 compilers | Debian's compilers | tests/compilers.sh
 compilers | the newest GCC and Boost | tests/run.sh --compiler newest-gcc --with large
+compilers | GCC 13 and Boost 1.83, as in Ubuntu 24.04 | tests/run.sh --compiler lts-gcc --without extended
 foreign | formats on a big-endian and on a 32-bit machine | tests/foreign.sh
 windows | Windows, by MinGW-w64 and Wine | tests/windows.sh
 bare | README's commands on bare Debian 12 and 13 | tests/bare.sh
+bare | the same beside Debian 12's own Boost, which stays | tests/bare.sh bookworm --with libboost-all-dev
+bare | the tutorial and the starter there | tests/bare.sh bookworm --with libboost-all-dev --reader
 services replicated | coordination by the newest etcd | PERDURE_THOROUGH=1 tests/servers.sh --newest-etcd
 services snapshot | a task of Spark, whose processes are killed | examples/3_advanced/batch/spark.sh
 services snapshot | a task of MapReduce, whose processes are killed | examples/3_advanced/batch/mapreduce.sh

@@ -18,27 +18,111 @@ offered() {
         $0 == name { getline; getline; found = $1 == "Candidate:" && $2 != "(none)" } END { exit !found }'
 }
 
+# The places in which the compiler finds Boost by itself, in its order.
+system_prefixes=(/usr/local /usr)
+unpacked_boost=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)/build/boost
+
+# need_boost sets these: the prefix of the chosen Boost, the directory that has boost/, and the compiler's options for it.
+boost_root=/usr boost_include=/usr/include boost_flags=()
+boost_to_unpack=
+
+# boost_version [PREFIX]: such as 108100, or 0 if no Boost is there.
 boost_version() {
-    local header=/usr/include/boost/version.hpp
+    local header=${1:-$boost_root}/include/boost/version.hpp
     if [[ -e $header ]]; then awk '/#define BOOST_VERSION / {print $3}' "$header"; else echo 0; fi
 }
 
-# need_boost: Boost 1.81 or newer with the compiled libraries Serialization and JSON. Debian 12's default is older, so it names 1.81.
-# PERDURE_BOOST=1.88 asks for that one, where the system has several.
+# boost_release [PREFIX]: such as 1.81, as in the names of packages.
+boost_release() {
+    local version
+    version=$(boost_version "$@")
+    echo "$((version / 100000)).$((version / 100 % 1000))"
+}
+
+# boost_fits PREFIX: its headers are new enough, and of the release that PERDURE_BOOST names, if any.
+boost_fits() { (( $(boost_version "$1") >= 108100 )) && [[ -z ${PERDURE_BOOST:-} || $(boost_release "$1") == "$PERDURE_BOOST" ]]; }
+
+has_boost() { # PREFIX
+    local library
+    boost_fits "$1" || return
+    for library in serialization json; do
+        [[ -n $(find "$1"/lib{,64}/ -maxdepth 2 \( -name "libboost_$library.so" -o -name "libboost_$library.a" \) -print -quit 2>/dev/null) ]] || return
+    done
+}
+
+# The distribution's default release if that is new enough, or else the oldest that is.
+offered_boost() {
+    local release
+    for release in ${PERDURE_BOOST:-$({ apt-cache depends libboost-dev; apt-cache pkgnames libboost1. | sort -V; } 2>/dev/null |
+        sed -n 's/.*libboost\(1\.[0-9]*\)-dev$/\1/p')}; do
+        if (( ${release#1.} >= 81 )) && offered "libboost$release-dev"; then echo "$release"; return; fi
+    done
+}
+
+# need_boost: Boost 1.81 or newer with the compiled libraries Serialization and JSON. Debian's releases of Boost exclude each other, so
+# this never installs a second one, but unpacks it. Boost_ROOT names your own, and PERDURE_BOOST=1.88 one of the distribution's releases.
 need_boost() {
-    if [[ -n ${PERDURE_BOOST:-} ]]; then
-        need "/usr/share/doc/libboost$PERDURE_BOOST-dev" "libboost$PERDURE_BOOST-dev"
-        need "/usr/share/doc/libboost-serialization$PERDURE_BOOST-dev" "libboost-serialization$PERDURE_BOOST-dev"
-        need "/usr/share/doc/libboost-json$PERDURE_BOOST-dev" "libboost-json$PERDURE_BOOST-dev"
-        return
-    fi
-    if (( $(boost_version) >= 108100 )) && compgen -G '/usr/lib/*/libboost_serialization.so' >/dev/null &&
-        compgen -G '/usr/lib/*/libboost_json.so' >/dev/null; then return; fi
-    if offered libboost1.81-dev; then
-        perdure_packages+=(libboost1.81-dev libboost-serialization1.81-dev libboost-json1.81-dev)
+    local system= prefix release
+    for prefix in "${system_prefixes[@]}"; do
+        if [[ -z $system ]] && (( $(boost_version "$prefix") )); then system=$prefix; fi
+    done
+    for prefix in "${Boost_ROOT:-}" "$system" "$unpacked_boost"; do
+        if [[ -n $prefix ]] && has_boost "$prefix"; then choose_boost "$(realpath "$prefix")"; return; fi
+    done
+    if [[ -n ${Boost_ROOT:-} && -e $Boost_ROOT ]]; then refuse_boost "Boost_ROOT is $Boost_ROOT, whose include/ and lib/ lack it."; fi
+
+    if [[ $system == "${system_prefixes[-1]}" ]] && boost_fits "$system"; then
+        release=$(boost_release "$system") # Only libraries are missing.
     else
-        perdure_packages+=(libboost-dev libboost-serialization-dev libboost-json-dev)
+        refresh_package_lists
+        release=$(offered_boost)
+        [[ -n $release ]] || refuse_boost "This system has ${system:+Boost $(boost_release "$system") in $system, and }no package of it that apt could supply."
+        if [[ -n $system ]]; then boost_to_unpack=$release; choose_boost "$unpacked_boost"; return; fi
     fi
+    perdure_packages+=("libboost$release-dev" "libboost-serialization$release-dev" "libboost-json$release-dev")
+}
+
+refuse_boost() {
+    cat >&2 <<REFUSAL
+perdure needs Boost ${PERDURE_BOOST:-1.81 or newer}, with the compiled libraries Serialization and JSON. $1
+Install your system's package if that is new enough, or build one from the sources at https://www.boost.org:
+  ./bootstrap.sh --prefix=\$HOME/boost --with-libraries=serialization,json && ./b2 install
+Then run this command again with Boost_ROOT=\$HOME/boost in the environment. Nothing was changed.
+REFUSAL
+    exit 3
+}
+
+# choose_boost PREFIX: the environment carries the choice to every compiler, CMake and program that a script starts.
+choose_boost() {
+    boost_root=$1 boost_include=$1/include
+    if [[ " ${system_prefixes[*]} " == *" $1 "* ]]; then return; fi
+    local libraries=$1/lib
+    if [[ -d $1/lib64 ]]; then libraries=$1/lib64; fi
+    boost_flags=(-isystem "$boost_include" -L "$libraries" -Xlinker -rpath -Xlinker "$libraries")
+    export Boost_ROOT=$1 CPLUS_INCLUDE_PATH=$boost_include${CPLUS_INCLUDE_PATH:+:$CPLUS_INCLUDE_PATH}
+    export LIBRARY_PATH=$libraries${LIBRARY_PATH:+:$LIBRARY_PATH} LD_RUN_PATH=$libraries${LD_RUN_PATH:+:$LD_RUN_PATH}
+    export LD_LIBRARY_PATH=$libraries${LD_LIBRARY_PATH:+:$LD_LIBRARY_PATH}
+}
+
+# unpack_boost RELEASE: needs no root. The directory appears only when it is complete.
+unpack_boost() {
+    local work=$unpacked_boost.partial library package packages=("libboost$1-dev")
+    for library in serialization json container system; do # CMake's package of JSON names the last two.
+        for package in "libboost-$library$1-dev" "libboost-$library$1.0"; do
+            if offered "$package"; then packages+=("$package"); fi
+        done
+    done
+    say "unpacking Boost $1 into $unpacked_boost; the system's Boost stays as it is"
+    rm -rf "$work"
+    mkdir -p "$work" || exit 3
+    (
+        cd "$work" && apt-get download -q -o APT::Sandbox::User="$(id -un)" "${packages[@]}" &&
+            for package in *.deb; do dpkg --extract "$package" . || exit; done &&
+            cd usr/lib && ln -s ./*/libboost_* .
+    ) || { rm -rf "$work"; echo "unpacking Boost $1 failed; see the lines above. 'sudo apt-get update' may help" >&2; exit 3; }
+    rm -rf "$unpacked_boost"
+    mv "$work/usr" "$unpacked_boost"
+    rm -rf "$work"
 }
 
 need_build_tools() {
@@ -86,8 +170,9 @@ need_test_tools() {
     if ! compgen -G '/usr/include/catch2/catch*.hpp' >/dev/null; then perdure_packages+=(catch2); fi
 }
 
-# install_needed: installs what was remembered, or says exactly what to install and stops.
+# install_needed: installs what was remembered, or says exactly what to install and stops. It never removes a package.
 install_needed() {
+    if [[ -n $boost_to_unpack ]]; then unpack_boost "$boost_to_unpack"; boost_to_unpack=; fi
     (( ${#perdure_packages[@]} )) || return 0
     local sudo=
     if ! command -v apt-get >/dev/null || [[ $(id -u) != 0 && -z $(command -v sudo) ]]; then
@@ -100,7 +185,7 @@ install_needed() {
     fi
     [[ $(id -u) == 0 ]] || sudo=sudo
     say "installing ${perdure_packages[*]}"
-    $sudo env DEBIAN_FRONTEND=noninteractive apt-get install -y -q --no-install-recommends "${perdure_packages[@]}" \
+    $sudo env DEBIAN_FRONTEND=noninteractive apt-get install -y -q --no-remove --no-install-recommends "${perdure_packages[@]}" \
         || { echo "installing ${perdure_packages[*]} failed; see the lines above" >&2; exit 3; }
 }
 

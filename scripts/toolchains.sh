@@ -35,6 +35,13 @@ need_newest_clang() {
     newest_clang=$toolchains/clang/bin/clang++
 }
 
+# Sets $lts and $lts_gcc likewise, for the versions of Ubuntu 24.04. Debian 13 and RHEL 10 have that Boost too.
+need_lts_gcc() {
+    conda_packages lts gxx_linux-64=13 libboost-devel=1.83 catch2=3 xxhash openssl lz4-c zstd pugixml libpq cereal
+    lts=$toolchains/lts
+    lts_gcc=$lts/bin/x86_64-conda-linux-gnu-g++
+}
+
 # Puts a Go on PATH that can fetch the version which a module asks for. Debian 12's cannot.
 need_go() {
     if [[ $(go env GOTOOLCHAIN 2>/dev/null) == *auto ]]; then return; fi

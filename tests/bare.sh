@@ -13,20 +13,22 @@ tests/bare.sh: makes bare Debian systems and runs README's commands in each, fro
   tests/bare.sh trixie                       only that one (bookworm is 12, trixie is 13)
   tests/bare.sh trixie -- COMMAND            another command in the clone, e.g. tests/run.sh --filter '^ring/'
   tests/bare.sh --reader [SYSTEM]            as a reader: the time from nothing to a running ring (docs/packages.md), and to
-                                             the counter of docs/tutorial.md, which is killed and goes on
+                                             the counter of docs/tutorial.md, which is killed and goes on; then the starter
+  --with PACKAGE       the system has this package before, such as libboost-all-dev
   --boost VERSION      that Boost, where the system has several (Debian 13: 1.83 and 1.88)
   --write              keeps what was printed in build/bare/verified.md, where scripts/release.sh looks for it
 
-The compiler cache of this machine is shared with the systems (it makes a second run short and changes no result) unless
-CCACHE_DISABLE is set.
+A command fails if it removes a package. The compiler cache of this machine is shared with the systems (it makes a second
+run short and changes no result) unless CCACHE_DISABLE is set.
 USAGE
 }
 
-systems=() command=() boost= write= reader=
+systems=() command=() boost= write= reader= with=
 while (( $# )); do
     case $1 in
         bookworm|trixie|forky) systems+=("$1"); shift ;;
         --boost) boost=${2:?"--boost needs a version"}; shift 2 ;;
+        --with) with=${2:?"--with needs a package"}; shift 2 ;;
         --write) write=yes; shift ;;
         --reader) reader=yes; shift ;;
         --) shift; command=("$@"); break ;;
@@ -43,7 +45,7 @@ need git git
 need unshare util-linux
 install_needed
 
-checkout=$PWD place=$PWD/build/bare
+checkout=$PWD place=$PWD/build/bare variant=${with:+-$with}${reader:+-reader}
 mkdir -p "$place"
 # The mirror that this system uses, so that no address stands here.
 mirror=$(awk '$1 == "URIs:" {print $2; exit} $1 == "deb" {for (i = 2; i <= NF; ++i) if ($i ~ /^https?:/) {print $i; exit}}' \
@@ -51,18 +53,22 @@ mirror=$(awk '$1 == "URIs:" {print $2; exit} $1 == "deb" {for (i = 2; i <= NF; +
 [[ -n $mirror ]] || { echo "no Debian mirror found in /etc/apt" >&2; exit 3; }
 
 make_system() { # <suite>
-    local there=$place/$1${reader:+-reader}
+    local there=$place/$1$variant
     [[ -e $there/.made ]] && return
     say "making a bare Debian $1"
     rm -rf "$there"
     debootstrap --variant=minbase --include=ca-certificates "$1" "$there" "$mirror" >"$place/$1.log" 2>&1 \
         || { tail -20 "$place/$1.log"; exit 3; }
+    if [[ -n $with ]]; then
+        enter "$1" bash -c 'apt-get update && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-remove --no-install-recommends "$0"' "$with" \
+            >>"$place/$1.log" 2>&1 || { tail -20 "$place/$1.log"; exit 3; }
+    fi
     touch "$there/.made"
 }
 
 # enter <suite> <command...>: in a mount namespace of its own, so that nothing stays mounted whatever happens.
 enter() {
-    local there=$place/$1${reader:+-reader}
+    local there=$place/$1$variant
     shift
     cp /etc/resolv.conf "$there/etc/resolv.conf"
     local cache=
@@ -82,9 +88,9 @@ enter() {
 }
 
 clone() { # <suite>: a clean clone of the commit, as a reader would make one
-    rm -rf "$place/$1${reader:+-reader}/perdure"
-    git clone -q --no-hardlinks "file://$checkout" "$place/$1${reader:+-reader}/perdure"
-    git -C "$place/$1${reader:+-reader}/perdure" checkout -q --detach "$(git rev-parse HEAD)"
+    rm -rf "$place/$1$variant/perdure"
+    git clone -q --no-hardlinks "file://$checkout" "$place/$1$variant/perdure"
+    git -C "$place/$1$variant/perdure" checkout -q --detach "$(git rev-parse HEAD)"
 }
 
 versions_of() { # <suite>
@@ -92,21 +98,26 @@ versions_of() { # <suite>
         . /etc/os-release; printf "%s; " "$PRETTY_NAME"
         printf "%s; " "$(g++ --version | head -1)"
         printf "CMake %s; " "$(cmake --version | sed -n "s/cmake version //p")"
-        printf "Boost %s; " "$(sed -n "s/#define BOOST_LIB_VERSION \"\(.*\)\"/\1/p" /usr/include/boost/version.hpp | tr _ .)"
+        printf "Boost %s; " "$(sed -n "s/#define BOOST_LIB_VERSION \"\(.*\)\"/\1/p" /perdure/build/boost/include/boost/version.hpp /usr/include/boost/version.hpp | head -1 | tr _ .)"
         dpkg-query -W -f "\${Package} \${Version}; " catch2 libxxhash-dev 2>/dev/null
         echo'
 }
+
+packages_of() { enter "$1" dpkg-query -W -f '${db:Status-Status} ${Package}\n' | sed -n 's/^installed //p' | sort; }
 
 pages=()
 run_in() { # <suite> <title> <command...>
     local suite=$1 title=$2 log begin status=0
     shift 2
-    log=$place/$suite${reader:+-reader}.out begin=$SECONDS
+    log=$place/$suite$variant.out begin=$SECONDS
     say "$suite: $title"
     # The processor's time too: it says what the command costs where others use the machine.
-    local TIMEFORMAT='%U %S' load took processor
+    local TIMEFORMAT='%U %S' load took processor before removed
+    before=$(packages_of "$suite")
     load=$(cut -d' ' -f1 /proc/loadavg)
     { time PERDURE_BOOST=$boost enter "$suite" bash -c 'cd /perdure && exec "$@"' bash "$@" >"$log" 2>&1; } 2>"$log.time" || status=$?
+    removed=$(comm -23 - <(packages_of "$suite") <<<"$before")
+    if [[ -n $removed ]]; then echo "It removed these packages:" $removed >>"$log"; status=1; fi
     processor=$(awk '{printf "%.0f", $1 + $2}' "$log.time")
     took="status $status, $((SECONDS - begin)) s, $processor s of the processor, load $load when it began"
     tail -n 25 "$log"
@@ -126,16 +137,20 @@ $shown
 }
 
 # What a reader does: the lines that the pages show, as they stand.
-lines_of() { sed -n '/^<!-- reader -->/,/^```$/p' "$1" | sed '1,2d; $d; s/sudo //g'; }
+lines_of() { sed -n "/^<!-- ${2:-reader} -->/,/^\`\`\`\$/p" "$1" | sed '1,2d; $d; s/sudo //g'; }
 reader_of() { # <suite>
     local suite=$1 ring counter
     ring=$(lines_of docs/packages.md) counter=$(lines_of docs/tutorial.md)
     run_in "$suite" "ring: from nothing to a running program" bash -exc "export DEBIAN_FRONTEND=noninteractive; $ring
-        test ! -e /usr/include/boost" || return 1
+        test -n '$with' -o ! -e /usr/include/boost" || return 1
     # Being killed is no failure; a number that is missing or comes twice is one.
     run_in "$suite" "counter: from there to a program that was killed and goes on" bash -xc \
         "export DEBIAN_FRONTEND=noninteractive; { $counter
-        } | awk '{ print } /^count / && \$2 != ++n { wrong = 1 } END { exit wrong || n < 4 }'"
+        } | awk '{ print } /^count / && \$2 != ++n { wrong = 1 } END { exit wrong || n < 4 }'" || return 1
+    run_in "$suite" "starter: from there to your own project" bash -exc "export DEBIAN_FRONTEND=noninteractive
+        $(lines_of docs/tutorial.md install)
+        $(lines_of docs/tutorial.md starter)
+        /perdure/examples/1_tutorial/counter.sh build/durable"
 }
 
 failed=0
@@ -149,7 +164,7 @@ $(sed -n 's/^model name[^:]*: //p' /proc/cpuinfo | head -1), with a compiler cac
 those of a first run.
 "
 for suite in "${systems[@]}"; do
-    if [[ -n $reader ]]; then rm -rf "$place/$suite-reader"; fi # Nothing of an earlier run may help.
+    if [[ -n $reader ]]; then rm -rf "$place/$suite$variant"; fi # Nothing of an earlier run may help.
     make_system "$suite"
     clone "$suite"
     pages=()

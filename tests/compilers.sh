@@ -54,6 +54,6 @@ if (( $# == 0 )); then
 fi
 for compiler in "${compilers[@]}"; do need "$compiler" "${compiler/clang++/clang}"; done
 install_needed
-boost=$(awk '/#define BOOST_LIB_VERSION/ {gsub(/"/, "", $3); gsub(/_/, ".", $3); print $3}' /usr/include/boost/version.hpp)
+boost=$(boost_release)
 for compiler in "${compilers[@]}"; do stage "$compiler, Boost $boost" "$try" "$compiler"; done
 finish_stages

@@ -53,7 +53,7 @@ for m in "${machines[@]}"; do
     there=$place/$m
     mkdir -p "$there/include" "$there/debs" "$there/lists/partial"
     # Headers that are the same for every machine; the rest of this machine's headers must stay away.
-    ln -sfn /usr/include/boost "$there/include/boost"
+    ln -sfn "$boost_include/boost" "$there/include/boost"
     ln -sfn /usr/include/catch2 "$there/include/catch2"
     ln -sf /usr/include/xxhash.h "$there/include/xxhash.h"
     # Libraries of the other machine, unpacked and not installed.
@@ -62,7 +62,7 @@ for m in "${machines[@]}"; do
         apt=(apt-get -q -o "Dir::State::lists=$there/lists" -o "APT::Architectures::=amd64" -o "APT::Architectures::=$m"
              -o "APT::Sandbox::User=root")
         "${apt[@]}" update >"$there/apt.log" 2>&1 || true # A list that is being renewed does not matter; a missing package does.
-        serialization=$(dpkg-query -W -f '${Package}\n' 'libboost-serialization1.*-dev' | tail -1)
+        serialization=libboost-serialization$(boost_release)-dev
         wanted=("$serialization:$m" "libssl-dev:$m" "liblz4-dev:$m" "libzstd-dev:$m")
         if [[ -n $catch_v3 ]]; then wanted+=("catch2:$m"); fi
         (cd "$there/debs" && "${apt[@]}" download "${wanted[@]}" >>"$there/apt.log" 2>&1) || { cat "$there/apt.log"; exit 3; }

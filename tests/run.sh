@@ -23,7 +23,8 @@ compilers and libraries on Debian and Ubuntu. CONTRIBUTING.md describes the slow
   --list                 only prints the names of the chosen tests
   --sanitizer address    AddressSanitizer and UndefinedBehaviorSanitizer; pure arithmetic only with --all
   --sanitizer thread     ThreadSanitizer, on the tests that use threads
-  --compiler NAME        such as clang++-16. newest-gcc and newest-clang come with the newest Boost and Catch2, and need micromamba
+  --compiler NAME        such as clang++-16. newest-gcc and newest-clang come with the newest Boost and Catch2, and lts-gcc is
+                         GCC 13 with Boost 1.83. These three need micromamba
 
 PERDURE_SEED sets the first seed of a search, and PERDURE_SEEDS their number. PERDURE_THOROUGH=1 makes all searches long.
 
@@ -58,10 +59,12 @@ need_test_tools
 preset=${sanitizer:-dev}
 build=build/$preset${compiler:+-$(basename "${compiler//+/x}")}
 options=("-DPERDURE_SANITIZE_ALL=$all")
+use_toolchain() { compiler=$1 options+=("-DCMAKE_PREFIX_PATH=$2" "-DBoost_ROOT=$2"); }
 case $compiler in
     '') ;;
-    newest-gcc) source scripts/toolchains.sh; need_newest_gcc; compiler=$newest_gcc options+=("-DCMAKE_PREFIX_PATH=$newest") ;;
-    newest-clang) source scripts/toolchains.sh; need_newest_clang; compiler=$newest_clang options+=("-DCMAKE_PREFIX_PATH=$newest") ;;
+    newest-gcc) source scripts/toolchains.sh; need_newest_gcc; use_toolchain "$newest_gcc" "$newest" ;;
+    newest-clang) source scripts/toolchains.sh; need_newest_clang; use_toolchain "$newest_clang" "$newest" ;;
+    lts-gcc) source scripts/toolchains.sh; need_lts_gcc; use_toolchain "$lts_gcc" "$lts" ;;
     clang++-*) need "$compiler" "clang-${compiler#clang++-}" ;;
     g++-*) need "$compiler" "$compiler" ;;
     *) command -v "$compiler" >/dev/null || { echo "compiler '$compiler' is not installed, and this script does not know its package" >&2; exit 3; } ;;

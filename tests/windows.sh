@@ -46,7 +46,7 @@ need_newest_clang
 build=build/windows
 mkdir -p "$build/include"
 # Headers that are the same for every system; the rest of this one's must stay away.
-for header in boost catch2 xxhash.h; do ln -sfn "/usr/include/$header" "$build/include/$header"; done
+ln -sfn "$boost_include/boost" /usr/include/{catch2,xxhash.h} "$build/include"
 export WINEPREFIX=$PWD/$build/wine WINEDEBUG=-all,err+all
 trap 'wineserver -k 2>/dev/null || true' EXIT
 export compile="ccache x86_64-w64-mingw32-g++-posix -std=c++20 -isystem $build/include -Iinclude -Itests -I. -Ibenchmarks

@@ -19,7 +19,8 @@ if [[ ${1:-} == --copies ]]; then program=choosing_copies libraries=(-lboost_ser
 need g++ g++
 need /usr/include/xxhash.h libxxhash-dev
 need_boost
-if (( ${#perdure_packages[@]} )); then refresh_package_lists; install_needed; fi
+if (( ${#perdure_packages[@]} )); then refresh_package_lists; fi
+install_needed
 mkdir -p build
 g++ -std=c++20 -O1 -I include "examples/tools/$program.cpp" -o "build/$program" "${libraries[@]}"
 exec "build/$program" "$@"

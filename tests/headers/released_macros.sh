@@ -20,5 +20,5 @@ cd "$work"
 echo 'int main() {}' >main.cpp
 for objects in "LOG SNAPSHOT STATE GROUP WORKFLOW CALLS" SNAPSHOT "SNAPSHOT CALLS" STORAGE "STORAGE GROUP" "STORAGE WORKFLOW"; do
     echo "linking $objects"
-    clang++-16 main.cpp $objects -lboost_serialization -pthread
+    clang++-16 "${boost_flags[@]}" main.cpp $objects -lboost_serialization -pthread
 done

@@ -10,6 +10,9 @@ add_test(NAME packages/install COMMAND ${CMAKE_COMMAND}
   -P ${CMAKE_CURRENT_SOURCE_DIR}/install.cmake)
 set_tests_properties(packages/install PROPERTIES LABELS packages FIXTURES_SETUP installed_package)
 
+add_test(NAME packages/setup COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/setup.sh)
+set_tests_properties(packages/setup PROPERTIES LABELS core)
+
 set(launcher "")
 if(CMAKE_CXX_COMPILER_LAUNCHER)
   list(GET CMAKE_CXX_COMPILER_LAUNCHER -1 launcher) # The cache itself, without its settings.
