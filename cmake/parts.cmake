@@ -22,6 +22,9 @@ function(perdure_part name)
   target_compile_features(perdure_${name} INTERFACE cxx_std_20)
   target_include_directories(perdure_${name} INTERFACE
     $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/include> $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>)
+  if(NOT PERDURE_IS_TOP_LEVEL) # As in the installed package, another project's warnings do not apply to our headers.
+    target_include_directories(perdure_${name} SYSTEM INTERFACE $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/include>)
+  endif()
   foreach(part IN LISTS arg_PARTS)
     if(NOT TARGET perdure_${part})
       message(FATAL_ERROR "The part ${name} needs ${part}, which must stand before it in the table")

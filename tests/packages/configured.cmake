@@ -25,4 +25,12 @@ configure(1 "${find_compiled}\n${find_compiled}")
 configure(0 "set(PERDURE_NO_GCC12_WARNING ON)\n${find_compiled}")
 configure(0 "find_package(perdure REQUIRED COMPONENTS ring)") # It has no coroutines.
 configure(1 "${add_checkout}")
+# The project's warnings, such as -Wshadow, do not apply to perdure's headers.
+configure(1 "${add_checkout}\nadd_library(user OBJECT ${SOURCE}/cmake/perdure.cpp)\ntarget_link_libraries(user PRIVATE perdure::wal)
+  set_target_properties(user PROPERTIES EXPORT_COMPILE_COMMANDS ON)")
+file(READ ${project}/build/compile_commands.json commands)
+string(FIND "${commands}" "-isystem ${SOURCE}/include" position)
+if(position EQUAL -1)
+  message(FATAL_ERROR "add_subdirectory should give system headers:\n${commands}")
+endif()
 configure(0 "set(PERDURE_NO_GCC12_WARNING ON)\n${add_checkout}")
