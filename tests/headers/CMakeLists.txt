@@ -63,6 +63,11 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_FLAGS_RELEASE MATCHES "-Og
   set_tests_properties(headers/engines PROPERTIES LABELS core)
 endif()
 
+# The kernel's header clashes with <netinet/tcp.h>, which Asio's sockets need, but files do not.
+add_test(NAME headers/beside_linux_tcp COMMAND ${CMAKE_CXX_COMPILER} -std=c++20 -fsyntax-only -I ${PROJECT_SOURCE_DIR}/include
+  -include linux/tcp.h -include perdure/world/posix_files.hpp -include perdure/snapshot/catalogue.hpp -x c++ /dev/null)
+set_tests_properties(headers/beside_linux_tcp PROPERTIES LABELS compiler TIMEOUT 300)
+
 # What a beginner forgets is said in words, before anything else.
 file(CONFIGURE OUTPUT old/boost/version.hpp CONTENT "#define BOOST_VERSION 107400\n" @ONLY)
 add_test(NAME headers/needs_cxx20 COMMAND ${CMAKE_CXX_COMPILER} -std=c++17 -fsyntax-only -x c++

@@ -6,6 +6,7 @@
 #include "support/catch.hpp"
 #include "support/temporary_directory.hpp"
 #include <perdure/world/detail/gradual_remover.hpp>
+#include <perdure/world/detail/lent_remover.hpp>
 #include <perdure/world/faulty_calls.hpp>
 #include <perdure/world/system_world.hpp>
 
@@ -27,6 +28,7 @@
 #include <sys/wait.h>
 #include <system_error>
 #include <thread>
+#include <type_traits>
 #include <unistd.h>
 
 namespace {
@@ -107,6 +109,7 @@ struct large_file {
 
 // Released programs may do this.
 [[maybe_unused]] constexpr perdure::posix_files<> constant_files{};
+static_assert(std::is_trivially_copyable_v<perdure::posix_files<>>);
 
 TEST_CASE("removal: unused files shrink, even after the thread has ended", "[world][threads]")
 {
@@ -303,4 +306,14 @@ TEST_CASE("removal: a system_world uses steps on ext4, and holds nothing at a fo
     files.remove(after_end.path, ec);
     CHECK(!ec);
     CHECK(!after_end.is_held());
+}
+
+TEST_CASE("removal: contexts share no remover, and reuse those of earlier ones", "[world]")
+{
+    std::optional<perdure::detail::lent_remover> first(std::in_place);
+    perdure::detail::lent_remover const second;
+    auto const* const returned = first->get();
+    CHECK(returned != second.get());
+    first.reset();
+    CHECK(perdure::detail::lent_remover().get() == returned);
 }

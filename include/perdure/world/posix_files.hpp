@@ -466,9 +466,9 @@ private:
     friend class basic_system_world<Calls>;
 
     // Other calls must see every access, so they get no remover.
-    posix_files(Calls calls, detail::shared_remover const& remover)
+    posix_files(Calls calls, detail::file_remover* remover)
         : calls_(std::move(calls)),
-          remover_(std::same_as<Calls, posix_calls> ? remover : detail::shared_remover())
+          remover_(std::same_as<Calls, posix_calls> ? remover : nullptr)
     {
     }
 
@@ -528,7 +528,7 @@ private:
     }
 
     [[no_unique_address]] Calls calls_{};
-    detail::shared_remover remover_{}; // Only the files of a system_world have one.
+    detail::file_remover* remover_ = nullptr; // Only a system_world lends one: see lent_remover.
 };
 
 } // namespace perdure

@@ -281,10 +281,14 @@ private:
         detail::make_socket_private(s.native_handle());
     }
 
-    void limit_unsent(std::size_t bytes)
+    // A system without this option only lets urgent messages wait longer.
+    void limit_unsent([[maybe_unused]] std::size_t bytes)
     {
+#if defined(TCP_NOTSENT_LOWAT) // Asio includes its header.
+        int const value = static_cast<int>(bytes);
         if (is_open())
-            detail::limit_unsent_bytes(native_handle(), static_cast<int>(bytes));
+            ::setsockopt(native_handle(), IPPROTO_TCP, TCP_NOTSENT_LOWAT, &value, sizeof value);
+#endif
     }
 
     std::size_t write_at_once(std::span<asio::const_buffer const> from, error_code& ec)

@@ -9,7 +9,6 @@
 #include <atomic>
 #include <cstdint>
 #include <string>
-#include <utility>
 
 namespace perdure::detail {
 
@@ -36,38 +35,6 @@ public:
     /// Frees all space, and ends the thread. Removals are immediate until resume().
     virtual void stop() = 0;
     virtual void resume() = 0;
-
-private:
-    friend class shared_remover;
-    std::atomic<long> owners_{1};
-};
-
-/// Shares a remover, or none. With a std::shared_ptr, a posix_files could not be `constexpr`.
-class shared_remover {
-public:
-    shared_remover() = default;
-    explicit shared_remover(file_remover* made) noexcept : remover_(made) {}
-    constexpr shared_remover(shared_remover const& other) noexcept : remover_(other.remover_)
-    {
-        if (remover_)
-            ++remover_->owners_;
-    }
-    constexpr shared_remover& operator=(shared_remover other) noexcept
-    {
-        std::swap(remover_, other.remover_);
-        return *this;
-    }
-    constexpr ~shared_remover()
-    {
-        if (remover_ && --remover_->owners_ == 0)
-            delete remover_;
-    }
-
-    explicit operator bool() const noexcept { return remover_ != nullptr; }
-    file_remover* operator->() const noexcept { return remover_; }
-
-private:
-    file_remover* remover_ = nullptr;
 };
 
 } // namespace perdure::detail

@@ -12,8 +12,8 @@
 #include <perdure/error.hpp>
 #include <perdure/world/detail/file_remover.hpp>
 #include <perdure/world/detail/forks.hpp>
-#include <perdure/world/detail/gradual_remover.hpp>
 #include <perdure/world/detail/intrusive_list.hpp>
+#include <perdure/world/detail/lent_remover.hpp>
 #include <perdure/world/detail/run_on.hpp>
 #include <perdure/world/detail/system.hpp>
 
@@ -382,7 +382,7 @@ public:
 
     std::shared_ptr<lane> own_lane() const noexcept { return own_; }
     /// May be null.
-    shared_remover const& remover() const noexcept { return remover_; }
+    file_remover* remover() const noexcept { return remover_.get(); }
 
     std::shared_ptr<lane> make_lane(asio::any_io_executor blocking)
     {
@@ -397,8 +397,8 @@ private:
     void shutdown() override
     {
         for_each_lane([](lane& l) { l.stop(); });
-        if (remover_)
-            remover_->stop();
+        if (remover())
+            remover()->stop();
     }
 
     void notify_fork(asio::execution_context::fork_event event) override
@@ -412,10 +412,10 @@ private:
             else
                 l.resume(event == asio::execution_context::fork_child);
         });
-        if (remover_ && event == asio::execution_context::fork_prepare)
-            remover_->stop();
-        else if (remover_)
-            remover_->resume();
+        if (remover() && event == asio::execution_context::fork_prepare)
+            remover()->stop();
+        else if (remover())
+            remover()->resume();
     }
 
     // Asio's pool has no threads in a child, so jobs would wait forever. Its destructor would join
@@ -442,11 +442,7 @@ private:
     }
 
     std::shared_ptr<lane> own_;
-#if defined(__linux__)
-    shared_remover remover_{new gradual_remover};
-#else // Other systems cannot prove that a file has no other user.
-    shared_remover remover_;
-#endif
+    lent_remover remover_;
     std::mutex mutex_;
     fifo<std::weak_ptr<lane>> borrowing_;
 };

@@ -105,6 +105,17 @@ public:
             process_ = process_id();
     }
 
+    /// Resumes for another execution context, which has seen no lack of space yet.
+    void restart()
+    {
+        resume();
+        if (is_forked())
+            return;
+        std::lock_guard const lock(mutex_);
+        failures_seen_ = space_failures();
+        short_until_ = {};
+    }
+
 private:
     using clock = std::chrono::steady_clock;
 

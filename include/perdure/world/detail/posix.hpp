@@ -17,7 +17,6 @@
 #include <fcntl.h>
 #include <memory>
 #include <netinet/in.h>
-#include <netinet/tcp.h>
 #include <pthread.h>
 #include <signal.h>
 #include <stdio.h>
@@ -86,14 +85,6 @@ inline std::string const& slashes(std::string const& path) noexcept
 inline void make_socket_private(int socket) noexcept
 {
     ::fcntl(socket, F_SETFD, FD_CLOEXEC);
-}
-
-// A system without this option only lets urgent messages wait longer.
-inline void limit_unsent_bytes([[maybe_unused]] int socket, [[maybe_unused]] int bytes) noexcept
-{
-#if defined(TCP_NOTSENT_LOWAT)
-    ::setsockopt(socket, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &bytes, sizeof bytes);
-#endif
 }
 
 class quiet_thread {

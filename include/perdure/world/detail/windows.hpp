@@ -172,8 +172,6 @@ inline void make_socket_private(SOCKET socket) noexcept
     ::SetHandleInformation(reinterpret_cast<HANDLE>(socket), HANDLE_FLAG_INHERIT, 0);
 }
 
-inline void limit_unsent_bytes(SOCKET, int) noexcept {} // Windows has no such option.
-
 struct quiet_thread { // There are no signals.
     quiet_thread() noexcept {}
 };
