@@ -17,7 +17,7 @@
 #include <type_traits>
 
 #if BOOST_VERSION < 108100
-#error "perdure needs Boost 1.81 or newer; Debian 12 has it as libboost1.81-dev"
+#error "perdure needs Boost 1.81 or newer; docs/packages.md#boost shows how to use one beside the system's"
 #endif
 
 namespace perdure {
@@ -60,7 +60,7 @@ enum class errc {
     segment_missing = 24,
     /// The record exceeds the configured limit. The log is unchanged and usable.
     record_too_large = 25,
-    /// The store is not open: not yet, not any more, or it is closing. The operation had no effect.
+    /// The object is not open: not yet, not any more, or it is closing. The operation had no effect.
     closed = 26,
     /// There is no space for the write. The log can be read, and takes more once there is space; acknowledged data is kept.
     no_space = 27,
@@ -196,7 +196,7 @@ public:
         case errc::locked: return "the store is open elsewhere";
         case errc::segment_missing: return "a segment of the log is missing";
         case errc::record_too_large: return "the record exceeds the configured limit";
-        case errc::closed: return "the store is not open";
+        case errc::closed: return "the object is not open: its async_open has not succeeded yet, or it was closed";
         case errc::no_space: return "there is no space left for the log";
         case errc::log_truncated: return "the end of the log was cut off";
         case errc::wrong_key: return "the log is encrypted with another key";

@@ -281,6 +281,22 @@ TEST_CASE("heartbeats: a second process with the same id is a problem until it e
     CHECK(f[2].problems().empty());
 }
 
+TEST_CASE("heartbeats: a wait before open() is a problem", "[detector][sim]")
+{
+    simulation::cluster machines(1);
+    machines.add("1", [](simulation::world const&) {});
+    node n(machines.world_of("1"), {.node = 1, .peers = {{1, {machines.address("1"), 7100}}}});
+    CHECK(n.problems().empty());
+    n.async_wait_event([](error_code, peer_event const&) {});
+    machines.run_for(1s);
+    REQUIRE(n.problems().size() == 1);
+    CHECK(n.problems()[0].ends_with("call open()"));
+    n.open();
+    CHECK(n.problems().empty());
+    n.close();
+    CHECK(n.problems().empty());
+}
+
 TEST_CASE("heartbeats: on_problem needs an open node, and may destroy it", "[detector][sim]")
 {
     simulation::cluster machines(1);

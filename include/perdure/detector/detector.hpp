@@ -27,6 +27,7 @@
 #include <cstddef>
 #include <memory>
 #include <optional>
+#include <string>
 #include <utility>
 #include <variant>
 #include <vector>
@@ -156,6 +157,8 @@ public:
     monitor_counters counters() const { return engine_->monitor->counters(); }
     /// What became of the datagrams, since the detector was made.
     heartbeat_listener_counters listener_counters() const { return engine_->listener_counters(); }
+    /// The present mistakes in the use of this detector, each as a line for people: a wait before open().
+    std::vector<std::string> problems() const { return engine_->problems(); }
 
     /** Waits for the next event. Of several waits each gets an event of its own, in their order.
      *

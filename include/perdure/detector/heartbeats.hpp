@@ -170,10 +170,16 @@ public:
     std::uint64_t joins_refused() const { return roster_->joins_refused(); }
     /** The present mistakes in this node's configuration, each as a line for people. None stops the node.
      *
-     *  They are: a seed or host that does not resolve; a `node` left at 0, or missing from `peers`; an id that is listed twice, or without a
+     *  They are: a wait before open(); a seed or host that does not resolve; a `node` left at 0, or missing from `peers`; an id that is listed twice, or without a
      *  needed address; and another process with this node's id, if it has sent to this one in the last minute.
      */
-    std::vector<std::string> problems() const { return roster_->problems(); }
+    std::vector<std::string> problems() const
+    {
+        auto all = detector::problems();
+        for (auto& problem : roster_->problems())
+            all.push_back(std::move(problem));
+        return all;
+    }
 
     /// Reports this node's progress to the others, from the next heartbeat on.
     void set_progress(work_progress const& p) { sender_->set_progress(p); }

@@ -59,8 +59,8 @@ class basic_commands {
     static_assert(command_codec<Codec, Command>,
                   "Codec needs static functions encode and decode for Command; see command_codec");
 
-    static_assert(std::is_void_v<apply_result<State, Command>> ||
-                      std::is_default_constructible_v<apply_result<State, Command>>,
+    static_assert(std::is_void_v<detail::checked_apply_result<State, Command>> ||
+                      std::is_default_constructible_v<detail::checked_apply_result<State, Command>>,
                   "the result of apply needs a default constructor, because a failed command "
                   "completes with an empty result: add one, or return a std::optional");
     static_assert(!detail::has_cancellable_waits<State> ||
@@ -75,7 +75,8 @@ class basic_commands {
 public:
     /// The type of the executor on which operations run.
     using executor_type = typename detail::executor_of_world<World>::type;
-    using result_type = apply_result<State, Command>; ///< The result of applying a command.
+    /// The result of applying a command: apply_result.
+    using result_type = detail::checked_apply_result<State, Command>;
     /// `void(error_code, result_type)`, or `void(error_code)` if applying a command returns
     /// nothing.
     using execute_signature = typename detail::execute_result<result_type>::signature;

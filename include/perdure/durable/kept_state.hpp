@@ -11,6 +11,7 @@
 #include <perdure/durable/detail/change_watch.hpp>
 #include <perdure/durable/detail/state_engine.hpp>
 #include <perdure/durable/detail/state_query.hpp>
+#include <perdure/durable/detail/view_warning.hpp>
 #include <perdure/durable/health.hpp>
 #include <perdure/error.hpp>
 #include <perdure/wal/options.hpp>
@@ -47,7 +48,8 @@ public:
      *  read). A majority confirms that, but see replica_options::read_lease. state() does not wait.
      *
      *  @param f     a function, a const member function or a lambda. Its result is
-     *               default-constructible and copyable.
+     *               default-constructible and copyable. It must not point into the state, which
+     *               may change before the handler runs. The compiler warns of views and pointers.
      *  @param args  are copied. A completion token may follow them, unless `f` would take it.
      *  @returns     a deferred operation, if there is no token
      *  @par Completion signature        void(error_code, R): R is the result of `f`
@@ -60,8 +62,9 @@ public:
      */
     template <class F, class... Args>
         requires detail::query_with<F, State, Args...>
-    [[nodiscard]] auto async_query(F f, Args&&... args)
+    [[nodiscard]] PERDURE_WARNING_CALL auto async_query(F f, Args&&... args)
     {
+        detail::warn_of_view<detail::bound_result<F, State, Args...>>();
         return detail::query_with_arguments<State>(this->engine(), &value_of, std::move(f),
                                                    std::forward<Args>(args)...);
     }
@@ -74,6 +77,7 @@ public:
                            Token = asio::deferred_t>
     [[nodiscard]] PERDURE_WARNING_CALL auto async_query(F&& f, Token&& token = {})
     {
+        detail::warn_of_view<detail::query_result<F, State>>();
         detail::warn_of_query<F,
                               decltype(detail::query(this->engine(), &value_of, std::forward<F>(f),
                                                      std::forward<Token>(token)))>();

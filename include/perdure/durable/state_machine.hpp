@@ -200,6 +200,33 @@ template <class State, class Command>
 using apply_result =
     decltype(detail::call_apply(std::declval<State&>(), std::declval<Command const&>(), {}));
 
+namespace detail {
+
+/// Stands in for the result of a wrong `apply`, so that the compiler reports only that mistake.
+struct unknown_result {
+    template <class T>
+    operator T() const; // NOLINT(google-explicit-constructor)
+};
+template <class Result, class State, class... Params>
+Result declared_result(Result (State::*)(Params...));
+
+template <class State, class Command>
+auto likely_apply_result()
+{
+    if constexpr (has_apply<State, Command>)
+        return std::type_identity<apply_result<State, Command>>();
+    else if constexpr (requires { detail::declared_result(&State::apply); })
+        return std::type_identity<decltype(detail::declared_result(&State::apply))>();
+    else
+        return std::type_identity<unknown_result>();
+}
+
+/// apply_result, for code that follows a static_assert of has_apply.
+template <class State, class Command>
+using checked_apply_result = typename decltype(likely_apply_result<State, Command>())::type;
+
+} // namespace detail
+
 } // namespace perdure
 
 #endif

@@ -9,6 +9,7 @@
 
 #include <perdure/durable/detail/commands/made_command.hpp>
 #include <perdure/durable/detail/state_query.hpp>
+#include <perdure/durable/detail/view_warning.hpp>
 #include <perdure/fwd.hpp>
 #include <perdure/workflow/detail/workflow_engine.hpp>
 #include <perdure/workflow/result.hpp>
@@ -189,6 +190,7 @@ public:
         auto const state_of = [](engine const& e) -> State const& {
             return *static_cast<State const*>(e.own_state(typeid(State)));
         };
+        detail::warn_of_view<detail::bound_result<F, State, Args...>>();
         detail::warn_of_query<F, decltype(detail::query_with_arguments<State>(
                                      engine_.shared(), state_of, std::forward<F>(f),
                                      std::forward<Args>(args)...))>();

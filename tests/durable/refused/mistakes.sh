@@ -10,3 +10,4 @@ mapfile -t wanted < <(sed -n 's|.*// error: ||p' "$source")
 for i in "${!wanted[@]}"; do
     [[ ${errors[i]:-} == *"${wanted[i]}"* ]] || { printf '%s\nerror %d should say: %s\n' "$said" $((i + 1)) "${wanted[i]}"; exit 1; }
 done
+if grep -q '^// No other errors' "$source" && (( ${#errors[@]} != ${#wanted[@]} )); then printf '%s\nthere are too many errors\n' "$said"; exit 1; fi

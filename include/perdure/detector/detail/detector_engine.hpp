@@ -21,7 +21,9 @@
 #include <chrono>
 #include <functional>
 #include <memory>
+#include <string>
 #include <utility>
+#include <vector>
 
 namespace perdure::detail {
 
@@ -49,6 +51,7 @@ public:
     void abandon() { close(); }
     virtual asio::ip::udp::endpoint local_endpoint() const = 0;
     virtual heartbeat_listener_counters listener_counters() const = 0;
+    virtual std::vector<std::string> problems() const = 0;
 
     virtual bool add_peer(node_id, std::chrono::nanoseconds interval) = 0;
     virtual bool remove_peer(node_id) = 0;

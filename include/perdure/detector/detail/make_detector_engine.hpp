@@ -17,6 +17,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -65,6 +66,12 @@ public:
 
     asio::ip::udp::endpoint local_endpoint() const override { return listener_.local_endpoint(); }
     heartbeat_listener_counters listener_counters() const override { return listener_.counters(); }
+    std::vector<std::string> problems() const override
+    {
+        if (opened_ || waiting.empty()) // A close ends all waits.
+            return {};
+        return {"async_wait_event waits, but the detector is not open; call open()"};
+    }
 
     bool add_peer(node_id node, std::chrono::nanoseconds interval) override
     {

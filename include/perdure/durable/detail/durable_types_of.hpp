@@ -82,7 +82,7 @@ concept applies_original_commands = requires { requires State::applies_original_
 
 template <class State, class Command, class Codec>
 class command_of : public any_command {
-    using applied = apply_result<State, Command>;
+    using applied = checked_apply_result<State, Command>;
     static constexpr bool keeps_results = exactly_once_state<State> && !std::is_void_v<applied>;
 
 public:
@@ -127,10 +127,12 @@ public:
         }
         return command.has_value();
     }
-    void apply(any_state& state, apply_info const& info) override
+    void apply(any_state& state, [[maybe_unused]] apply_info const& info) override
     {
-        State& s = static_cast<typed_state<State>&>(state).value;
-        if constexpr (std::is_void_v<applied>)
+        [[maybe_unused]] State& s = static_cast<typed_state<State>&>(state).value;
+        if constexpr (!has_apply<State, Command>) // basic_commands has reported that.
+            return;
+        else if constexpr (std::is_void_v<applied>)
             detail::call_apply(s, *command, info);
         else
             std::get<1>(result) = detail::call_apply(s, *command, info);

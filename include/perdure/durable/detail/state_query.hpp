@@ -94,6 +94,22 @@ auto query(std::shared_ptr<Engine> const& engine, StateOf state_of, F f, Token&&
         std::forward<Token>(token));
 }
 
+template <class F, class State, class... Args>
+auto bound_result_of()
+{
+    if constexpr (std::invocable<F&, State const&, Args&...>)
+        return std::invoke_result<F&, State const&, Args&...>();
+    else if constexpr (query_and_token<F, State, Args&...>)
+        return without_last<std::invoke_result, F&, State const&, Args&...>();
+    else
+        return std::type_identity<void>(); // bind_query reports the mistake.
+}
+
+/// The result of `f(state, args...)`. A token may follow the arguments.
+template <class F, class State, class... Args>
+using bound_result =
+    typename decltype(bound_result_of<std::decay_t<F>, State, std::decay_t<Args>...>())::type;
+
 /// As query(), for `f(state, args...)`. Without a token after the arguments, it is deferred.
 template <class State, class Engine, class StateOf, class F, class... Args>
 auto query_with_arguments(std::shared_ptr<Engine> const& engine, StateOf state_of, F f,

@@ -4,6 +4,8 @@
 #ifndef PERDURE_WORLD_DETAIL_CO_AWAIT_BUG_HPP
 #define PERDURE_WORLD_DETAIL_CO_AWAIT_BUG_HPP
 
+#include <perdure/world/detail/warning_call.hpp>
+
 #include <type_traits>
 
 /* GCC 12 and older destroy the members of an aggregate or a lambda twice if it is made inside a co_await expression (GCC bugs 99576 and
@@ -40,17 +42,12 @@ concept may_be_awaited = !std::is_void_v<Operation> && !requires(Operation o) { 
 
 #if PERDURE_CO_AWAIT_BUG && !defined(PERDURE_NO_GCC12_WARNING)
 
-[[gnu::noipa,
-  gnu::warning(
-      "perdure: GCC 12 corrupts memory if this argument is made inside a co_await expression. Pass "
-      "its parts, as in async_execute(\"apple\", 3) and async_query(f, item), or pass a variable. "
-      "See docs/event_loop.md#gcc-12")]] inline void
-temporary_in_co_await()
-{
-}
+PERDURE_WARNS(
+    "perdure: GCC 12 corrupts memory if this argument is made inside a co_await expression. Pass "
+    "its parts, as in async_execute(\"apple\", 3) and async_query(f, item), or pass a variable. "
+    "See docs/event_loop.md#gcc-12")
+inline void temporary_in_co_await() {}
 
-// Inlined up to the caller, so that the warning names its line, even if perdure's are system headers. -Werror leaves it a warning.
-#define PERDURE_WARNING_CALL [[gnu::always_inline]]
 #pragma GCC diagnostic push
 #pragma GCC diagnostic warning "-Wattribute-warning"
 template <bool Warns>
@@ -63,7 +60,6 @@ PERDURE_WARNING_CALL inline void warn_of_co_await_bug()
 
 #else
 
-#define PERDURE_WARNING_CALL
 template <bool Warns>
 void warn_of_co_await_bug()
 {
