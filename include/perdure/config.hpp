@@ -4,8 +4,8 @@
 #ifndef PERDURE_CONFIG_HPP
 #define PERDURE_CONFIG_HPP
 
-// Said before pages of other errors.
-#if __cplusplus < 202002L
+// Said before pages of other errors. By default, Visual C++ reports its standard only in _MSVC_LANG.
+#if __cplusplus < 202002L && !(defined(_MSVC_LANG) && _MSVC_LANG >= 202002L)
 #error "perdure needs C++20: compile with -std=c++20 or newer"
 #endif
 

@@ -174,7 +174,8 @@ TEST_CASE("peer format: messages come out as they were put in, however they are 
         std::mt19937 random(seed);
         auto const below = [&](std::size_t n) { return random() % n; };
         std::size_t const waiting_max = 4096 << below(6);
-        peer_outbox out(waiting_max, seed % 2 ? peer_outbox::small : peer_outbox::block_bytes);
+        peer_outbox out(waiting_max,
+                        seed % 2 ? peer_outbox::short_bytes : peer_outbox::block_bytes);
         peer_inbox in(1 << 20);
         std::array<std::deque<bytes>, format::channels>
             sent; // By channel; in another order among them.
@@ -254,7 +255,7 @@ TEST_CASE("peer format: a message is written from where it lies, and only its re
             rest = rest.subspan(parts.back().size());
         }
 
-        peer_outbox out(1 << 20, peer_outbox::small);
+        peer_outbox out(1 << 20, peer_outbox::short_bytes);
         bytes wire;
         auto const is_whole = seed % 3 == 0;
         auto const spans_taken = seed % 3 == 1 ? below(70) : ~std::size_t{0}; // Often whole frames.
@@ -313,17 +314,17 @@ TEST_CASE("peer format: a small message waits behind one block of a large one",
 TEST_CASE("peer format: on a slow link a small message waits behind one frame",
           "[replicated][core]")
 {
-    peer_outbox out(16 << 20, peer_outbox::small);
+    peer_outbox out(16 << 20, peer_outbox::short_bytes);
     out.put_message(1, pattern(1 << 20, 0));
     std::array<std::span<std::byte const>, 3> parts;
     REQUIRE(out.gather(parts) == 3);
-    out.written(peer_outbox::small + 5);
+    out.written(peer_outbox::short_bytes + 5);
     out.put_message(0, as_bytes("vote"));
     REQUIRE(out.gather(parts) == 3);
-    CHECK(parts[0].size() == peer_outbox::small - 5);
+    CHECK(parts[0].size() == peer_outbox::short_bytes - 5);
     CHECK(as_text(parts[1]).ends_with("vote"));
     CHECK(parts[2].data() == parts[0].data() + parts[0].size());
-    CHECK(out.progress(1).written == peer_outbox::small + 5);
+    CHECK(out.progress(1).written == peer_outbox::short_bytes + 5);
     CHECK(out.progress(0).queued == format::frame_header + 4);
 }
 

@@ -1,5 +1,6 @@
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 if(NOT PERDURE_SANITIZER)
   add_test(NAME tidy COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/tidy.py)
-  set_tests_properties(tidy PROPERTIES LABELS tidy)
+  add_test(NAME tidy/visual_cpp COMMAND Python3::Interpreter -B -m doctest ${CMAKE_CURRENT_SOURCE_DIR}/visual_cpp.py)
+  set_tests_properties(tidy tidy/visual_cpp PROPERTIES LABELS tidy)
 endif()

@@ -11,6 +11,7 @@ import sys
 
 import qt_macros
 import standard_headers
+import visual_cpp
 
 root = pathlib.Path(__file__).resolve().parents[2]
 breaches = []
@@ -110,12 +111,6 @@ def check_decisions(path, text):
             breach(path, number, "two processes may not agree on this: " + code.strip())
 
 
-def check_min_and_max(path: pathlib.Path, text: str) -> None:
-    for number, line in enumerate(text.split("\n"), 1):
-        if re.search(r"(::|\.|->)(min|max)\s*\(", line.split("//")[0]) and not line.lstrip().startswith(("*", "/*")):
-            breach(path, number, "windows.h defines min and max as macros; write (std::min)(a, b)")
-
-
 def check_using_directives(path: pathlib.Path, text: str) -> None:
     """Such a directive makes a library's names global inside its block, so a program's own `seconds` or `address` is ambiguous."""
     for found in re.finditer(r"^ *using namespace ((?:std|boost|asio)\b[\w:]*)(?<!literals);", text, re.M):
@@ -190,6 +185,8 @@ def unindent(code):
 
 def check_places(path, text):
     for number, line in enumerate(text.split("\n"), 1):
+        if re.search(r"\bapt(-get)? +(-\S+ +)*install\b(?!.*--no-remove)", line):
+            breach(path, number, "apt could remove the user's packages; pass --no-remove")
         if re.search(r"(?<![\w.])/(work|farm|root|home)/[a-z]", line):
             breach(path, number, "names a path of one machine")
         if re.search(r"\b(TODO|FIXME|XXX)\b", line) and path != pathlib.Path(__file__).resolve():
@@ -212,7 +209,8 @@ for path in tracked("include/*.hpp", "tests/*.hpp", "tests/*.cpp", "examples/*.h
         check_includes(path, text)
         check_decisions(path, text)
         check_forward(path, text)
-        check_min_and_max(path, text)
+        for number, obstacle in visual_cpp.obstacles(path, text):
+            breach(path, number, obstacle)
         check_using_directives(path, text)
         if qt_macros.mended(text) != text:
             breach(path, 1, "its shield against Qt's macros is missing or needless: python3 tests/tidy/qt_macros.py")

@@ -4,6 +4,8 @@
 #ifndef PERDURE_DETAIL_FIFO_HPP
 #define PERDURE_DETAIL_FIFO_HPP
 
+#include <perdure/detail/prefetch.hpp>
+
 #include <boost/assert.hpp>
 
 #include <cstddef>
@@ -54,7 +56,7 @@ protected:
             return ::operator new(bytes);
         auto* const taken = spare_;
         spare_ = taken->next;
-        __builtin_prefetch(spare_, 1); // A long queue's nodes have left the cache.
+        detail::prefetch_for_write(spare_); // A long queue's nodes have left the cache.
         --spares_;
         return taken;
     }
@@ -79,7 +81,7 @@ protected:
         BOOST_ASSERT(size_ != 0 && l != &end_);
         l->previous->next = l->next;
         l->next->previous = l->previous;
-        __builtin_prefetch(l->next->next, 1);
+        detail::prefetch_for_write(l->next->next);
         --size_;
     }
 

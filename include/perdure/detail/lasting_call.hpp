@@ -40,18 +40,23 @@ template <class F>
 struct invoked_parameters {
     using type = std::tuple<>;
 };
-template <class R, class... P, bool Noexcept>
-struct invoked_parameters<R (*)(P...) noexcept(Noexcept)> {
+template <class R, class... P>
+struct invoked_parameters<R (*)(P...)> {
     using type = std::tuple<P...>;
 };
-template <class R, class C, class... P, bool Noexcept>
-struct invoked_parameters<R (C::*)(P...) noexcept(Noexcept)> {
+template <class R, class C, class... P>
+struct invoked_parameters<R (C::*)(P...)> {
     using type = std::tuple<C*, P...>;
     using without_object = std::tuple<P...>;
 };
-template <class R, class C, class... P, bool Noexcept>
-struct invoked_parameters<R (C::*)(P...) const noexcept(Noexcept)>
-    : invoked_parameters<R (C::*)(P...)> {};
+template <class R, class... P>
+struct invoked_parameters<R (*)(P...) noexcept> : invoked_parameters<R (*)(P...)> {};
+template <class R, class C, class... P>
+struct invoked_parameters<R (C::*)(P...) noexcept> : invoked_parameters<R (C::*)(P...)> {};
+template <class R, class C, class... P>
+struct invoked_parameters<R (C::*)(P...) const> : invoked_parameters<R (C::*)(P...)> {};
+template <class R, class C, class... P>
+struct invoked_parameters<R (C::*)(P...) const noexcept> : invoked_parameters<R (C::*)(P...)> {};
 template <class F>
 using call_operator_parameters =
     typename invoked_parameters<decltype(&F::operator())>::without_object;

@@ -5,6 +5,7 @@
 #define PERDURE_WAL_GROUP_BUILDER_HPP
 
 #include <perdure/detail/direct_io.hpp>
+#include <perdure/detail/prefetch.hpp>
 #include <perdure/wal/format.hpp>
 
 #include <boost/assert.hpp>
@@ -290,7 +291,7 @@ private:
         // What the builtin makes without -mprfchw asks for a line to read, which is not enough.
         asm volatile("prefetchw %0" ::"m"(*at));
 #else
-        __builtin_prefetch(at, 1);
+        detail::prefetch_for_write(at);
 #endif
     }
 

@@ -151,10 +151,10 @@ private:
                                      std::span<chance const> values)
     {
         // Small gates, which are nearly all, without an allocation.
-        constexpr std::size_t small = 32;
-        chance few[small];
-        double ways[small];
-        if (inputs.size() < small) {
+        constexpr std::size_t few_max = 32;
+        chance few[few_max];
+        double ways[few_max];
+        if (inputs.size() < few_max) {
             for (std::size_t i = 0; i < inputs.size(); ++i) {
                 few[i] = values[inputs[i]];
             }

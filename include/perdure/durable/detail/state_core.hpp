@@ -8,6 +8,7 @@
 #include <perdure/detail/fifo.hpp>
 #include <perdure/detail/invariant.hpp>
 #include <perdure/detail/life_cycle.hpp>
+#include <perdure/detail/prefetch.hpp>
 #include <perdure/durable/detail/log/decided_command.hpp>
 #include <perdure/durable/record.hpp>
 #include <perdure/error.hpp>
@@ -349,7 +350,7 @@ private:
             return;
         auto const record = coming[distance].record;
         for (std::size_t at = 0; at < (std::min)(record.size(), most); at += line)
-            __builtin_prefetch(&record[at]);
+            detail::prefetch(&record[at]);
     }
 
     void take_request()

@@ -5,6 +5,7 @@
 #define PERDURE_REPLICATED_CONSENSUS_COMMAND_QUEUE_HPP
 
 #include <perdure/detail/invariant.hpp>
+#include <perdure/detail/prefetch.hpp>
 #include <perdure/replicated/consensus/entry.hpp>
 
 #include <algorithm>
@@ -118,7 +119,7 @@ public:
         in_flight_bytes_ -= commands_.front().bytes.size();
         commands_.pop_front();
         if (--in_flight_ > prefetch_distance)
-            __builtin_prefetch(&commands_[prefetch_distance]);
+            detail::prefetch(&commands_[prefetch_distance]);
         sent_ -= sent_ != 0;
         ++applied_;
         PERDURE_COSTLY_ASSERT(check_invariants() == 0);

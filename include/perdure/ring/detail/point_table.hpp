@@ -30,6 +30,7 @@
 // the three points that follow, so that one line tells the first three owners too.
 
 #include <perdure/detail/page_array.hpp>
+#include <perdure/detail/prefetch.hpp>
 #include <perdure/ring/detail/line_arena.hpp>
 #include <perdure/ring/detail/multiply.hpp>
 #include <perdure/ring/detail/point_line.hpp>
@@ -305,13 +306,6 @@ private:
                 return node;
             line = linked(product.high, node);
         }
-    }
-
-    static void prefetch([[maybe_unused]] void const* address) noexcept
-    {
-#if defined(__GNUC__)
-        __builtin_prefetch(address);
-#endif
     }
 
     // Three and a half points a bucket when it is built, from two to five as nodes come and go; five

@@ -43,36 +43,38 @@ inline constexpr bool is_plain_sequence<std::forward_list<T, A>> = true;
 template <class T>
 concept plain_sequence = is_plain_sequence<T>;
 
-enum class shape { other, set, map };
+// Class templates, because Visual C++ did not recognise std::map in a variable template of an enumeration.
+template <class T>
+struct is_std_set : std::false_type {};
+template <class K, class C, class A>
+struct is_std_set<std::set<K, C, A>> : std::true_type {};
+template <class K, class C, class A>
+struct is_std_set<std::multiset<K, C, A>> : std::true_type {};
+template <class K, class H, class E, class A>
+struct is_std_set<std::unordered_set<K, H, E, A>> : std::true_type {};
+template <class K, class H, class E, class A>
+struct is_std_set<std::unordered_multiset<K, H, E, A>> : std::true_type {};
 
 template <class T>
-inline constexpr shape shape_of = shape::other;
-template <class K, class C, class A>
-inline constexpr shape shape_of<std::set<K, C, A>> = shape::set;
-template <class K, class C, class A>
-inline constexpr shape shape_of<std::multiset<K, C, A>> = shape::set;
-template <class K, class H, class E, class A>
-inline constexpr shape shape_of<std::unordered_set<K, H, E, A>> = shape::set;
-template <class K, class H, class E, class A>
-inline constexpr shape shape_of<std::unordered_multiset<K, H, E, A>> = shape::set;
+struct is_std_map : std::false_type {};
 template <class K, class V, class C, class A>
-inline constexpr shape shape_of<std::map<K, V, C, A>> = shape::map;
+struct is_std_map<std::map<K, V, C, A>> : std::true_type {};
 template <class K, class V, class C, class A>
-inline constexpr shape shape_of<std::multimap<K, V, C, A>> = shape::map;
+struct is_std_map<std::multimap<K, V, C, A>> : std::true_type {};
 template <class K, class V, class H, class E, class A>
-inline constexpr shape shape_of<std::unordered_map<K, V, H, E, A>> = shape::map;
+struct is_std_map<std::unordered_map<K, V, H, E, A>> : std::true_type {};
 template <class K, class V, class H, class E, class A>
-inline constexpr shape shape_of<std::unordered_multimap<K, V, H, E, A>> = shape::map;
+struct is_std_map<std::unordered_multimap<K, V, H, E, A>> : std::true_type {};
 
 template <class T>
-concept set_or_map = shape_of<T> != shape::other;
+concept set_or_map = is_std_set<T>::value || is_std_map<T>::value;
 // Everything that has a serialize function of its own.
 template <class T>
 concept other_class =
     (std::is_class_v<T> || std::is_union_v<T>)&&!plain_sequence<std::remove_const_t<T>> &&
     !set_or_map<std::remove_const_t<T>>;
 template <class T>
-concept map_shape = shape_of<T> == shape::map;
+concept map_shape = is_std_map<T>::value;
 template <class T>
 concept hashed = requires(T t, std::size_t n) {
     t.reserve(n);

@@ -46,8 +46,10 @@ struct step_result<asio::awaitable<T, Executor>> {
 /// The result of a step whose call is wrong: known if it is a plain function.
 template <class F>
 struct likely_result : step_result<void> {};
-template <class Made, class... Args, bool Noexcept>
-struct likely_result<Made (*)(Args...) noexcept(Noexcept)> : step_result<Made> {};
+template <class Made, class... Args>
+struct likely_result<Made (*)(Args...)> : step_result<Made> {};
+template <class Made, class... Args>
+struct likely_result<Made (*)(Args...) noexcept> : step_result<Made> {};
 
 template <class F, class... Args>
 concept step_function =
@@ -85,8 +87,10 @@ concept task_function = sizeof...(Params) != 0 && step_function<F, last_of<Param
 
 template <class F>
 inline constexpr bool is_workflow = false;
-template <class T, class... Params, bool Noexcept>
-inline constexpr bool is_workflow<workflow<T> (*)(steps&, Params...) noexcept(Noexcept)> = true;
+template <class T, class... Params>
+inline constexpr bool is_workflow<workflow<T> (*)(steps&, Params...)> = true;
+template <class T, class... Params>
+inline constexpr bool is_workflow<workflow<T> (*)(steps&, Params...) noexcept> = true;
 
 /// Stands in for a function that is no workflow.
 template <class F>

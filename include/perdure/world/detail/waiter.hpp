@@ -7,6 +7,7 @@
 #include <perdure/detail/hide_qt_macros.hpp>
 // Qt's macros are hidden until the end of this file.
 
+#include <perdure/detail/prefetch.hpp>
 #include <perdure/error.hpp>
 #include <perdure/world/attachment.hpp>
 #include <perdure/world/detail/completion_route.hpp>
@@ -58,7 +59,7 @@ inline waiting_operation* take_waiter(waiting_list& waiters) noexcept
     auto* const first = waiters.pop_front();
     if (auto const* const later = waiters.empty() ? nullptr : waiters.next(*waiters.front()))
         for (std::uintptr_t at = 0; at <= usual_size; at += line)
-            __builtin_prefetch(reinterpret_cast<void const*>( // NOLINT(performance-no-int-to-ptr)
+            detail::prefetch(reinterpret_cast<void const*>( // NOLINT(performance-no-int-to-ptr)
                 reinterpret_cast<std::uintptr_t>(later) + at));
     return first;
 }

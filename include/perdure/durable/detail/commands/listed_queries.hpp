@@ -20,11 +20,14 @@ template <class Query>
 struct query_types {
     static_assert(sizeof(Query) == 0, "State::queries lists const member functions of the state");
 };
-template <class R, class State, class... Params, bool Noexcept>
-struct query_types<R (State::*)(Params...) const noexcept(Noexcept)> {
+template <class R, class State, class... Params>
+struct query_types<R (State::*)(Params...) const> {
     using result = std::decay_t<R>;
     using arguments = std::tuple<std::decay_t<Params>...>;
 };
+template <class R, class State, class... Params>
+struct query_types<R (State::*)(Params...) const noexcept>
+    : query_types<R (State::*)(Params...) const> {};
 
 /// Its place in the state's list; nothing if it is not there.
 template <class State, class Query>

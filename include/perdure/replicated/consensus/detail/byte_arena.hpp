@@ -5,6 +5,7 @@
 #define PERDURE_REPLICATED_CONSENSUS_DETAIL_BYTE_ARENA_HPP
 
 #include <perdure/detail/new_shared.hpp>
+#include <perdure/detail/prefetch.hpp>
 #include <perdure/replicated/consensus/entry.hpp>
 
 #include <algorithm>
@@ -178,7 +179,7 @@ private:
         constexpr std::size_t distance = 1024, line = 64;
         auto const end = (std::min)(distance + (std::min)(size, distance), room_.size());
         for (auto at = distance; at < end; at += line)
-            __builtin_prefetch(&room_[at], 1);
+            detail::prefetch_for_write(&room_[at]);
     }
 
     void swap(byte_arena& other) noexcept

@@ -5,6 +5,7 @@
 #define PERDURE_REPLICATED_CONSENSUS_DETAIL_ENTRY_BATCH_HPP
 
 #include <perdure/bytes/codec.hpp>
+#include <perdure/detail/prefetch.hpp>
 #include <perdure/replicated/consensus/ballot.hpp>
 #include <perdure/replicated/consensus/entry.hpp>
 
@@ -42,8 +43,8 @@ public:
 
     void prefetch() const noexcept
     {
-        __builtin_prefetch(header_);
-        __builtin_prefetch(header_ + entry_overhead - 1);
+        detail::prefetch(header_);
+        detail::prefetch(header_ + entry_overhead - 1);
     }
 
     /// @param whole  contains this entry

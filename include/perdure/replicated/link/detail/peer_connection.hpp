@@ -44,7 +44,7 @@ struct peer_connection {
     peer_connection(Stream s, std::uint32_t message_bytes_max, std::uint32_t waiting_bytes_max)
         : stream(std::move(s)),
           inbox(message_bytes_max),
-          outbox(waiting_bytes_max, peer_outbox::small)
+          outbox(waiting_bytes_max, peer_outbox::short_bytes)
     {
     }
 

@@ -205,7 +205,7 @@ public:
         if (!c->outbox.has_room(channel, size))
             return errc::overloaded;
         if (c->keeps_up &&
-            size > (c->holds_messages ? peer_outbox::block_bytes : peer_outbox::small)) {
+            size > (c->holds_messages ? peer_outbox::block_bytes : peer_outbox::short_bytes)) {
             send_long(c, channel, message);
         } else {
             c->outbox.put_parts(channel, message);

@@ -42,10 +42,10 @@ public:
     using bytes = std::span<std::byte const>;
 
     /// Smaller messages are not worth splitting.
-    static constexpr std::size_t small = 4096;
+    static constexpr std::size_t short_bytes = 4096;
 
     /// @param waiting_bytes_max  for each channel
-    /// @param frame_bytes        the size of the parts of a long message, from `small` to a block
+    /// @param frame_bytes        the size of the parts of a long message, from `short_bytes` to a block
     explicit peer_outbox(std::size_t waiting_bytes_max, std::size_t frame_bytes = block_bytes)
         : waiting_bytes_max_(waiting_bytes_max), frame_bytes_(frame_bytes)
     {
@@ -98,7 +98,7 @@ public:
     void put_parts(std::uint8_t channel, message_parts message)
     {
         unframed_message m(message);
-        if (m.left() <= small ||
+        if (m.left() <= short_bytes ||
             m.left() + peer_format::frame_header <= (std::min)(free_bytes(channel), frame_bytes_))
             return put_frame(channel, m, m.left());
         put_rest(channel, m);
@@ -269,8 +269,9 @@ private:
     void put_rest(std::uint8_t channel, unframed_message& m)
     {
         while (m.left() != 0) {
-            auto const available = (std::min)(
-                free_bytes(channel) < small ? block_bytes : free_bytes(channel), frame_bytes_);
+            auto const available =
+                (std::min)(free_bytes(channel) < short_bytes ? block_bytes : free_bytes(channel),
+                           frame_bytes_);
             put_frame(channel, m, m.fitting(available));
         }
     }
