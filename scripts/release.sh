@@ -16,7 +16,7 @@ documents quick | the Conan recipe and the vcpkg port are ready for their regist
 documents quick | the site has no broken link, the reference no warning, and no public name lacks a comment | scripts/site.sh
 packages quick | users' projects build with CMake 3.16 | tests/packages/oldest_cmake.sh
 packages quick | users' projects build by every other way, including vcpkg and Conan | tests/full.sh packages
-macos quick | the headers compile without the calls that macOS lacks | tests/macos.sh
+macos quick | the headers compile for macOS, and the counter links | tests/macos.sh
 headers quick | what each header costs a compiler | python3 tests/headers/cost.py
 ci | everything that a change must pass | .ci/run
 full | the regression checks | tests/full.sh
@@ -25,6 +25,7 @@ compilers | Debian's compilers | tests/compilers.sh
 compilers | the newest GCC and Boost | tests/run.sh --compiler newest-gcc --with large
 compilers | GCC 13 and Boost 1.83, as in Ubuntu 24.04 | tests/run.sh --compiler lts-gcc --without extended
 foreign | formats on a big-endian and on a 32-bit machine | tests/foreign.sh
+foreign | a counter on aarch64 with musl survives two kills | tests/musl.sh
 windows | Windows, by MinGW-w64 and Wine | tests/windows.sh
 bare | README's commands on bare Debian 12 and 13 | tests/bare.sh
 bare | the same beside Debian 12's own Boost, which stays | tests/bare.sh bookworm --with libboost-all-dev

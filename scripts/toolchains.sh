@@ -77,3 +77,18 @@ need_prometheus() {
             for package in *.deb; do dpkg --extract "$package" . || exit; done
     )
 }
+
+# Sets $zig, the path of zig. It is a Clang that brings the C and C++ libraries of other systems, including Apple's headers.
+# Its makers publish it on PyPI. The caller installs python3-venv.
+need_zig() {
+    local version=0.17.0
+    local prefix=$toolchains/zig-$version
+    zig=$prefix/bin/zig
+    if [[ -x $zig ]]; then return; fi
+    echo "installing zig $version in $prefix" >&2
+    {
+        python3 -m venv --clear "$prefix" &&
+            "$prefix/bin/pip" install --quiet --no-compile --only-binary :all: "ziglang==$version" &&
+            ln -s "$prefix"/lib/python3*/site-packages/ziglang/zig "$zig"
+    } >&2 || { echo "installing zig $version failed; see the lines above" >&2; exit 3; }
+}

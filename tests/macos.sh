@@ -3,50 +3,37 @@
 # SPDX-License-Identifier: BSL-1.0
 set -euo pipefail
 cd "$(dirname "$0")/.."
-source scripts/system.sh
+source tests/support/zig.sh
 
 case ${1:-} in
     '') ;;
     --help|-h)
         cat <<'USAGE'
-tests/macos.sh: compiles perdure's headers, by Clang on Linux, as macOS would see them: without the system calls and headers that it lacks,
-and with those that only it has. Nothing is run.
+tests/macos.sh compiles the public headers for macOS on arm64, and links the tutorial's counter. It uses zig, which brings Apple's
+system headers and LLVM's libc++. Nothing is run. It leaves out simulation/programs.hpp, which needs Linux.
 
-Exit status: 0 they compile, 1 not, 2 wrong usage, 3 something cannot be installed here.
+Exit status: 0 passed, 1 failed, 2 wrong usage, 3 something cannot be installed here.
 USAGE
         exit 0 ;;
     *) echo "tests/macos.sh takes no argument but --help; '$1' was given" >&2; exit 2 ;;
 esac
 
 refresh_package_lists
-need_build_tools
 need_protobuf
 need_databases
-need clang++-16 clang-16
-install_needed
+use_zig build/macos aarch64-macos.11.0
+# With C++20's modules on, Apple's math.h includes only a part of libc++'s float.h, whose guard then hides the rest.
+compile+=(-Xclang -fno-cxx-modules)
+borrow /usr/include/{cereal,google,rocksdb,lz4.h,pugiconfig.hpp,pugixml.hpp,sqlite3.h,zstd.h,zstd_errors.h} /usr/include/postgresql/*.h
+# Debian keeps OpenSSL's configuration in another directory.
+mkdir "$build/include/openssl"
+ln -s /usr/include/openssl/* "/usr/include/$(g++ -print-multiarch)"/openssl/* "$build/include/openssl"
 
-work=$(mktemp -d)
-trap 'rm -rf "$work"' EXIT
+say "compiling the headers"
 mapfile -t headers < <(find include -name '*.hpp' ! -path '*/detail/*' ! -name src.hpp ! -name programs.hpp | sort)
+printf '#include <%s>\n' "${headers[@]#include/}" >"$build/all.cpp"
+"${compile[@]}" -Wall -Wextra -Werror -ferror-limit=0 -c "$build/all.cpp" -o "$build/all.o"
 
-# Headers that macOS has not are errors to whoever includes them as macOS.
-for header in linux/{fs,futex,io_uring}.h malloc.h sys/{auxv,epoll,eventfd,inotify,prctl,sendfile,signalfd,sysinfo,timerfd,vfs}.h; do
-    mkdir -p "$work/$(dirname "$header")"
-    printf '#if defined(__APPLE__)\n#error "macOS has no <%s>"\n#endif\n#include_next <%s>\n' "$header" "$header" >"$work/$header"
-done
-mkdir -p "$work/sys"
-: >"$work/sys/event.h"
-
-{
-    # As Linux: all that is not perdure's.
-    grep -rhoE --exclude-dir=kernel '^#include <[^>]+>' include | grep -vE '<(perdure/|sys/event\.h|io\.h|boost/asio/windows/)' | sort -u
-    echo '#include "tests/support/macos.hpp"'
-    printf '#include <%s>\n' "${headers[@]#include/}"
-} >"$work/all.cpp"
-
-if clang++-16 -std=c++20 -fsyntax-only -ferror-limit=0 -Wall -Wextra -Wno-macro-redefined -Wno-builtin-macro-redefined -Wno-reserved-macro-identifier \
-    -I "$work" -I include -I . -isystem /usr/include/postgresql "$work/all.cpp"; then
-    echo "${#headers[@]} headers compile as on macOS"
-else
-    exit 1
-fi
+say "building the counter"
+link_counter
+echo "${#headers[@]} headers compile for macOS, and the counter links"

@@ -8,6 +8,7 @@ It copies the text of each source into its unit, because some checks ignore incl
 
 import os
 import re
+import shlex
 import shutil
 import subprocess
 import sys
@@ -15,6 +16,7 @@ import tempfile
 import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
+from itertools import pairwise
 from pathlib import Path
 from typing import NamedTuple
 
@@ -27,7 +29,6 @@ WINDOWS = ["--target=x86_64-w64-mingw32", "--sysroot=/usr", "-idirafter/usr/incl
 REPLACED_HEADERS = {
     # With src.hpp, these functions are not inline, and clang-tidy would report each as a definition in a header.
     "perdure/config.hpp": "#include_next <perdure/config.hpp>\n#if PERDURE_BODIES\n#undef PERDURE_DECL\n#define PERDURE_DECL inline\n#endif\n",
-    "sys/event.h": "",  # support/macos.hpp declares what macOS has there.
 }
 
 
@@ -41,7 +42,7 @@ class Unit(NamedTuple):
 # A file belongs to the first unit that matches.
 UNITS = [
     Unit("Windows", r".*/windows\.[ch]pp"),
-    Unit("macOS", r".*/macos\.hpp", ("perdure/world/detail/posix.hpp", "sys/random.h", "support/macos.hpp")),
+    Unit("macOS", r".*/macos\.hpp"),
     Unit("renamed library", r"tests/placement/owners_fast\.cpp"),
     Unit("FUSE", r"tests/system/power_cuts/recorder\.cpp"),  # Its macro must precede its includes.
     Unit("library", r"include/|cmake/", ("perdure/src.hpp",)),  # That header instantiates the engines.
@@ -117,6 +118,16 @@ def linux_flags(work: Path) -> list[str]:
     return [*LINUX, "-include-pch", str(precompiled), f"-I{work}"]
 
 
+def macos_flags() -> list[str]:
+    """Asks zig where Apple's headers are, and which macros configure its libc++."""
+    command = subprocess.run([os.environ["ZIG"], "c++", "-target", "aarch64-macos.11.0", "-###", "-E", "-x", "c++", os.devnull],
+                             capture_output=True, text=True, check=True).stderr
+    words = shlex.split(command.splitlines()[-1])
+    chosen = [option + value for option, value in pairwise(words) if option in ("-isystem", "-D")]
+    return ["--target=arm64-apple-macos11", "-nostdinc", *chosen, "-idirafter/usr/include",
+            "-Xclang", "-fno-cxx-modules"]  # tests/macos.sh says why.
+
+
 def check(unit: Unit, files: list[str], flags: list[str], work: Path) -> list[str]:
     """Returns the diagnostics of one unit, with the places in the original files."""
     began = time.monotonic()
@@ -161,7 +172,8 @@ def main(files: set[str]) -> int:
     with tempfile.TemporaryDirectory() as directory, ThreadPoolExecutor(2) as jobs:
         work = Path(directory)
         linux = linux_flags(work)
-        results = jobs.map(lambda unit: check(unit, members[unit], WINDOWS if unit.name == "Windows" else linux, work), units)
+        other_systems = {"Windows": WINDOWS, "macOS": macos_flags()}
+        results = jobs.map(lambda unit: check(unit, members[unit], other_systems.get(unit.name, linux), work), units)
         # Several units may report the same line of a header.
         findings = {found.split("\n")[0]: found for unit, result in zip(units, results) for found in result if counts(found, unit, files)}
     for finding in findings.values():

@@ -58,6 +58,7 @@ if (( ${#cpp[@]} )); then
         need_grpc
         need /usr/include/nlohmann/json.hpp nlohmann-json3-dev
         need x86_64-w64-mingw32-g++-posix g++-mingw-w64-x86-64-posix # Its headers serve the code for Windows.
+        python3 -c 'import ensurepip' 2>/dev/null || perdure_packages+=(python3-venv) # For zig.
         need_databases
         need /usr/include/fuse3/fuse.h libfuse3-dev
         need /usr/include/dqlite.h libdqlite-dev
@@ -74,6 +75,7 @@ fi
 # Each release of these tools finds something new, so their versions are fixed.
 conda_packages lint clang-22=22.1.0 clang-tools=22.1.0 ruff=0.16.9 mypy=2.3.0
 PATH=$toolchains/lint/bin:$PATH
+if (( ${#cpp[@]} )); then need_zig; export ZIG=$zig; fi # Its headers serve the code for macOS.
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
