@@ -166,6 +166,8 @@ class PerdureConan(ConanFile):
         self.cpp_info.libdirs = []
         self.cpp_info.set_property("cmake_file_name", "perdure")
         self.cpp_info.set_property("cmake_build_modules", [os.path.join("lib", "cmake", module) for module in self._build_modules])
+        # If only some dependencies come from the platform, Conan would report those as unused.
+        self.cpp_info.ignored_requires = [r.ref.name for r, _ in self.dependencies.items() if r.ref.name not in self._packages]
         for name, (_, requires, threads) in self._active_components.items():
             component = self.cpp_info.components[name]
             component.set_property("cmake_target_name", f"perdure::{name}")
