@@ -22,6 +22,7 @@ def breach(path, what):
     breaches.append(f"{path.relative_to(root)}: {what}")
 
 
+openssl_feature = "TLS between nodes, encryption with AES-GCM, snapshots in S3, and ketama rings"
 # What a part may need of others: the CMake target; Conan's component and, if it is optional there, the option; vcpkg's
 # port and, if it is optional there, the feature and what the feature brings.
 externals = {
@@ -33,14 +34,14 @@ externals = {
     "Threads::Threads": (None, None, None, None, None),
     "pugixml::pugixml": ("pugixml::pugixml", "with_pugixml", "pugixml", "open-psa",
                          "Fault trees in the Open-PSA format"),
-    "perdure::lz4_library": ("lz4::lz4", "with_lz4", "lz4", "lz4", "Snapshots compressed with LZ4"),
+    "perdure::lz4_library": ("lz4::lz4", "with_lz4", "lz4", "lz4", "Logs and snapshots compressed with LZ4"),
     "perdure::zstd_library": ("zstd::zstdlib", "with_zstd", "zstd", "zstd", "Snapshots compressed with Zstandard"),
     "perdure::protobuf_library": ("protobuf::libprotobuf", "with_protobuf", "protobuf", "protobuf",
                                   "Protocol Buffers messages as commands and in states"),
     "perdure::sqlite_library": ("sqlite3::sqlite3", "with_sqlite", "sqlite3", "sqlite", "States in a SQLite database"),
     "perdure::rocksdb_library": ("rocksdb::rocksdb", "with_rocksdb", "rocksdb", "rocksdb", "States in a RocksDB database"),
-    "OpenSSL::SSL": ("openssl::ssl", "with_openssl", "openssl", "openssl", "What uses OpenSSL: the rings of ketama"),
-    "OpenSSL::Crypto": ("openssl::crypto", "with_openssl", "openssl", "openssl", "What uses OpenSSL: the rings of ketama"),
+    "OpenSSL::SSL": ("openssl::ssl", "with_openssl", "openssl", "openssl", openssl_feature),
+    "OpenSSL::Crypto": ("openssl::crypto", "with_openssl", "openssl", "openssl", openssl_feature),
     "PostgreSQL::PostgreSQL": ("libpq::pq", "with_postgresql", "libpq", "postgresql",
                                "PostgreSQL databases that take part in transactions"),
 }
@@ -219,7 +220,7 @@ def wanted_manifest(old):
     base = boost_libraries(headers[None]) | {"xxhash"}
     manifest = {
         "name": "perdure", "version": version, "description": old["description"],
-        "license": "BSL-1.0", "supports": "!windows | mingw",
+        "license": "BSL-1.0", "supports": "linux | osx | mingw",  # Our checks compile for no other system.
         "dependencies": in_order(base | {"vcpkg-cmake", "vcpkg-cmake-config"}),
     }
     features = {}

@@ -6,7 +6,7 @@
 #   packaging/conan/run.sh g++-12 clang++-16      with these
 # With PERDURE_TEST_COMPILED=1, the test package builds all engines, not only those of the log and snapshots.
 #
-# Boost and the others come from the system, in both ways that Conan knows: as platform requirements,
+# Boost and the others come from the system, in both ways that Conan knows: as platform requirements, by the manual's profile,
 # and as packages that wrap the system's (packaging/conan/wrappers), where the recipe's components meet those of the
 # other packages as they do in Conan's registry. Last, the public form is installed from an archive of the clone.
 set -euo pipefail
@@ -39,8 +39,6 @@ scripts/release.sh --registries owner/perdure "$archive" "$place/public"
 recipe=$place/public/conan/recipes/perdure/all
 sed -i "s|url: .*|url: \"file://$archive\"|" "$recipe/conandata.yml"
 
-boost=$(awk '/#define BOOST_LIB_VERSION/ {gsub(/"/, "", $3); gsub(/_/, ".", $3); print $3}' /usr/include/boost/version.hpp)
-[[ $boost == *.*.* ]] || boost=$boost.0
 step() { echo "== $1"; shift; "$@" >"$place/log" 2>&1 || { cat "$place/log"; exit 1; }; }
 refused() {
     local what=$1 why=$2
@@ -48,6 +46,12 @@ refused() {
     if "$@" >"$place/log" 2>&1 || ! grep -q "$why" "$place/log"; then cat "$place/log"; echo "FAILED: $what was not refused"; exit 1; fi
     echo "== refused: $what"
 }
+
+# block <mark>: the code after the comment <!-- mark --> in the manual. Fails if there is none.
+block() {
+    sed -n "/^<!-- $1 -->\$/,/^\`\`\`\$/p" docs/packages.md | sed '1,2d; $d' | grep . || { echo "docs/packages.md has no block '$1'" >&2; return 1; }
+}
+block profile >"$place/manual"
 
 # profile <name> <compiler> <major> <C++ standard> <program>
 profile() {
@@ -63,10 +67,6 @@ build_type=Release
 [conf]
 tools.build:compiler_executables={"cpp": "$5", "c": "$5"}
 PROFILE
-}
-as_platform() {
-    printf '[replace_requires]\nboost/*: boost/%s\nxxhash/*: xxhash/system\npugixml/*: pugixml/system\nlz4/*: lz4/system\nzstd/*: zstd/system\nopenssl/*: openssl/system\nlibpq/*: libpq/system\nprotobuf/*: protobuf/system\nsqlite3/*: sqlite3/system\nrocksdb/*: rocksdb/system\n' "$boost"
-    printf '[platform_requires]\nboost/%s\nxxhash/system\npugixml/system\nlz4/system\nzstd/system\nopenssl/system\nlibpq/system\nprotobuf/system\nsqlite3/system\nrocksdb/system\n' "$boost"
 }
 as_wrapped() {
     printf '[replace_requires]\nboost/*: boost/system\nxxhash/*: xxhash/system\npugixml/*: pugixml/system\nlz4/*: lz4/system\nzstd/*: zstd/system\nopenssl/*: openssl/system\nlibpq/*: libpq/system\nprotobuf/*: protobuf/system\nsqlite3/*: sqlite3/system\nrocksdb/*: rocksdb/system\n'
@@ -87,11 +87,10 @@ fi
 for compiler in "${compilers[@]}"; do
     kind=${compiler%%-*} major=${compiler##*-}
     [[ $kind == g++ ]] && kind=gcc || kind=clang
-    profile platform "$kind" "$major" gnu17 "$compiler" # As `conan profile detect` writes it.
+    profile detected "$kind" "$major" gnu17 "$compiler" # As `conan profile detect` writes it.
     profile wrapped "$kind" "$major" 20 "$compiler"
-    as_platform >>"$place/platform"
     as_wrapped >>"$place/wrapped"
-    step "$compiler, platform requirements" conan create . -pr:a "$place/platform" -nr
+    step "$compiler, platform requirements" conan create . -pr:a "$place/manual" -pr:a "$place/detected" -nr
     grep -E '^(user:1|loaded)' "$place/log"
     step "$compiler, wrapped packages, every option" \
         conan create . -pr:a "$place/wrapped" -nr --build=missing "${all[@]}"
@@ -100,6 +99,33 @@ for compiler in "${compilers[@]}"; do
         conan create . -pr:a "$place/wrapped" -nr --build=missing "${none[@]}"
     grep -E '^user:1' "$place/log"
 done
+
+step "the manual's profile, unchanged" conan install --requires "perdure/$version" -pr:a "$place/manual" -nr -g CMakeDeps \
+    --output-folder "$place/consumer"
+
+# The manual's override. A wrapper of the system's Boost stands for the version that it names.
+override=$(block override)
+boost=$(grep -o 'boost/[0-9.]*' <<<"$override")
+step "wrapping the system's Boost as $boost" conan export packaging/conan/wrappers --name boost --version "${boost#*/}"
+grep -v '^boost/' "$place/manual" >"$place/without_boost"
+install_with() { # <line of requirements()>
+    mkdir -p "$place/override"
+    cat >"$place/override/conanfile.py" <<RECIPE
+from conan import ConanFile
+
+class Service(ConanFile):
+    settings = "os", "arch", "compiler", "build_type"
+    generators = "CMakeDeps"
+
+    def requirements(self):
+        self.requires("perdure/$version")
+        $1
+RECIPE
+    conan install "$place/override" -pr:a "$place/without_boost" -nr --build=missing
+}
+step "the manual's override of Boost" install_with "$override"
+grep -m 1 "^ *$boost#" "$place/log" || { cat "$place/log"; echo "FAILED: Conan did not choose $boost"; exit 1; }
+refused "another Boost without force" "Version conflict" install_with "self.requires(\"$boost\")"
 
 # What does not compile is refused before anything is built.
 profile old gcc 11 20 g++; as_wrapped >>"$place/old"
