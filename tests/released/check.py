@@ -386,7 +386,9 @@ def store(check: Check) -> None:
     check.archive.parent.mkdir(exist_ok=True)
     sparse = check.work / "sparse"  # Most of a segment is zeros.
     subprocess.run(["cp", "-a", "--sparse=always", data, sparse], check=True)
-    subprocess.run(["tar", "-cJf", check.archive, "--sparse", "--sort=name", "--owner=0", "--group=0", "-C", sparse, "."], check=True)
+    subprocess.run(["tar", "-cJf", check.archive, "--sparse", "--sort=name", "--owner=0", "--group=0",
+                    "--exclude=LOG",  # RocksDB's diagnostics describe this machine.
+                    "-C", sparse, "."], check=True)
 
 
 def check_stored(check: Check, today: pathlib.Path) -> Results:
@@ -410,7 +412,8 @@ def check_stored(check: Check, today: pathlib.Path) -> Results:
 def check_data(check: Check, old: pathlib.Path, new: pathlib.Path) -> Results:
     def run(name: str) -> str:
         if name in rolling_upgrade.STEPS:
-            return rolling_upgrade.upgrade(name, old, new, check.work / "data" / name, own_host())
+            return rolling_upgrade.upgrade(name, old, new, check.work / "data" / name, own_host(),
+                                           has_stamps=numbers_of(check.version) >= [0, 6])
         return exchange(name, old, new, check.work / "data" / name) or exchange(name, new, old, check.work / "data-back" / name)
 
     with concurrent.futures.ThreadPoolExecutor(4) as pool:  # The programs mostly wait.

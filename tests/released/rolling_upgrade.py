@@ -16,6 +16,7 @@ STEPS = {
     # Member 2 goes back in the middle of the upgrade. Then the whole group goes back, and is upgraded again.
     "rolling_upgrade": [(1, "today"), (2, "today"), (2, "released"), (2, "today"), (3, "today"),
                         (1, "released"), (2, "released"), (3, "released"), (3, "today"), (2, "today"), (1, "today")],
+    # For a release without stamps; the others take the steps above.
     # The group goes back with the option. Then all members have run today's default, but only the last step has them do so together.
     "rolling_sqlite": [(1, "format 1"), (2, "format 1"), (3, "format 1"), (1, "released"), (2, "released"), (3, "released"),
                        (1, "today"), (2, "today"), (2, "released"), (3, "today"), (2, "today")],
@@ -70,24 +71,27 @@ class Group:
             time.sleep(0.005)
 
 
-def upgrade(name: str, released: pathlib.Path, today: pathlib.Path, data: pathlib.Path, host: str) -> str:
-    """Returns what went wrong, or nothing."""
+def upgrade(name: str, released: pathlib.Path, today: pathlib.Path, data: pathlib.Path, host: str, has_stamps: bool) -> str:
+    """Returns what went wrong, or nothing. If the release has stamps, the SQL that needs them must work in every step."""
     group = Group(name, data, host)
+    keeps_stamps = name == "rolling_sqlite" and has_stamps
+    steps = STEPS["rolling_upgrade" if keeps_stamps else name]
+    kind = "tokens" if keeps_stamps else "acknowledged"
     doing = "all members run the release"
     try:
         for member in (1, 2, 3):
             group.start(member, released)
-        group.await_commands()
-        for step, (member, build) in enumerate(STEPS[name], 1):
+        group.await_commands(kind)
+        for step, (member, build) in enumerate(steps, 1):
             doing = f"member {member} changes to the build '{build}' in step {step}"
             group.stop(member)
-            group.await_commands()
-            if any(data.glob("tokens-*")):
+            group.await_commands(kind)
+            if not keeps_stamps and any(data.glob("tokens-*")):
                 raise UpgradeError("the new rules for SQL began before all members had them")
             group.start(member, released if build == "released" else today, build == "format 1")
-            group.await_commands()
+            group.await_commands(kind)
         if name == "rolling_sqlite":
-            doing = "the new rules begin, and member 3 replays the commands of both releases"
+            doing = "the new rules hold, and member 3 replays the commands of both releases"
             group.await_commands("tokens")
             group.stop(3)
             shutil.rmtree(data / "member-3")

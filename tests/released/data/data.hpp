@@ -28,6 +28,7 @@ void expect(bool holds, std::string const& what);
 
 void write_file(std::string const& path, std::span<std::byte const> bytes);
 std::vector<std::byte> read_file(std::string const& path);
+std::string read_text(std::string const& path);
 
 /// Of a program whose name ends in `_members`: see members.hpp.
 struct member_process {

@@ -25,11 +25,16 @@ void write_file(std::string const& path, std::span<std::byte const> bytes)
     expect(!file.flush().fail(), "cannot write " + path);
 }
 
-std::vector<std::byte> read_file(std::string const& path)
+std::string read_text(std::string const& path)
 {
     std::ifstream file(path, std::ios::binary);
     expect(file.is_open(), "cannot read " + path);
-    std::string const text((std::istreambuf_iterator<char>(file)), {});
+    return {std::istreambuf_iterator<char>(file), {}};
+}
+
+std::vector<std::byte> read_file(std::string const& path)
+{
+    auto const text = read_text(path);
     auto const bytes = std::as_bytes(std::span(text));
     return {bytes.begin(), bytes.end()};
 }

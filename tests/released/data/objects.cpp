@@ -4,75 +4,16 @@
 // Since 0.1.0.
 
 #include "data.hpp"
-#include <perdure/bytes/crc32c.hpp>
+#include "directory_client.hpp"
 #include <perdure/snapshot/catalogue.hpp>
 #include <perdure/snapshot/codec.hpp>
 #include <perdure/snapshot/object_backend.hpp>
 
-#include <algorithm>
 #include <filesystem>
 
 namespace {
 
 using perdure::error_code;
-
-// A store of objects in a directory, a file each. An object's tag is its checksum.
-class directory_client {
-public:
-    explicit directory_client(std::string directory) : directory_(std::move(directory)) {}
-
-    std::vector<std::byte> get(std::string const& key, std::string& tag, error_code& ec) const
-    {
-        ec = {};
-        if (!std::filesystem::exists(path(key))) {
-            ec = make_error_code(boost::system::errc::no_such_file_or_directory);
-            return {};
-        }
-        auto bytes = read_file(path(key));
-        tag = std::to_string(perdure::crc32c(bytes));
-        return bytes;
-    }
-    std::size_t get_range(std::string const& key, std::uint64_t offset, std::span<std::byte> out,
-                          error_code& ec) const
-    {
-        std::string tag;
-        auto const bytes = get(key, tag, ec);
-        if (ec || offset >= bytes.size())
-            return 0;
-        auto const part = std::span(bytes).subspan(static_cast<std::size_t>(offset));
-        auto const n = std::min(out.size(), part.size());
-        std::ranges::copy(part.first(n), out.begin());
-        return n;
-    }
-    perdure::put_outcome put_new(std::string const& key, std::span<std::byte const> bytes,
-                                 error_code& ec) const
-    {
-        ec = {};
-        return std::filesystem::exists(path(key)) ? perdure::put_outcome() : put(key, bytes);
-    }
-    perdure::put_outcome put_if(std::string const& key, std::string const& tag,
-                                std::span<std::byte const> bytes, error_code& ec) const
-    {
-        std::string now;
-        get(key, now, ec);
-        return ec || now != tag ? perdure::put_outcome() : put(key, bytes);
-    }
-    void remove(std::string const& key, error_code& ec) const
-    {
-        ec = {};
-        std::filesystem::remove(path(key));
-    }
-
-private:
-    std::string path(std::string const& key) const { return directory_ + '/' + key; }
-    perdure::put_outcome put(std::string const& key, std::span<std::byte const> bytes) const
-    {
-        write_file(path(key), bytes);
-        return {true, std::to_string(perdure::crc32c(bytes))};
-    }
-
-    std::string directory_;
-};
 
 constexpr perdure::bytes_codec codec;
 using backend = perdure::object_backend<directory_client>;

@@ -7,7 +7,10 @@
 #include <boost/asio/awaitable.hpp>
 #include <boost/asio/co_spawn.hpp>
 #include <boost/asio/io_context.hpp>
+#include <boost/asio/steady_timer.hpp>
+#include <boost/asio/use_awaitable.hpp>
 
+#include <chrono>
 #include <exception>
 
 /// Runs the coroutine `work(io)` to its end, and leaves what else is under way then.
@@ -21,6 +24,12 @@ void run(Work work)
         io.stop();
     });
     io.run();
+}
+
+inline boost::asio::awaitable<void> pause_for(std::chrono::milliseconds time)
+{
+    boost::asio::steady_timer timer(co_await boost::asio::this_coro::executor, time);
+    co_await timer.async_wait(boost::asio::use_awaitable);
 }
 
 #endif
