@@ -36,8 +36,9 @@ need_newest_clang() {
 }
 
 # Sets $lts and $lts_gcc likewise, for the versions of Ubuntu 24.04. Debian 13 and RHEL 10 have that Boost too.
+# Newer builds of Catch2 need a newer C++ library than GCC 13 links.
 need_lts_gcc() {
-    conda_packages lts gxx_linux-64=13 libboost-devel=1.83 catch2=3 xxhash openssl lz4-c zstd pugixml libpq cereal
+    conda_packages lts gxx_linux-64=13 libboost-devel=1.83 catch2=3.5 xxhash openssl lz4-c zstd pugixml libpq cereal
     lts=$toolchains/lts
     lts_gcc=$lts/bin/x86_64-conda-linux-gnu-g++
 }

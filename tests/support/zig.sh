@@ -14,7 +14,7 @@ use_zig() {
     build=$1
     rm -rf "$build"
     mkdir -p "$build/include"
-    borrow "${boost_include:-/usr/include}/boost" /usr/include/xxhash.h
+    borrow "$boost_include/boost" /usr/include/xxhash.h
     # Without optimisation, zig turns on a sanitizer and debug information, which both take time.
     compile=("$zig" c++ -target "$2" -std=c++20 -O0 -g0 -fno-sanitize=undefined -isystem "$build/include" -I include)
 }
