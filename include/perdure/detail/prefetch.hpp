@@ -5,12 +5,13 @@
 #define PERDURE_DETAIL_PREFETCH_HPP
 
 // Hints that a cache line is needed soon. Any address is allowed.
+// A plain `prefetch` would clash with that of Boost.Unordered, by argument-dependent lookup.
 namespace perdure::detail {
 
 #if defined(__GNUC__) || defined(__clang__)
 
 // GCC sees no effect in a prefetch, and may drop a call that it has not inlined.
-[[gnu::always_inline]] inline void prefetch(void const* address) noexcept
+[[gnu::always_inline]] inline void prefetch_for_read(void const* address) noexcept
 {
     __builtin_prefetch(address);
 }
@@ -21,7 +22,7 @@ namespace perdure::detail {
 
 #else
 
-inline void prefetch(void const* /*address*/) noexcept {}
+inline void prefetch_for_read(void const* /*address*/) noexcept {}
 inline void prefetch_for_write(void const* /*address*/) noexcept {}
 
 #endif

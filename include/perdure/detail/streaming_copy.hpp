@@ -41,7 +41,7 @@ copy_strides(std::uint32_t state, std::byte const* from, std::byte* to, std::siz
         // The processor's own prefetcher cannot follow four lanes in one page.
         auto const* const ahead = size == stride ? from : from + stride;
         for (std::size_t at = 0; at != lane; at += line / 4) {
-            detail::prefetch(ahead + 4 * at);
+            detail::prefetch_for_read(ahead + 4 * at);
             for (auto const* const p : {from + at, from + at + 8}) {
                 a = _mm_crc32_u64(a, load_little<std::uint64_t>(p));
                 b = _mm_crc32_u64(b, load_little<std::uint64_t>(p + lane));

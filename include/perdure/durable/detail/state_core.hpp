@@ -350,7 +350,7 @@ private:
             return;
         auto const record = coming[distance].record;
         for (std::size_t at = 0; at < (std::min)(record.size(), most); at += line)
-            detail::prefetch(&record[at]);
+            detail::prefetch_for_read(&record[at]);
     }
 
     void take_request()

@@ -119,7 +119,7 @@ public:
         in_flight_bytes_ -= commands_.front().bytes.size();
         commands_.pop_front();
         if (--in_flight_ > prefetch_distance)
-            detail::prefetch(&commands_[prefetch_distance]);
+            detail::prefetch_for_read(&commands_[prefetch_distance]);
         sent_ -= sent_ != 0;
         ++applied_;
         PERDURE_COSTLY_ASSERT(check_invariants() == 0);

@@ -166,11 +166,11 @@ public:
             for (; i + group <= in.size(); i += group) {
                 point_line const* lines[group];
                 for (std::size_t j = 0; j != group; ++j)
-                    prefetch(starts_.data() +
-                             (multiply(in[i + j].value, buckets_).high >> group_bits));
+                    prefetch_for_read(starts_.data() +
+                                      (multiply(in[i + j].value, buckets_).high >> group_bits));
                 for (std::size_t j = 0; j != group; ++j) {
                     lines[j] = line_of(multiply(in[i + j].value, buckets_).high);
-                    prefetch(lines[j]);
+                    prefetch_for_read(lines[j]);
                 }
                 for (std::size_t j = 0; j != group; ++j)
                     out[i + j] = locate_in(*lines[j], key_of(multiply(in[i + j].value, buckets_)),

@@ -59,7 +59,7 @@ inline waiting_operation* take_waiter(waiting_list& waiters) noexcept
     auto* const first = waiters.pop_front();
     if (auto const* const later = waiters.empty() ? nullptr : waiters.next(*waiters.front()))
         for (std::uintptr_t at = 0; at <= usual_size; at += line)
-            detail::prefetch(reinterpret_cast<void const*>( // NOLINT(performance-no-int-to-ptr)
+            detail::prefetch_for_read(reinterpret_cast<void const*>( // NOLINT(performance-no-int-to-ptr)
                 reinterpret_cast<std::uintptr_t>(later) + at));
     return first;
 }

@@ -43,8 +43,8 @@ public:
 
     void prefetch() const noexcept
     {
-        detail::prefetch(header_);
-        detail::prefetch(header_ + entry_overhead - 1);
+        detail::prefetch_for_read(header_);
+        detail::prefetch_for_read(header_ + entry_overhead - 1);
     }
 
     /// @param whole  contains this entry
