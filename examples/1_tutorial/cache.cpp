@@ -305,10 +305,10 @@ public:
     {
         if (interrupted)
             throw std::runtime_error("interrupted, or not done in four minutes");
-        if (pid_t const ended = waitpid(-1, nullptr, WNOHANG); ended > 0) {
-            std::erase_if(processes_, [&](auto const& p) { return p.second == ended; });
+        // As the first process of a container, this one has other children too.
+        pid_t const ended = waitpid(-1, nullptr, WNOHANG);
+        if (std::erase_if(processes_, [&](auto const& p) { return p.second == ended; }) != 0)
             throw std::runtime_error("a node has ended by itself");
-        }
         tcp::iostream stream;
         stream.expires_after(1s);
         stream.connect(address_of<tcp>(base_, node));
