@@ -1,6 +1,7 @@
 perdure_test(system_world.cpp PARTS world LABELS asio threads)
 perdure_test(waiter_queue.cpp PARTS world LABELS asio threads)
 perdure_test(run_on.cpp PARTS world LABELS asio)
+perdure_test(spawn_cancellable.cpp PARTS world LABELS asio)
 perdure_test(posix_files.cpp PARTS world LABELS core)
 perdure_test(every_system.cpp PARTS world LABELS core)
 perdure_test(posix_directories.cpp PARTS world LABELS core)

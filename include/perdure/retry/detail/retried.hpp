@@ -12,9 +12,9 @@
 #include <perdure/retry/detail/retry_engine.hpp>
 #include <perdure/world/detail/last_token.hpp>
 #include <perdure/world/detail/run_on.hpp>
+#include <perdure/world/detail/spawn_cancellable.hpp>
 
 #include <boost/asio/awaitable.hpp>
-#include <boost/asio/co_spawn.hpp>
 #include <boost/asio/deferred.hpp>
 #include <boost/asio/error.hpp>
 #include <boost/asio/use_awaitable.hpp>
@@ -52,7 +52,8 @@ struct attempt_result<asio::awaitable<T, Executor>> {
     static void start(asio::awaitable<T, Executor>&& made, asio::any_io_executor const& on,
                       Handler handler)
     {
-        asio::co_spawn(on, std::move(made), std::move(handler));
+        auto const stop = handler.get_cancellation_slot();
+        detail::spawn_cancellable(on, std::move(made), stop, std::move(handler));
     }
 };
 template <class Executor>
@@ -63,7 +64,8 @@ struct attempt_result<asio::awaitable<void, Executor>> {
     static void start(asio::awaitable<void, Executor>&& made, asio::any_io_executor const& on,
                       Handler handler)
     {
-        asio::co_spawn(on, std::move(made), std::move(handler));
+        auto const stop = handler.get_cancellation_slot();
+        detail::spawn_cancellable(on, std::move(made), stop, std::move(handler));
     }
 };
 

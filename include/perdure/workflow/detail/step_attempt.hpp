@@ -12,12 +12,12 @@
 #include <perdure/workflow/journal.hpp>
 #include <perdure/workflow/step_info.hpp>
 #include <perdure/world/detail/run_on.hpp>
+#include <perdure/world/detail/spawn_cancellable.hpp>
 
 #include <boost/asio/any_io_executor.hpp>
 #include <boost/asio/awaitable.hpp>
 #include <boost/asio/bind_cancellation_slot.hpp>
 #include <boost/asio/cancellation_signal.hpp>
-#include <boost/asio/co_spawn.hpp>
 
 #include <algorithm>
 #include <cstddef>
@@ -170,7 +170,7 @@ void spawn_step(asio::any_io_executor const& on, Made made, attempt_ptr const& a
         }
         a->end(std::move(done));
     };
-    asio::co_spawn(on, std::move(made), asio::bind_cancellation_slot(a->stop.slot(), end));
+    detail::spawn_cancellable(on, std::move(made), a->stop.slot(), end);
 }
 
 } // namespace perdure::detail

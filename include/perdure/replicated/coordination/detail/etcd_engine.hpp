@@ -19,12 +19,12 @@
 #include <perdure/world/detail/ask.hpp>
 #include <perdure/world/detail/attached.hpp>
 #include <perdure/world/detail/run_on.hpp>
+#include <perdure/world/detail/spawn_cancellable.hpp>
 
 #include <boost/asio/any_io_executor.hpp>
 #include <boost/asio/awaitable.hpp>
 #include <boost/asio/bind_cancellation_slot.hpp>
 #include <boost/asio/cancellation_signal.hpp>
-#include <boost/asio/co_spawn.hpp>
 #include <boost/asio/error.hpp>
 #include <boost/asio/redirect_error.hpp>
 #include <boost/asio/use_awaitable.hpp>
@@ -156,15 +156,14 @@ private:
         if (!running)
             return; // The loop is gone.
         auto const at = running->emplace(running->end());
-        asio::co_spawn(executor(), std::move(work),
-                       asio::bind_cancellation_slot(
-                           at->slot(), [self = shared_from_this(), at,
-                                        done = std::move(done)](std::exception_ptr const& e) {
-                               auto* const all = self->running_.get();
-                               if (all && !self->stopped_by_)
-                                   all->erase(at);
-                               done(e);
-                           }));
+        detail::spawn_cancellable(
+            executor(), std::move(work), at->slot(),
+            [self = shared_from_this(), at, done = std::move(done)](std::exception_ptr const& e) {
+                auto* const all = self->running_.get();
+                if (all && !self->stopped_by_)
+                    all->erase(at);
+                done(e);
+            });
     }
 
     template <class Result>
