@@ -71,6 +71,7 @@ enter() {
     local there=$place/$1$variant
     shift
     cp /etc/resolv.conf "$there/etc/resolv.conf"
+    echo '127.0.0.1 localhost' >"$there/etc/hosts" # An installer writes that file, but debootstrap does not.
     local cache=
     if [[ -z ${CCACHE_DISABLE:-} ]] && command -v ccache >/dev/null; then
         cache=$(ccache --get-config cache_dir)
