@@ -25,7 +25,7 @@ FLAGS = ["-std=c++20", "-fsyntax-only", f"-I{ROOT}/include", "-Wall", "-Wextra",
          "-DPERDURE_SEPARATE_COMPILATION", "-DBOOST_ASIO_SEPARATE_COMPILATION", "-DBOOST_BEAST_SEPARATE_COMPILATION",
          "-DBOOST_ASIO_NO_DEPRECATED", "-DBOOST_ASIO_DISABLE_BOOST_DATE_TIME"]
 BLOCK = re.compile(r"(?:<!-- from ([^#\s]+)\S* -->\n+)?^ *```(\S*)\n(.*?)^ *```", re.S | re.M)
-OTHER_LANGUAGES = {"sh", "cmake", "ini", "sql", "yaml"}
+OTHER_LANGUAGES = {"sh", "cmake", "ini", "python", "sql", "yaml"}
 errors: list[str] = []
 
 
