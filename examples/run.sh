@@ -55,6 +55,7 @@ run_failover() {
     need_build_tools
     install_needed
     say "configuring $build"
+    follow_boost "$build"
     log=$(cmake -S . -B "$build" -G Ninja -DCMAKE_BUILD_TYPE=Release -DPERDURE_BUILD_EXAMPLES=ON 2>&1) || { echo "$log"; exit 3; }
     say "building the failover test: about four minutes the first time, on two cores"
     NINJA_STATUS='[%f of %t, %e s] ' with_clock cmake --build "$build" --target failover | cat

@@ -42,13 +42,17 @@ boost_release() {
 # boost_fits PREFIX: its headers are new enough, and of the release that PERDURE_BOOST names, if any.
 boost_fits() { (( $(boost_version "$1") >= 108100 )) && [[ -z ${PERDURE_BOOST:-} || $(boost_release "$1") == "$PERDURE_BOOST" ]]; }
 
-has_boost() { # PREFIX
-    local library
-    boost_fits "$1" || return
-    for library in serialization json; do
-        [[ -n $(find "$1"/lib{,64}/ -maxdepth 2 \( -name "libboost_$library.so" -o -name "libboost_$library.a" \) -print -quit 2>/dev/null) ]] || return
+# boost_libraries PREFIX: its directory that has Serialization and JSON. Fails if it has none.
+boost_libraries() {
+    local directory
+    for directory in "$1"/lib64 "$1"/lib "$1"/lib/*-linux-*; do
+        if [[ ( -e $directory/libboost_serialization.so || -e $directory/libboost_serialization.a ) &&
+              ( -e $directory/libboost_json.so || -e $directory/libboost_json.a ) ]]; then echo "$directory"; return; fi
     done
+    return 1
 }
+
+has_boost() { boost_fits "$1" && boost_libraries "$1" >/dev/null; }
 
 # The distribution's default release if that is new enough, or else the oldest that is.
 offered_boost() {
@@ -66,10 +70,13 @@ need_boost() {
     for prefix in "${system_prefixes[@]}"; do
         if [[ -z $system ]] && (( $(boost_version "$prefix") )); then system=$prefix; fi
     done
+    # The manual sets Boost_ROOT to a checkout's build/boost, whether that exists or not.
+    if [[ -n ${Boost_ROOT:-} && $Boost_ROOT != */build/boost ]] && ! has_boost "$Boost_ROOT"; then
+        refuse_boost "Boost_ROOT is $Boost_ROOT, whose include/ and lib/ lack it. Correct or unset that variable."
+    fi
     for prefix in "${Boost_ROOT:-}" "$system" "$unpacked_boost"; do
         if [[ -n $prefix ]] && has_boost "$prefix"; then choose_boost "$(realpath "$prefix")"; return; fi
     done
-    if [[ -n ${Boost_ROOT:-} && -e $Boost_ROOT ]]; then refuse_boost "Boost_ROOT is $Boost_ROOT, whose include/ and lib/ lack it."; fi
 
     if [[ $system == "${system_prefixes[-1]}" ]] && boost_fits "$system"; then
         release=$(boost_release "$system") # Only libraries are missing.
@@ -85,7 +92,8 @@ need_boost() {
 refuse_boost() {
     cat >&2 <<REFUSAL
 perdure needs Boost ${PERDURE_BOOST:-1.81 or newer}, with the compiled libraries Serialization and JSON. $1
-Install your system's package if that is new enough, or build one from the sources at https://www.boost.org:
+With apt, 'sudo apt-get update' may find one. Otherwise install your system's package if that is new enough, or build one
+from the sources at https://www.boost.org:
   ./bootstrap.sh --prefix=\$HOME/boost --with-libraries=serialization,json && ./b2 install
 Then run this command again with Boost_ROOT=\$HOME/boost in the environment. Nothing was changed.
 REFUSAL
@@ -96,12 +104,21 @@ REFUSAL
 choose_boost() {
     boost_root=$1 boost_include=$1/include
     if [[ " ${system_prefixes[*]} " == *" $1 "* ]]; then return; fi
-    local libraries=$1/lib
-    if [[ -d $1/lib64 ]]; then libraries=$1/lib64; fi
+    local libraries
+    libraries=$(boost_libraries "$1") || libraries=$1/lib # It is not unpacked yet.
     boost_flags=(-isystem "$boost_include" -L "$libraries" -Xlinker -rpath -Xlinker "$libraries")
     export Boost_ROOT=$1 CPLUS_INCLUDE_PATH=$boost_include${CPLUS_INCLUDE_PATH:+:$CPLUS_INCLUDE_PATH}
     export LIBRARY_PATH=$libraries${LIBRARY_PATH:+:$LIBRARY_PATH} LD_RUN_PATH=$libraries${LD_RUN_PATH:+:$LD_RUN_PATH}
     export LD_LIBRARY_PATH=$libraries${LD_LIBRARY_PATH:+:$LD_LIBRARY_PATH}
+}
+
+# follow_boost BUILD: CMake would keep the libraries of the Boost that this directory had before, beside the chosen one's headers.
+follow_boost() {
+    local chosen
+    chosen="$boost_root $(boost_version)"
+    if [[ -e $1/boost.txt && $(<"$1/boost.txt") != "$chosen" ]]; then rm -rf "$1/CMakeCache.txt" "$1/CMakeFiles"; fi
+    mkdir -p "$1"
+    echo "$chosen" >"$1/boost.txt"
 }
 
 # unpack_boost RELEASE: needs no root. The directory appears only when it is complete.

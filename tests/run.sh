@@ -72,5 +72,6 @@ esac
 install_needed
 
 say "configuring $build" >&2
+follow_boost "$build"
 log=$(cmake --preset "$preset" -B "$build" "${options[@]}" ${compiler:+"-DCMAKE_CXX_COMPILER=$compiler"} 2>&1) || { echo "$log"; exit 3; }
 exec python3 tests/support/run.py "$build" $list "${choice[@]}"

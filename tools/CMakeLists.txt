@@ -8,6 +8,13 @@ endif()
 set(CMAKE_CXX_SCAN_FOR_MODULES OFF) # There are none, and Clang would need another program for the scan.
 set(PERDURE_PROMOTE_DEPENDENCIES ON) # The parts' targets are in the directory above, and must see these dependencies.
 
+# scripts/boost.sh may have unpacked a Boost. The tools link that one statically, because they must also run once they are installed.
+if(NOT TARGET Boost::headers AND NOT DEFINED Boost_ROOT AND EXISTS ${PROJECT_SOURCE_DIR}/build/boost/include
+    AND "$ENV{Boost_ROOT}" MATCHES "^$|/build/boost$")
+  set(Boost_ROOT ${PROJECT_SOURCE_DIR}/build/boost)
+  set(Boost_USE_STATIC_LIBS ON)
+endif()
+
 # perdure_tool(<target> SOURCES <files> PARTS <parts>)
 function(perdure_tool name)
   cmake_parse_arguments(arg "" "" "SOURCES;PARTS" ${ARGN})
@@ -26,7 +33,7 @@ function(perdure_tool name)
   endwhile()
   if(perdure_missing)
     list(JOIN perdure_missing ", " perdure_missing)
-    message(SEND_ERROR "${name} needs ${perdure_missing}, not found on this system. Boost must be 1.81 or newer.")
+    message(SEND_ERROR "${name} needs ${perdure_missing}, not found on this system. Boost must be 1.81 or newer; see docs/packages.md#boost.")
     return()
   endif()
 

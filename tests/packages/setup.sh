@@ -10,9 +10,9 @@ unset Boost_ROOT PERDURE_BOOST
 
 # boost PREFIX MINOR LIBRARY...: puts that Boost there.
 boost() {
-    mkdir -p "$1/include/boost" "$1/lib/arch"
+    mkdir -p "$1/include/boost" "$1/lib/x86_64-linux-gnu"
     echo "#define BOOST_VERSION $((100000 + 100 * $2))" >"$1/include/boost/version.hpp"
-    for library in "${@:3}"; do : >"$1/lib/arch/libboost_$library.so"; done
+    for library in "${@:3}"; do : >"$1/lib/x86_64-linux-gnu/libboost_$library.so"; done
 }
 
 mkdir "$work/bin"
@@ -55,15 +55,16 @@ expect "1.83 1.81 1.88" 0 'install .* libboost1.83-dev' '1\.81|1\.88'
 boost "$work/usr" 88 serialization
 expect "1.83 1.88" 0 'install .* libboost-json1.88-dev' '1\.83'
 boost "$work/usr" 88 json
-expect "1.83 1.88" 0 'flags: \.' apt-get
+expect "1.83 1.88" 0 'flags: \.' ^apt-get
 
 boost "$work/usr" 74
-expect "1.74" 3 'has Boost 1.74 in' apt-get
+expect "1.74" 3 'has Boost 1.74 in' ^apt-get
 expect "1.74 1.81" 0 'download .* libboost1.81-dev' ' install '
-expect "1.74 1.81" 0 "flags: -isystem .*/unpacked/include" apt-get
+expect "1.74 1.81" 0 "flags: -isystem .*/unpacked/include" ^apt-get
 
 boost "$work/own" 85 serialization
-Boost_ROOT=$work/own PERDURE_BOOST=1.85 expect "1.74" 3 'Boost_ROOT is ' apt-get
+Boost_ROOT=$work/own expect "1.74" 3 'Boost_ROOT is ' ^apt-get
 boost "$work/own" 85 json
-Boost_ROOT=$work/own expect "1.74" 0 "flags: -isystem .*/own/include" apt-get
+mkdir "$work/own/lib64"
+Boost_ROOT=$work/own expect "1.74" 0 "flags: -isystem .*/own/include -L .*/own/lib/x86_64-linux-gnu " ^apt-get
 echo passed

@@ -50,8 +50,8 @@ private:
         entry* next = nullptr;
     };
 
-    // Each shared library may have its own list, because an entry points to that library's code.
-    static std::atomic<entry*>& newest() noexcept
+    // Each shared library has its own list, because an entry points to code that may be unloaded.
+    [[gnu::visibility("hidden")]] static std::atomic<entry*>& newest() noexcept
     {
         static std::atomic<entry*> first{nullptr};
         return first;
