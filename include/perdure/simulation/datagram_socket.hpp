@@ -24,6 +24,7 @@
 #include <cstdint>
 #include <cstring>
 #include <memory>
+#include <optional>
 #include <span>
 #include <tuple>
 #include <utility>
@@ -82,6 +83,23 @@ public:
     /// Datagrams that exceeded network_options::receive_capacity.
     std::uint64_t receive_overflows() const noexcept { return port_ ? port_->overflows : 0; }
 
+    /// A machine that has power and does not sleep reports its closed ports.
+    bool watch_closed_ports() noexcept
+    {
+        if (port_)
+            port_->watches_closed_ports = true;
+        return is_open();
+    }
+    /// The next destination that has answered a datagram with "port unreachable".
+    std::optional<endpoint> take_closed_port()
+    {
+        if (!port_ || port_->closed_ports.empty())
+            return std::nullopt;
+        auto const first = port_->closed_ports.front();
+        port_->closed_ports.pop_front();
+        return first;
+    }
+
     std::size_t try_receive(std::span<incoming_datagram> slots, error_code& ec)
     {
         std::size_t n = 0;
@@ -125,7 +143,7 @@ public:
         return n;
     }
 
-    /** Waits until something can be received, or sent, or (wait_error) until it is cancelled.
+    /** Waits until something can be received, or sent, or (wait_error) until a closed port is reported.
      *
      *  @par Completion signature        void(error_code)
      *  @par Errors                      asio::error::operation_aborted if cancelled or closed;
@@ -197,11 +215,16 @@ private:
             return lane.schedule(std::move(op), machine().now(), asio::error::bad_descriptor);
         std::erase_if(port_->waits, [&](auto const& w) { return !lane.is_pending(w.ticket); });
         auto const reading = what == udp::socket::wait_read;
-        auto const ticket = reading && !port_->received.empty() ? lane.post(std::move(op))
+        std::erase_if(port_->error_waits, [&](auto ticket) { return !lane.is_pending(ticket); });
+        auto const for_error = what == udp::socket::wait_error;
+        auto const is_ready = reading ? !port_->received.empty() : for_error && !port_->closed_ports.empty();
+        auto const ticket = is_ready ? lane.post(std::move(op))
                             : what == udp::socket::wait_write
                                 ? lane.schedule(std::move(op), port_->writable_at)
                                 : lane.park(std::move(op));
         port_->waits.push_back({ticket, reading});
+        if (for_error)
+            port_->error_waits.push_back(ticket);
         return ticket;
     }
     void release() noexcept

@@ -20,6 +20,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <span>
 #include <utility>
 
@@ -42,6 +43,11 @@ std::uint64_t receive_overflows([[maybe_unused]] Socket const& s)
     else
         return 0;
 }
+template <class Socket>
+concept reports_closed_ports = requires(Socket& s) {
+    s.watch_closed_ports();
+    s.take_closed_port();
+};
 
 /// A datagram socket of some World; see has_datagrams.
 struct datagram_socket_inside {
@@ -53,6 +59,8 @@ struct datagram_socket_inside {
     virtual void wait(asio::socket_base::wait_type, world_completion) = 0;
     virtual void grow_receive_buffer(std::size_t) = 0;
     virtual std::uint64_t receive_overflows() const = 0;
+    virtual bool watch_closed_ports() = 0;
+    virtual std::optional<asio::ip::udp::endpoint> take_closed_port() = 0;
     virtual void cancel() = 0;
     virtual void close(error_code&) = 0;
 };
@@ -88,6 +96,20 @@ struct datagram_socket_adapter final : datagram_socket_inside {
     }
     void grow_receive_buffer(std::size_t n) override { detail::grow_receive_buffer(socket, n); }
     std::uint64_t receive_overflows() const override { return detail::receive_overflows(socket); }
+    bool watch_closed_ports() override
+    {
+        if constexpr (reports_closed_ports<Socket>)
+            return socket.watch_closed_ports();
+        else
+            return false;
+    }
+    std::optional<asio::ip::udp::endpoint> take_closed_port() override
+    {
+        if constexpr (reports_closed_ports<Socket>)
+            return socket.take_closed_port();
+        else
+            return std::nullopt;
+    }
     void cancel() override { socket.cancel(); }
     void close(error_code& ec) override { socket.close(ec); }
 
@@ -142,6 +164,13 @@ public:
     void grow_receive_buffer(std::size_t bytes) { inside_->grow_receive_buffer(bytes); }
     /// 0 if the wrapped socket lacks this function.
     std::uint64_t receive_overflows() const { return inside_->receive_overflows(); }
+    /// False if the wrapped socket lacks this function.
+    bool watch_closed_ports() { return inside_->watch_closed_ports(); }
+    /// Nothing if the wrapped socket lacks this function.
+    std::optional<asio::ip::udp::endpoint> take_closed_port()
+    {
+        return inside_->take_closed_port();
+    }
     void cancel() { inside_->cancel(); }
     void close(error_code& ec) { inside_->close(ec); }
 

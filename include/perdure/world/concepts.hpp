@@ -156,6 +156,9 @@ struct incoming_datagram {
  *
  *      s.grow_receive_buffer(n)   asks for n bytes for waiting datagrams; the system may grant less
  *      s.receive_overflows()      datagrams dropped for lack of room since open; 0 if unknown; const
+ *      s.watch_closed_ports()     an open socket keeps each "port unreachable", which also ends a
+ *                                 wait_error, and may fail one later send; false if it cannot
+ *      s.take_closed_port()       the destination of the next one, as a std::optional
  */
 template <class W>
 concept has_datagrams =

@@ -21,6 +21,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <span>
 #include <utility>
 
@@ -158,6 +159,22 @@ public:
     std::uint64_t receive_overflows() const
     {
         return is_open() ? detail::dropped_datagrams(native_handle()) : 0;
+    }
+
+    /// Only Linux reports them; false elsewhere.
+    bool watch_closed_ports()
+    {
+        error_code ec;
+        auto const is_v6 = local_endpoint(ec).address().is_v6();
+        return !ec && detail::watch_closed_ports(native_handle(), is_v6);
+    }
+    /// The next destination that has answered a datagram with "port unreachable".
+    std::optional<asio::ip::udp::endpoint> take_closed_port()
+    {
+        asio::ip::udp::endpoint to;
+        if (is_open() && detail::take_closed_port(native_handle(), to))
+            return to;
+        return std::nullopt;
     }
 
     std::size_t try_receive(std::span<incoming_datagram> slots, error_code& ec)

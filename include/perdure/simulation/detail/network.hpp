@@ -43,6 +43,9 @@ struct datagram_port {
     std::vector<wait> waits{};
     duration writable_at{};
     std::uint64_t overflows = 0;
+    bool watches_closed_ports = false;
+    std::deque<asio::ip::udp::endpoint> closed_ports{};
+    std::vector<detail::lane::ticket> error_waits{};
 };
 
 /// A TCP connection, as far as the network needs to know it.
@@ -365,8 +368,10 @@ private:
         auto const open = i != ports_.end() && !r.to->clock.is_suspended() &&
                           (i->second->local.address().is_unspecified() ||
                            i->second->local.address() == target.address());
-        if (!open)
+        if (!open) {
+            report_closed_port(r);
             return r.to->record(event::message_unclaimed, r.from->id);
+        }
         auto& port = *i->second;
         if (port.received.size() >= options().receive_capacity) {
             ++port.overflows;
@@ -380,6 +385,27 @@ private:
         for (auto const& w : port.waits)
             if (w.for_reading)
                 port.lane->complete(w.ticket, {});
+    }
+
+    // A running kernel answers with "port unreachable". Only a port that watches costs any draws.
+    void report_closed_port(route const& r)
+    {
+        auto const sender = ports_.find(port_of(*r.from, r.ends.first));
+        if (sender == ports_.end() || !sender->second->watches_closed_ports || !r.to->powered ||
+            r.to->clock.is_suspended() || links_.is_cut(r.to->id, r.from->id) ||
+            random_.chance(options().loss))
+            return;
+        lane_.schedule(make_operation([this, weak = std::weak_ptr(sender->second), r] {
+                           auto const port = weak.lock();
+                           auto const open = ports_.find(port_of(*r.from, r.ends.first));
+                           if (open == ports_.end() || open->second != port ||
+                               port->closed_ports.size() >= options().receive_capacity)
+                               return;
+                           port->closed_ports.push_back(r.ends.second);
+                           for (auto const ticket : port->error_waits)
+                               port->lane->complete(ticket, {});
+                       }),
+                       r.to->now() + draw_delay(options()));
     }
 
     surroundings& all_;

@@ -17,7 +17,9 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <cstring>
 #include <fcntl.h>
+#include <netinet/in.h>
 #include <pthread.h>
 #include <span>
 #include <sys/random.h>
@@ -106,6 +108,41 @@ inline std::uint64_t dropped_datagrams([[maybe_unused]] int socket) noexcept
     ::getsockopt(socket, SOL_SOCKET, SO_MEMINFO, counters.data(), &size);
 #endif
     return counters[8]; // SK_MEMINFO_DROPS, without needing the kernel's headers
+}
+
+inline bool watch_closed_ports(int socket, bool is_v6) noexcept
+{
+    int const on = 1;
+    return ::setsockopt(socket, is_v6 ? IPPROTO_IPV6 : IPPROTO_IP,
+                        is_v6 ? IPV6_RECVERR : IP_RECVERR, &on, sizeof on) == 0;
+}
+
+// Skips the other errors in the socket's queue, such as "host unreachable".
+template <class Endpoint>
+bool take_closed_port(int socket, Endpoint& to)
+{
+    for (;;) {
+        alignas(cmsghdr) std::array<unsigned char, 256> control{};
+        msghdr message{};
+        message.msg_name = to.data();
+        message.msg_namelen = static_cast<socklen_t>(to.capacity());
+        message.msg_control = control.data();
+        message.msg_controllen = control.size();
+        if (::recvmsg(socket, &message, MSG_ERRQUEUE | MSG_DONTWAIT) < 0)
+            break;
+        std::uint32_t reason = 0; // The first field of sock_extended_err.
+        if (auto* const header = CMSG_FIRSTHDR(&message))
+            std::memcpy(&reason, CMSG_DATA(header), sizeof reason);
+        if (reason == ECONNREFUSED) {
+            to.resize(message.msg_namelen);
+            return true;
+        }
+    }
+    // An error that found the queue full would wake every wait.
+    int pending = 0;
+    socklen_t size = sizeof pending;
+    ::getsockopt(socket, SOL_SOCKET, SO_ERROR, &pending, &size);
+    return false;
 }
 
 // As many as fit the stack well.

@@ -28,6 +28,8 @@
  *  | receive_datagrams(s, slots, ec)     | reads at most datagrams_at_once datagrams; returns how many      |
  *  | send_datagrams(s, datagrams, ec)    | the same for the first of those to send                          |
  *  | dropped_datagrams(s)                | arrivals for which the socket had no room; 0 if unknown          |
+ *  | watch_closed_ports(s, is_v6)        | keeps each "port unreachable"; false if the system cannot        |
+ *  | take_closed_port(s, endpoint)       | gives the next such destination; false if there is none          |
  */
 #if defined(__linux__)
 #include <perdure/world/detail/linux.hpp>

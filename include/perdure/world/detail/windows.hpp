@@ -443,6 +443,18 @@ std::uint64_t dropped_datagrams(Handle const&) noexcept
     return 0;
 }
 
+// Only a connected socket learns here which destination was closed.
+template <class Handle>
+bool watch_closed_ports(Handle const&, bool) noexcept
+{
+    return false;
+}
+template <class Handle, class Endpoint>
+bool take_closed_port(Handle const&, Endpoint&) noexcept
+{
+    return false;
+}
+
 inline constexpr std::size_t datagrams_at_once = 1;
 
 template <class Datagram>

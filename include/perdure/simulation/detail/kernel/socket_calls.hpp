@@ -235,6 +235,8 @@ inline long setsockopt(process& p, int number, int level, int name, std::byte co
                        socklen_t size)
 {
     auto const s = socket_at(p, number);
+    if (level == IPPROTO_IP ? name == IP_RECVERR : level == IPPROTO_IPV6 && name == IPV6_RECVERR)
+        return -ENOPROTOOPT; // Its users, such as a detector, can do without.
     check_option(p, "setsockopt", level, name);
     int first = 0;
     if (copy_bytes({value, size}, std::as_writable_bytes(std::span(&first, 1))) < sizeof first &&
