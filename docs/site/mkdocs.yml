@@ -116,6 +116,7 @@ nav:
       - Availability evidence: docs/formats/availability_evidence.md
       - Models and incident lists: docs/formats/availability_input.md
       - Heartbeat: docs/protocols/heartbeat.md
+      - Observers: docs/protocols/observers.md
       - Heartbeat trace: docs/formats/heartbeat_trace.md
       - Peer link: docs/formats/peer_link.md
       - Replicated group: docs/formats/replicated.md

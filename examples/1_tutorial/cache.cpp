@@ -152,7 +152,7 @@ struct server {
 
     // These three belong to the detector's strand. Any strand may read the ring.
     perdure::heartbeats peers{asio::make_strand(io),
-                              {.cluster = 1,
+                              {.cluster = perdure::id_of("cache"),
                                .node = self,
                                .peers = {{1, address_of<udp>(base, 1)},
                                          {2, address_of<udp>(base, 2)},

@@ -32,7 +32,7 @@ perdure::heartbeats::options_type node(perdure::node_id self)
     auto const at = [](unsigned short port) {
         return asio::ip::udp::endpoint(asio::ip::address_v4::loopback(), port);
     };
-    return {.cluster = 1,
+    return {.cluster = perdure::id_of("tutorial"),
             .node = self,
             .peers = {{1, at(7101)}, {2, at(7102)}, {3, at(7103)}},
             .monitor = {.down_after = 500ms}};

@@ -38,7 +38,7 @@ availability::assumption const plan{availability::two_state(mtbf(720h), mttr(10m
 struct node {
     node(asio::io_context& io, node_id self, std::vector<std::string> seeds,
          std::set<node_id> const& configured)
-        : peers(io, {.cluster = 1,
+        : peers(io, {.cluster = perdure::id_of("members"),
                      .node = self,
                      .monitor = {.startup_grace = 1s}, // only to shorten the demonstration
                      .listen = "127.0.0.1:0",

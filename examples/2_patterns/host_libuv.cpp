@@ -76,7 +76,9 @@ struct counter {
 perdure::heartbeats::options_type node(perdure::node_id self)
 {
     auto const here = asio::ip::address_v4::loopback();
-    return {.cluster = 1, .node = self, .peers = {{1, {here, 7161}}, {2, {here, 7162}}}};
+    return {.cluster = perdure::id_of("libuv"),
+            .node = self,
+            .peers = {{1, {here, 7161}}, {2, {here, 7162}}}};
 }
 
 void exit_on(perdure::error_code ec)

@@ -11,6 +11,7 @@
 #include <perdure/detector/check_result.hpp>
 #include <perdure/detector/chen.hpp>
 #include <perdure/detector/configure.hpp>
+#include <perdure/detector/description.hpp>
 #include <perdure/detector/detector.hpp>
 #include <perdure/detector/estimator.hpp>
 #include <perdure/detector/event.hpp>

@@ -48,6 +48,7 @@ ROWS = [
     Row("replica, all faults", "replicated/search", "*together*", 50),
     Row("replica, leaders cut off", "replicated/search", "*worst*", 50),
     Row("peer link", "replicated/peer_link_search", "peer_link: whatever*", 50),
+    Row("detector's fleets", "detector/fleet_search", "fleet:*", 100),
     Row("locks", "replicated/coordination", "coordination: whatever*", 100),
     Row("rebalancing", "placement/rebalance", "rebalance: nodes join*", 500),
     Row("standby, refused writes", "standby/search", "*refused writes*", 20),

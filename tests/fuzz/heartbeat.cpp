@@ -8,6 +8,7 @@
 
 #include "fuzz/fuzz.hpp"
 #include <perdure/detector/detail/address_book.hpp>
+#include <perdure/detector/detail/encoded_description.hpp>
 #include <perdure/detector/heartbeat_codec.hpp>
 #include <perdure/detector/monitor.hpp>
 #include <perdure/detector/phi_accrual.hpp>
@@ -15,6 +16,7 @@
 #include <algorithm>
 #include <array>
 #include <chrono>
+#include <string_view>
 #include <vector>
 
 using namespace perdure;
@@ -32,7 +34,11 @@ struct node {
     void receive(std::span<std::byte const> bytes)
     {
         error_code ec;
-        if (auto const h = decode_heartbeat(bytes, {}, ec); !ec) {
+        std::string_view text;
+        if (auto const h = detail::decode_heartbeat(bytes, {}, text, ec); !ec) {
+            if (detail::is_description(text))
+                detail::encode_description(
+                    detail::decode_description(text)); // It is within the limits.
             fuzz::require(decode_heartbeat(encode_heartbeat(h, {}, room), {}, ec) == h && !ec,
                           "a heartbeat means the same");
             peers.handle_heartbeat(h, now);

@@ -338,7 +338,8 @@ def asked_data(check: Check) -> list[str]:
 
 
 def stored_programs(check: Check) -> list[str]:
-    return [name for name in data_programs(check.version) if name not in rolling_upgrade.STEPS]
+    return [name for name in data_programs(check.version)
+            if name not in rolling_upgrade.STEPS and "\n// Stores nothing." not in (data_sources / f"{name}.cpp").read_text()]
 
 
 def asked_stored(check: Check) -> list[str]:

@@ -110,7 +110,8 @@ private:
     /// Heartbeats use UDP, at the same addresses as the group.
     perdure::heartbeats::options_type heartbeats_for(perdure::replicated_options const& group)
     {
-        perdure::heartbeats::options_type o{.cluster = 1, .node = group.self};
+        perdure::heartbeats::options_type o{.cluster = perdure::id_of("orders"),
+                                            .node = group.self};
         for (auto const& m : group.members)
             o.peers.push_back({.node = m.id, .host = m.address});
         o.progress = [this] { return perdure::progress_of(shop_); };

@@ -39,6 +39,15 @@ concept message_authenticator =
         a.sign(message, tag);
     };
 
+/** Stands for "unsigned" among the keys of an authentication, so that a running fleet can get its
+ *  first key by the steps that replace a key. While a process accepts it, anybody can forge messages.
+ */
+struct no_key {
+    static constexpr std::size_t tag_size = 0; ///< An unsigned message has no tag.
+    /// Writes nothing.
+    void sign(std::span<std::byte const>, std::span<std::byte>) const {}
+};
+
 /** The keys by which messages are signed and believed. Without any, messages are neither.
  *
  *  With keys, a message without a tag or with a tag of none of the keys is refused. A key is
@@ -64,7 +73,7 @@ public:
     template <message_authenticator Key>
     authentication& accept(Key key)
     {
-        static_assert(Key::tag_size >= 8 && Key::tag_size <= tag_size_max,
+        static_assert(std::same_as<Key, no_key> || (Key::tag_size >= 8 && Key::tag_size <= tag_size_max),
                       "a tag has 8 to 64 bytes");
         keys_.push_back(std::make_shared<model<Key>>(std::move(key)));
         return *this;

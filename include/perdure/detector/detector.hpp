@@ -128,6 +128,8 @@ public:
     /// Changes the model's parameters of all peers, and keeps their histories.
     void set_estimator_options(estimator_options const& options)
     {
+        if (!engine_->monitor->has_estimator()) // Observers use none.
+            return;
         static_cast<detail::monitor_of<Estimator>&>(*engine_->monitor)
             .set_estimator_options(options, engine_->now());
         engine_->settle();

@@ -24,7 +24,7 @@ enum class peer_status : std::uint8_t {
 
 /// What happened to a peer.
 enum class peer_change : std::uint8_t {
-    up,        ///< First heard, or heard again after it was suspect or down.
+    up,        ///< First heard, or heard again after it was suspect or down. If it was up, its description has changed.
     suspect,   ///< Silent past the deadline.
     down,      ///< Silent for `down_after` longer, or left.
     restarted, ///< A later boot of the node was heard; the peer is up without its earlier state.
@@ -114,6 +114,10 @@ struct peer_evidence {
     std::uint64_t peers_silent = 0; ///< How many peers are suspect or down, this one included.
     std::uint64_t peers_watched =
         0; ///< Of how many. Most peers silent at once: doubt the own network first.
+    /// The peer's machine reported its port as closed, which ended the wait early.
+    bool port_closed = false;
+    /// The verdict is that of the peer's observers, so the estimator's figures and the counts of heartbeats are 0.
+    bool by_observers = false;
 
     friend bool operator==(peer_evidence const&, peer_evidence const&) = default;
 };
@@ -144,10 +148,16 @@ inline std::ostream& operator<<(std::ostream& out, peer_event const& e)
         << "): ";
     switch (v.cause) {
     case peer_cause::heartbeat:
-        out << "heard after " << milliseconds(v.silence) << " ms";
+        if (v.before == peer_status::up)
+            out << "changed its description";
+        else
+            out << "heard after " << milliseconds(v.silence) << " ms";
         break;
     case peer_cause::silence:
-        out << "silent for " << milliseconds(v.silence) << " ms";
+        if (v.port_closed)
+            out << "its port is closed";
+        else
+            out << "silent for " << milliseconds(v.silence) << " ms";
         break;
     case peer_cause::never_heard:
         out << "never heard in " << milliseconds(v.silence) << " ms";
@@ -160,9 +170,10 @@ inline std::ostream& operator<<(std::ostream& out, peer_event const& e)
             << milliseconds(v.silence) << " ms";
         break;
     }
-    if (v.cause == peer_cause::silence || v.cause == peer_cause::never_heard)
+    bool const is_estimated = v.cause == peer_cause::silence && !v.port_closed && !v.by_observers;
+    if (is_estimated || v.cause == peer_cause::never_heard)
         out << ", limit " << milliseconds(v.limit) << " ms";
-    if (v.cause == peer_cause::silence)
+    if (is_estimated)
         out << ", level " << v.level << " of " << v.threshold << " from " << v.samples
             << " samples, last heartbeat " << v.last_sequence << " of boot " << v.boot;
     if (v.observer_stalled.count() != 0)

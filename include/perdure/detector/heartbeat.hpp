@@ -42,7 +42,7 @@ struct heartbeat {
     /// The interval between slots that the sender promises; 0 if it promises none. Whole
     /// microseconds below 2^32, about 71 minutes.
     std::chrono::microseconds interval{0};
-    /// The sender says that it stops on purpose and that this is its last heartbeat.
+    /// The sender says that it stops on purpose. It may repeat that.
     bool leaving = false;
     std::optional<work_progress> progress{}; ///< How far the sender's own work is, if it says so.
 

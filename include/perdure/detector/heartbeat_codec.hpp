@@ -16,7 +16,9 @@
 #include <cstddef>
 #include <cstdint>
 #include <limits>
+#include <optional>
 #include <span>
+#include <string_view>
 
 namespace perdure {
 
@@ -37,6 +39,8 @@ inline constexpr std::uint8_t major = 1;
 inline constexpr std::uint8_t minor = 0;
 inline constexpr std::uint8_t flag_leaving = 1;
 inline constexpr std::uint16_t field_progress = 1;
+// Version 1.1 adds only this field, so only a heartbeat with it has that version.
+inline constexpr std::uint16_t field_description = 2;
 inline constexpr std::size_t header_size = 48;
 inline constexpr std::size_t checksum_size = 4;
 } // namespace detail::heartbeat_format
@@ -44,43 +48,15 @@ inline constexpr std::size_t checksum_size = 4;
 /// The longest message that is read; a longer one is refused unread. It fits an Ethernet frame.
 inline constexpr std::size_t heartbeat_size_max = 1200;
 
-/// The longest message that this version writes.
+/// The longest message that encode_heartbeat writes.
 inline constexpr std::size_t heartbeat_size_written_max = 48 + 20 + tag_size_max + 4;
 
-/** Writes a heartbeat, signed with the first key.
- *
- *  @param to  room for the message; heartbeat_size_written_max bytes always suffice.
- *  @returns   the bytes of the message.
- *  @par Preconditions  the interval is at least 0; one above 2^32 - 1 microseconds is
- *                      written as that.
- */
-inline std::span<std::byte const> encode_heartbeat(heartbeat const& h, authentication const& keys,
-                                                   std::span<std::byte> to)
+namespace detail {
+
+/// Appends the tag and the checksum, which end each datagram of a detector.
+inline std::span<std::byte const> seal_datagram(span_writer& out, authentication const& keys)
 {
-    namespace format = detail::heartbeat_format;
-    assert(h.interval.count() >= 0);
-    auto const interval =
-        std::min<std::int64_t>(h.interval.count(), (std::numeric_limits<std::uint32_t>::max)());
-    span_writer out(to);
-    out.u32(format::magic);
-    out.u8(format::major);
-    out.u8(format::minor);
-    out.u8(h.leaving ? format::flag_leaving : 0);
-    out.u8(static_cast<std::uint8_t>(keys.tag_size()));
-    out.u64(h.cluster);
-    out.u64(h.node);
-    out.u64(h.boot);
-    out.u64(h.sequence);
-    out.u32(static_cast<std::uint32_t>(interval));
-    out.u16(h.progress ? 20 : 0);
-    out.u16(0);
-    if (h.progress) {
-        out.u16(format::field_progress);
-        out.u16(16);
-        out.u64(h.progress->done);
-        out.u64(h.progress->pending);
-    }
-    std::array<std::byte, tag_size_max> tag;
+    std::array<std::byte, tag_size_max> tag{};
     auto const used = std::span(tag).first(keys.tag_size());
     keys.sign(out.written(), used);
     out.bytes(used);
@@ -89,37 +65,74 @@ inline std::span<std::byte const> encode_heartbeat(heartbeat const& h, authentic
     return out.written();
 }
 
-/** Reads a heartbeat and believes it only after checksum, tag and form are checked, in this order.
- *
- *  Never throws, allocates nothing, reads no byte outside `from`.
- *
- *  @param ec  success, or why nothing of the message is to be believed: `errc::truncated`,
- *             `too_large`, `bad_magic`, `unsupported_version`, `checksum_mismatch`,
- *             `not_authentic`, `malformed`.
- *  @returns   the heartbeat; an empty one if `ec` is set.
- */
+/// Checks the size, magic, major version and checksum of such a datagram. Returns the first fault.
+inline std::optional<errc> check_datagram(std::span<std::byte const> from, std::uint32_t magic,
+                                          std::uint8_t major, std::size_t header_size)
+{
+    if (from.size() > heartbeat_size_max)
+        return errc::too_large;
+    if (from.size() < header_size + heartbeat_format::checksum_size)
+        return errc::truncated;
+    // A later major version may keep its checksum elsewhere, so the version comes before it.
+    byte_reader in(from);
+    if (in.u32() != magic)
+        return errc::bad_magic;
+    if (in.u8() != major)
+        return errc::unsupported_version;
+    auto const content = from.first(from.size() - heartbeat_format::checksum_size);
+    if (load_little<std::uint32_t>(from.data() + content.size()) != crc32c(content))
+        return errc::checksum_mismatch;
+    return std::nullopt;
+}
+
+/// As the public function, with the sender's encoded description, which may be empty.
+inline std::span<std::byte const> encode_heartbeat(heartbeat const& h, std::string_view description,
+                                                   authentication const& keys, std::span<std::byte> to)
+{
+    namespace format = detail::heartbeat_format;
+    assert(h.interval.count() >= 0);
+    auto const interval =
+        std::min<std::int64_t>(h.interval.count(), (std::numeric_limits<std::uint32_t>::max)());
+    span_writer out(to);
+    out.u32(format::magic);
+    out.u8(format::major);
+    out.u8(description.empty() ? format::minor : 1);
+    out.u8(h.leaving ? format::flag_leaving : 0);
+    out.u8(static_cast<std::uint8_t>(keys.tag_size()));
+    out.u64(h.cluster);
+    out.u64(h.node);
+    out.u64(h.boot);
+    out.u64(h.sequence);
+    out.u32(static_cast<std::uint32_t>(interval));
+    out.u16(static_cast<std::uint16_t>((h.progress ? 20 : 0) + (description.empty() ? 0 : 4 + description.size())));
+    out.u16(0);
+    if (h.progress) {
+        out.u16(format::field_progress);
+        out.u16(16);
+        out.u64(h.progress->done);
+        out.u64(h.progress->pending);
+    }
+    if (!description.empty()) {
+        out.u16(format::field_description);
+        out.u16(static_cast<std::uint16_t>(description.size()));
+        out.bytes(perdure::as_bytes(description));
+    }
+    return seal_datagram(out, keys);
+}
+
+/// As the public function. `description` then points into `from`, if that has one.
 inline heartbeat decode_heartbeat(std::span<std::byte const> from, authentication const& keys,
-                                  error_code& ec)
+                                  std::string_view& description, error_code& ec)
 {
     namespace format = detail::heartbeat_format;
     auto const refuse = [&](errc why) {
         ec = why;
         return heartbeat{};
     };
-    if (from.size() > heartbeat_size_max)
-        return refuse(errc::too_large);
-    if (from.size() < format::header_size + format::checksum_size)
-        return refuse(errc::truncated);
-
-    // A later major version may keep its checksum elsewhere, so the version comes before it.
-    byte_reader in(from);
-    if (in.u32() != format::magic)
-        return refuse(errc::bad_magic);
-    if (in.u8() != format::major)
-        return refuse(errc::unsupported_version);
+    if (auto const why = check_datagram(from, format::magic, format::major, format::header_size))
+        return refuse(*why);
     auto const content = from.first(from.size() - format::checksum_size);
-    if (load_little<std::uint32_t>(from.data() + content.size()) != crc32c(content))
-        return refuse(errc::checksum_mismatch);
+    byte_reader in(content.subspan(5));
 
     // What a newer minor version adds is skipped; in our own there is nothing to skip.
     bool const newer = in.u8() > format::minor;
@@ -154,6 +167,8 @@ inline heartbeat decode_heartbeat(std::span<std::byte const> from, authenticatio
             h.progress = progress;
             if (!field.ok() || (!newer && !field.finished()))
                 fields.fail();
+        } else if (newer && type == format::field_description) {
+            description = as_text(field.bytes(size));
         } else if (!newer || type == format::field_progress) {
             fields.fail();
         }
@@ -162,6 +177,37 @@ inline heartbeat decode_heartbeat(std::span<std::byte const> from, authenticatio
         return refuse(errc::malformed);
     ec = {};
     return h;
+}
+
+} // namespace detail
+
+/** Writes a heartbeat, signed with the first key.
+ *
+ *  @param to  room for the message; heartbeat_size_written_max bytes always suffice.
+ *  @returns   the bytes of the message.
+ *  @par Preconditions  the interval is at least 0; one above 2^32 - 1 microseconds is
+ *                      written as that.
+ */
+inline std::span<std::byte const> encode_heartbeat(heartbeat const& h, authentication const& keys,
+                                                   std::span<std::byte> to)
+{
+    return detail::encode_heartbeat(h, {}, keys, to);
+}
+
+/** Reads a heartbeat and believes it only after checksum, tag and form are checked, in this order.
+ *
+ *  Never throws, allocates nothing, reads no byte outside `from`.
+ *
+ *  @param ec  success, or why nothing of the message is to be believed: `errc::truncated`,
+ *             `too_large`, `bad_magic`, `unsupported_version`, `checksum_mismatch`,
+ *             `not_authentic`, `malformed`.
+ *  @returns   the heartbeat; an empty one if `ec` is set.
+ */
+inline heartbeat decode_heartbeat(std::span<std::byte const> from, authentication const& keys,
+                                  error_code& ec)
+{
+    std::string_view description;
+    return detail::decode_heartbeat(from, keys, description, ec);
 }
 
 } // namespace perdure

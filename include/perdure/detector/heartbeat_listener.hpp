@@ -9,6 +9,7 @@
 
 #include <perdure/detector/authentication.hpp>
 #include <perdure/detector/detail/join_message.hpp>
+#include <perdure/detector/detail/observer_message.hpp>
 #include <perdure/detector/detail/throw_if_not_open.hpp>
 #include <perdure/detector/heartbeat.hpp>
 #include <perdure/detector/heartbeat_codec.hpp>
@@ -25,6 +26,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <string_view>
 #include <utility>
 
 namespace perdure {
@@ -109,7 +111,8 @@ public:
     template <class OnHeartbeat>
     std::size_t receive(OnHeartbeat&& on_heartbeat, error_code& ec)
     {
-        return receive(on_heartbeat, [](auto const&, auto const&) {}, ec);
+        return receive([&](heartbeat const& h, std::string_view, auto const& source) { on_heartbeat(h, source); },
+                       [](auto const&, auto const&) {}, ec);
     }
 
     /// Waits until something can be read: void(error_code), as the World's datagram socket does.
@@ -124,8 +127,9 @@ public:
 private:
     friend detail::detector_state<World>;
 
-    template <class OnHeartbeat, class OnJoin>
-    std::size_t receive(OnHeartbeat&& on_heartbeat, OnJoin on_join, error_code& ec)
+    // A heartbeat's description is valid until the next call.
+    template <class OnHeartbeat, class OnMessage>
+    std::size_t receive(OnHeartbeat on_heartbeat, OnMessage on_message, error_code& ec)
     {
         std::array<incoming_datagram, batch_size> slots;
         for (std::size_t i = 0; i != batch_size; ++i)
@@ -143,11 +147,16 @@ private:
             if (detail::is_join_message(bytes)) {
                 auto const m = detail::decode_join_message(bytes, options_.keys, why);
                 if (passes(why, m.cluster, counters_.join_messages))
-                    on_join(m, slot.peer);
+                    on_message(m, slot.peer);
+            } else if (detail::is_observer_message(bytes)) {
+                auto const m = detail::decode_observer_message(bytes, options_.keys, why);
+                if (passes(why, m.cluster, counters_.observer_messages))
+                    on_message(m, slot.peer);
             } else {
-                auto const h = decode_heartbeat(bytes, options_.keys, why);
+                std::string_view description;
+                auto const h = detail::decode_heartbeat(bytes, options_.keys, description, why);
                 if (passes(why, h.cluster, counters_.heartbeats))
-                    on_heartbeat(h, slot.peer);
+                    on_heartbeat(h, description, slot.peer);
             }
         }
         return count;

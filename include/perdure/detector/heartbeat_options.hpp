@@ -41,7 +41,7 @@ struct heartbeat_listener_options {
     std::size_t buffer_bytes = std::size_t{4} << 20;
 };
 
-/// Counts received datagrams. Only those in `heartbeats` were passed on; all others were dropped.
+/// Counts received datagrams. Only valid ones were passed on; all others were dropped.
 struct heartbeat_listener_counters {
     std::uint64_t heartbeats = 0;    ///< Valid ones of this cluster, passed on.
     std::uint64_t wrong_cluster = 0; ///< Dropped: of another cluster.
@@ -52,6 +52,8 @@ struct heartbeat_listener_counters {
     /// Dropped by the system, because the socket's buffer was full. Only Linux reports them.
     std::uint64_t overflows = 0;
     std::uint64_t join_messages = 0; ///< Valid ones of this cluster; see join_options.
+    /// Valid ones of this cluster from nodes with basic_heartbeats_options::observers, including their heartbeats.
+    std::uint64_t observer_messages = 0;
 };
 
 /// The identity, listeners, interval and key of a heartbeat sender.

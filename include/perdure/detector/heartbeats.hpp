@@ -7,6 +7,8 @@
 #include <perdure/detail/hide_qt_macros.hpp>
 // Qt's macros are hidden until the end of this file.
 
+#include <perdure/detector/description.hpp>
+#include <perdure/detector/detail/encoded_description.hpp>
 #include <perdure/detector/detail/host_addresses.hpp>
 #include <perdure/detector/detail/list_mistakes.hpp>
 #include <perdure/detector/detail/roster_engine.hpp>
@@ -55,7 +57,7 @@ struct heartbeat_peer {
     std::string host{};
 };
 
-/// The nodes that exchange heartbeats, and their settings. Only `node` differs between nodes.
+/// The nodes that exchange heartbeats, and their settings. Only `node` and `description` differ between nodes.
 template <class Estimator>
 struct basic_heartbeats_options {
     cluster_id cluster = 0; ///< The same on all nodes. Heartbeats of other clusters are dropped.
@@ -85,11 +87,28 @@ struct basic_heartbeats_options {
     /// Called once with each new entry of basic_heartbeats::problems(), which is checked every second.
     /// It runs on the object's executor while that object is open, and must not throw.
     std::function<void(std::string const&)> on_problem{};
+
+    node_description
+        description{}; ///< What the peers learn about this node; see basic_heartbeats::describe.
+    /** Gives each node a constant load, and the fleet one view. All nodes need the same value.
+     *
+     *  Four observers watch each node, a verdict needs witnesses, and it spreads to all nodes. Nodes
+     *  then always join, and listed peers are seeds. `estimator` and hear() have no effect, and the
+     *  timeouts of `monitor` apply only to listed peers that never appear. `heard`, `on_work` and work()
+     *  know only the nodes that this one observes.
+     */
+    bool observers = false;
+    /// With `observers`: a node that pauses for less is never down. A longer silence is noticed about one
+    /// interval later. From 3 to 100 intervals. The default is memberlist's: 1 + 4 log10(nodes) intervals, and at least 5.
+    std::optional<std::chrono::nanoseconds> tolerated_pause{};
+    /// On Linux, a killed peer is down after three intervals, if its machine reports its port as closed.
+    /// See monitor::handle_closed_port. Observers always use these reports.
+    bool watches_closed_ports = false;
 };
 
 /** Exchanges heartbeats with the other nodes: a detector and a sender with one set of options.
  *
- *      perdure::heartbeats nodes(io, {.cluster = 1, .node = 2, .peers = {{1, at("10.0.0.1")}, {2, at("10.0.0.2")}, {3, at("10.0.0.3")}}});
+ *      perdure::heartbeats nodes(io, {.cluster = perdure::id_of("orders"), .node = 2, .peers = {{1, at("10.0.0.1")}, {2, at("10.0.0.2")}}});
  *      nodes.open();
  *      auto const event = co_await nodes.async_wait_event();
  *
@@ -143,8 +162,21 @@ public:
         sender_->close();
         detector::close();
     }
-    /// Makes the other nodes report this one as down at once. Listening continues.
-    void leave() { sender_->leave(); }
+    /// Makes the other nodes report this one as down at once, even if some datagrams are lost. Its own events
+    /// continue until close(), so it can drain meanwhile.
+    void leave() { roster_->leave(); }
+
+    /// Replaces this node's description. Each peer gets it with an event `up`, whose `evidence.before` may be `up` too.
+    /// Nodes of releases up to 0.6 ignore it.
+    /// @throws std::invalid_argument, without effect, if a part is too long.
+    void describe(node_description const& d) { roster_->describe(detail::encode_description(d)); }
+    /// A peer's newest description, even while the peer is down. It is empty if none has arrived, or the node is not watched.
+    /// An event `up` or `restarted` follows each change, so read it when you handle one.
+    node_description description(node_id node) const
+    {
+        return this->status(node) ? detail::decode_description(roster_->description(node))
+                                  : node_description();
+    }
 
     /// Watches a node without sending to it. Use it for nodes that you report with hear().
     using detector::add_peer;
@@ -166,12 +198,13 @@ public:
     {
         return roster_->address(node);
     }
-    /// How many join messages were refused because of the `peers_max` of join_options or monitor_options.
+    /// How often a joining node was refused because of the `peers_max` of join_options or monitor_options.
     std::uint64_t joins_refused() const { return roster_->joins_refused(); }
-    /** The present mistakes in this node's configuration, each as a line for people. None stops the node.
+    /** The present mistakes in this node's configuration and network, each as a line for people. None stops the node.
      *
-     *  They are: a wait before open(); a seed or host that does not resolve; a `node` left at 0, or missing from `peers`; an id that is listed twice, or without a
-     *  needed address; and another process with this node's id, if it has sent to this one in the last minute.
+     *  They are: a wait before open(); a seed or host that does not resolve; a `node` left at 0, or missing from `peers`; an id that is listed
+     *  twice, or without a needed address; and peers or seeds that have all been silent for 15 s. These count for a minute: another process
+     *  with this node's id, a refused join, and a node that differs in `observers`.
      */
     std::vector<std::string> problems() const
     {
@@ -183,10 +216,13 @@ public:
 
     /// Reports this node's progress to the others, from the next heartbeat on.
     void set_progress(work_progress const& p) { sender_->set_progress(p); }
-    /// Whether a peer is idle, working, lagging or hung, as of its last heartbeat. Nothing if it is not up, or sends no progress.
+    /// Whether a peer is idle, working, lagging or hung, as of its last heartbeat. Nothing if it is not up, sends no progress,
+    /// or has other observers.
     std::optional<work_event> work(node_id node) const
     {
-        return this->status(node) == peer_status::up ? work_->monitor.status(node) : std::nullopt;
+        return this->status(node) == peer_status::up && roster_->observes(node)
+                   ? work_->monitor.status(node)
+                   : std::nullopt;
     }
     /// The sender of this node's heartbeats.
     basic_heartbeat_sender<World> const& sender() const noexcept { return *sender_; }
@@ -195,7 +231,7 @@ private:
     // Shared with the detector's engine, which passes it the heartbeats.
     struct work_watch {
         explicit work_watch(options_type const& o)
-            : monitor(o.work), on_work(o.on_work), heard(o.heard), self(o.node)
+            : monitor(o.work), on_work(o.on_work), heard(o.heard)
         {
         }
 
@@ -203,8 +239,6 @@ private:
         {
             if (heard)
                 heard(h, at);
-            if (auto const r = h.node == self ? roster.lock() : nullptr)
-                r->hear_own_id(h.boot);
             if (h.leaving || !peers->status(h.node))
                 return;
             auto const change = monitor.hear(h, at);
@@ -228,23 +262,22 @@ private:
         std::function<void(work_event const&)> on_work;
         std::function<void(heartbeat const&, time_point)> heard;
         detail::any_monitor const* peers = nullptr; // Of that engine.
-        node_id self;
-        std::weak_ptr<detail::roster_engine> roster;
     };
 
     template <class Source>
     basic_heartbeats(Source& source, options_type const& o, std::shared_ptr<work_watch> const& work)
         : detector(source, for_detector(source, o, work)),
           sender_(std::make_shared<basic_heartbeat_sender<World>>(source, for_sender(o))),
-          roster_(detail::make_roster_engine(world_with_names(source),
-                                             {this->inside(), sender_->engine_, for_sender(o),
-                                              own_place(o).first, o.join,
-                                              [work](node_id node) { work->forget(node); },
-                                              detail::list_mistakes(o), o.on_problem})),
+          roster_(detail::make_roster_engine(
+              world_with_names(source),
+              {this->inside(), sender_->engine_, for_sender(o), own_place(o).first, o.join,
+               [work](node_id node) { work->forget(node); }, detail::list_mistakes(o), o.on_problem,
+               o.watches_closed_ports, o.observers, o.tolerated_pause,
+               [work](heartbeat const& h, time_point at) { work->hear(h, at); }})),
           work_(work)
     {
         work_->peers = this->inside()->monitor.get();
-        work_->roster = roster_;
+        describe(o.description);
         for (auto const& p : o.peers)
             if (p.node != o.node)
                 add_peer(p);
@@ -307,7 +340,8 @@ private:
         }
         d.listener.cluster = o.cluster;
         d.listener.keys = o.keys;
-        d.listener.heard = [work](heartbeat const& h, time_point at) { work->hear(h, at); };
+        if (!o.observers) // Their roster passes on its own heartbeats.
+            d.listener.heard = [work](heartbeat const& h, time_point at) { work->hear(h, at); };
         d.monitor = o.monitor;
         d.estimator = o.estimator;
         return d;

@@ -101,7 +101,7 @@ public:
 
     /// Throws `std::invalid_argument` naming the field, its value and the rule.
     monitor(monitor_options options, estimator_options const& model)
-        : options_(checked(options)), prototype_(model)
+        : options_(detail::checked_options(options)), prototype_(model)
     {
     }
 
@@ -154,7 +154,7 @@ public:
     void set_options(monitor_options options, time_point now)
     {
         advance(now);
-        options_ = checked(options);
+        options_ = detail::checked_options(options);
         for (auto const& e : index_) {
             fit_estimator(peers_[e.slot]);
             keep_earliest(peers_[e.slot]);
@@ -191,6 +191,25 @@ public:
     /// The observer's socket has dropped datagrams, which postpones verdicts. Call it before handle_drained()
     /// if heartbeat_listener_counters::overflows has changed.
     void handle_overflow(time_point now) { overflow_at_ = (std::max)({now, last_now_, overflow_at_}); }
+
+    /** A datagram to the peer was answered with "port unreachable". Pass on the waiting heartbeats first.
+     *
+     *  Anybody can forge that answer. So the peer is down only if it has also missed two heartbeats, and
+     *  has sent none since the first of these answers. That one counts until none has come for 5 s.
+     */
+    void handle_closed_port(node_id node, time_point now)
+    {
+        now = advance(now);
+        auto* const p = find(node);
+        if (!p || !p->heard || p->status == peer_status::down || p->interval.count() == 0)
+            return;
+        auto& closed = oddities_[slot_of(*p)].closed_port;
+        if (!closed || now - closed->latest > std::chrono::seconds(5) + 2 * std::chrono::nanoseconds(p->interval))
+            closed = {p->last_sequence, now};
+        closed->latest = now;
+        if (closed->sequence == p->last_sequence && now - p->since > std::chrono::nanoseconds(p->interval) * 5 / 2)
+            condemn(*p, now, true);
+    }
 
     /// What was waiting when wants_drain() turned true has been passed on. Verdicts are made here.
     void handle_drained(time_point now)
@@ -307,29 +326,19 @@ private:
         std::uint64_t missing = 0; // of the numbers from first_sequence to last_sequence
     };
 
+    struct closed_port_reports {
+        std::uint64_t sequence; // of the peer's last heartbeat before the first report
+        time_point latest;
+    };
+
     // What most peers never have.
     struct oddities {
         std::uint32_t duplicates = 0;
         std::uint32_t late = 0;
         std::uint32_t old_boot = 0;
         detail::other_boots others{};
+        std::optional<closed_port_reports> closed_port{}; // of this boot
     };
-
-    static monitor_options checked(monitor_options const& o)
-    {
-        detail::require_duration(o.startup_grace, "monitor_options::startup_grace");
-        detail::require_duration_or_zero(o.down_after, "monitor_options::down_after");
-        detail::require_duration(o.stall_tolerance, "monitor_options::stall_tolerance");
-        detail::require_duration(o.pulse, "monitor_options::pulse");
-        detail::require_duration_or_zero(o.earlier_boot_after, "monitor_options::earlier_boot_after");
-        detail::require_option(o.stall_patience >= 2 && o.stall_patience <= 1000,
-                               "monitor_options::stall_patience", o.stall_patience,
-                               "at least 2 and at most 1000");
-        detail::require_option(o.peers_max >= 1 && o.peers_max <= std::size_t(1) << 31,
-                               "monitor_options::peers_max", o.peers_max,
-                               "at least 1 and at most 2^31");
-        return o;
-    }
 
     static bool silent(peer_status s)
     {
@@ -642,6 +651,7 @@ private:
             auto& odd = oddities_[slot_of(p)];
             odd.others.retire(p.boot, p.last_sequence);
             odd.duplicates = odd.late = odd.old_boot = 0;
+            odd.closed_port.reset();
         }
         if (restarted || !p.heard) {
             evidence.previous_boot = p.boot;
@@ -683,14 +693,15 @@ private:
               now, evidence, 0});
     }
 
-    // The peer's deadline has passed.
-    void condemn(peer& p, time_point now)
+    // The peer's deadline has passed, or its port is closed.
+    void condemn(peer& p, time_point now, bool port_closed = false)
     {
         auto evidence = evidence_of(p, now);
         p.silent_cause = p.heard ? peer_cause::silence : peer_cause::never_heard;
         evidence.cause = p.silent_cause;
-        bool const down = p.status == peer_status::suspect;
-        silent_ += !down;
+        evidence.port_closed = port_closed;
+        bool const down = port_closed || p.status == peer_status::suspect;
+        silent_ += !silent(p.status);
         p.status = down ? peer_status::down : peer_status::suspect;
         if (down)
             kept_.erase(slot_of(p));

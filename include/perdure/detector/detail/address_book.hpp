@@ -4,6 +4,7 @@
 #ifndef PERDURE_DETECTOR_DETAIL_ADDRESS_BOOK_HPP
 #define PERDURE_DETECTOR_DETAIL_ADDRESS_BOOK_HPP
 
+#include <perdure/detector/detail/absent_nodes.hpp>
 #include <perdure/detector/detail/any_monitor.hpp>
 #include <perdure/detector/detail/join_message.hpp>
 #include <perdure/time.hpp>
@@ -30,7 +31,9 @@ namespace perdure::detail {
  *
  * Invariants:
  *   1. the book has at most peers_max entries, and none for this node;
- *   2. lists cause at most peers_max hellos in a round.
+ *   2. lists cause at most peers_max hellos in a round;
+ *   3. nodes that are down get at most calls_max hellos in a round, and heartbeats only for `linger`
+ *      after their last message.
  */
 class address_book {
 public:
@@ -40,10 +43,12 @@ public:
         boot_id boot = 0;
         std::size_t peers_max = 0;
         std::chrono::nanoseconds forget_after{};
+        std::chrono::nanoseconds linger{};
     };
     struct effects {
         std::vector<node_id> forgotten;
         std::vector<located_node> learned; ///< New nodes, and new addresses of known ones.
+        std::vector<node_id> paused;       ///< They get no heartbeats until they are learned again.
         std::vector<std::pair<node_address, join_message>> messages;
     };
 
@@ -62,16 +67,11 @@ public:
 
     void handle_message(join_message const& m, node_address const& source, time_point now)
     {
-        auto at = m.sender.at;
-        if (at.is_unspecified()) {
-            if (at.is_v4() && !source.is_v4())
-                return; // The sender does not listen on IPv6.
-            at.ip = source.ip;
-        }
-        if (m.sender.node == settings_.node)
+        auto const at = m.sender.at.seen_from(source);
+        if (!at || m.sender.node == settings_.node)
             return;
-        if (learn(m, at, now) && m.kind != join_kind::reply)
-            reply(m, at);
+        if (learn(m, *at, now) && m.kind != join_kind::reply)
+            reply(m, *at);
         for (auto const& n : m.nodes)
             if (is_news(n) && greeted_.size() < settings_.peers_max &&
                 greeted_.insert(n.node).second)
@@ -79,22 +79,32 @@ public:
         BOOST_ASSERT(entries_.size() <= settings_.peers_max && !entries_.contains(settings_.node));
     }
 
+    /// Returns whether the node's heartbeats were paused, and resume.
+    bool handle_heartbeat(heartbeat const& h, time_point now)
+    {
+        auto const found = entries_.find(h.node);
+        if (found == entries_.end())
+            return false;
+        auto& e = found->second;
+        e.last_heard = now;
+        if (h.leaving)
+            e.leave = {e.leave.copies + 1, h.boot, h.sequence};
+        else if (h.boot != e.leave.boot || h.sequence > e.leave.sequence)
+            e.leave = {};
+        if (!std::exchange(e.is_paused, false))
+            return false;
+        effects_.learned.push_back({h.node, e.at});
+        return true;
+    }
+
     void handle_round(time_point now)
     {
         greeted_.clear();
-        for (auto next = entries_.begin(); next != entries_.end();) {
-            auto& [node, e] = *next++;
-            if (peers_->status(node) != peer_status::down)
-                e.last_alive = now;
-            if (now - e.last_alive >= settings_.forget_after)
-                forget(node);
-            else if (!is_up(node)) // It may have restarted, and know nobody.
-                send(join_kind::hello, e.at);
-        }
+        call_absent(now);
         auto const up = nodes_up();
         auto const digest = digest_of(up);
         // Each node begins at another place, so that they do not all ask the same one.
-        auto const turn = mix(settings_.node) / 2 + rounds_++;
+        auto const turn = mix_id(settings_.node) / 2 + rounds_++;
         if (!up.empty())
             send(join_kind::query, up[static_cast<std::size_t>(turn % up.size())].at).digest =
                 digest;
@@ -126,26 +136,53 @@ public:
     std::uint64_t refused() const { return refused_; }
 
 private:
+    struct announced_leave {
+        std::uint64_t copies = 0;
+        boot_id boot = 0;
+        std::uint64_t sequence = 0;
+    };
     struct entry {
         node_address at;
         boot_id boot = 0;
         std::uint64_t sequence = 0;
-        time_point last_alive;
+        time_point last_alive, last_heard;
+        bool is_paused = false;
+        announced_leave leave{};
     };
+    static constexpr std::size_t calls_max = 4;
 
-    // The output function of SplitMix64. It is part of the protocol.
-    static std::uint64_t mix(std::uint64_t x)
+    // A node that is not up may have restarted, and know nobody.
+    void call_absent(time_point now)
     {
-        x += 0x9e3779b97f4a7c15;
-        x = (x ^ x >> 30) * 0xbf58476d1ce4e5b9;
-        x = (x ^ x >> 27) * 0x94d049bb133111eb;
-        return x ^ x >> 31;
+        absent_nodes absent;
+        for (auto next = entries_.begin(); next != entries_.end();) {
+            auto& [node, e] = *next++;
+            if (peers_->status(node) != peer_status::down) {
+                e.last_alive = now;
+                if (!is_up(node))
+                    send(join_kind::hello, e.at);
+            } else if (now - e.last_alive >= settings_.forget_after) {
+                forget(node);
+            } else {
+                absent.add(node, e.last_alive, e.leave.copies != 0);
+                // Releases up to 0.6 announce their leave once, and may then drain in silence.
+                auto const linger =
+                    settings_.linger + std::chrono::minutes(e.leave.copies == 1 ? 5 : 0);
+                if (now - e.last_heard > linger && !std::exchange(e.is_paused, true))
+                    effects_.paused.push_back(node);
+            }
+        }
+        std::set<node_id> called;
+        for (std::size_t i = 0; i != calls_max && absent.size() != 0; ++i)
+            if (auto const node = absent.choose(absent_turn_++); called.insert(node).second)
+                send(join_kind::hello, entries_.at(node).at);
     }
+
     std::uint64_t digest_of(std::vector<located_node> const& up) const
     {
-        auto sum = mix(settings_.node);
+        auto sum = mix_id(settings_.node);
         for (auto const& n : up)
-            sum += mix(n.node);
+            sum += mix_id(n.node);
         return sum;
     }
 
@@ -160,8 +197,7 @@ private:
     }
     bool is_news(located_node const& n) const
     {
-        auto const known = address(n.node);
-        return n.node != settings_.node && (!known || (*known != n.at && !is_up(n.node)));
+        return n.node != settings_.node && (!entries_.contains(n.node) || !is_up(n.node));
     }
 
     // A late or replayed message must not move a node back to an old address.
@@ -182,9 +218,9 @@ private:
         if (found == entries_.end() ? !make_room(node) : !is_newer(m, found->second, now))
             return false;
         auto& e = entries_[node];
-        if (e.at != at)
+        if (e.at != at || e.is_paused)
             effects_.learned.push_back({node, at});
-        e = {at, m.boot, m.sequence, now};
+        e = {at, m.boot, m.sequence, now, now, false, e.leave};
         return true;
     }
 
@@ -245,6 +281,7 @@ private:
     std::set<node_id> greeted_; // in this round
     effects effects_;
     std::uint64_t sequence_ = 0, rounds_ = 0, refused_ = 0;
+    std::uint64_t absent_turn_ = mix_id(settings_.node) / 2;
 };
 
 } // namespace perdure::detail

@@ -37,6 +37,7 @@ struct any_monitor {
     virtual void handle_heartbeats(std::span<heartbeat const>, time_point now) = 0;
     virtual void handle_timeout(time_point now) = 0;
     virtual void handle_overflow(time_point now) = 0;
+    virtual void handle_closed_port(node_id, time_point now) = 0;
     virtual void handle_drained(time_point now) = 0;
 
     virtual bool wants_drain() const = 0;
@@ -49,11 +50,14 @@ struct any_monitor {
     virtual std::size_t peers_count() const = 0;
     virtual monitor_counters counters() const = 0;
     virtual monitor_options options() const = 0;
+    /// Whether this is a monitor_of.
+    virtual bool has_estimator() const { return false; }
 };
 
 /// Adds the function that depends on the estimator.
 template <class Estimator>
 struct monitor_of : any_monitor {
+    bool has_estimator() const final { return true; }
     virtual void set_estimator_options(typename Estimator::options_type const&, time_point now) = 0;
 };
 
@@ -89,6 +93,10 @@ struct monitor_adapter final : monitor_of<Estimator> {
     }
     void handle_timeout(time_point now) override { monitor.handle_timeout(now); }
     void handle_overflow(time_point now) override { monitor.handle_overflow(now); }
+    void handle_closed_port(node_id node, time_point now) override
+    {
+        monitor.handle_closed_port(node, now);
+    }
     void handle_drained(time_point now) override { monitor.handle_drained(now); }
 
     bool wants_drain() const override { return monitor.wants_drain(); }

@@ -21,13 +21,28 @@
 #include <chrono>
 #include <functional>
 #include <memory>
+#include <set>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
 namespace perdure::detail {
 
 struct join_message;
+struct observer_message;
+
+/// Gets the valid messages of the cluster. The engine settles afterwards.
+struct message_receiver {
+    virtual ~message_receiver() = default;
+
+    /// The monitor has had the heartbeat already.
+    virtual void receive(heartbeat const&, std::string_view description) = 0;
+    virtual void receive(join_message const&, asio::ip::udp::endpoint const& source) = 0;
+    virtual void receive(observer_message const&, asio::ip::udp::endpoint const& source) = 0;
+    /// The monitor has had its input. Events are delivered next.
+    virtual void on_settling() = 0;
+};
 
 /* The engine behind the templates of basic_detector. The functions of the same names there document
  * these.
@@ -57,14 +72,17 @@ public:
     virtual bool remove_peer(node_id) = 0;
     virtual void hear(node_id) = 0;
 
+    /// Reads the waiting datagrams, and then passes on a "port unreachable".
+    virtual void handle_closed_port(node_id) = 0;
+
     /// Drains the socket if the monitor asks for it, delivers events, and sets the timer.
     virtual void settle() = 0;
     /// Passes events to the waiting handlers.
     virtual void deliver() = 0;
 
-    /// Gets the valid join messages of the cluster. The engine settles afterwards.
-    std::function<void(join_message const&, asio::ip::udp::endpoint const& source)> on_join;
-    std::unique_ptr<any_monitor> const monitor;
+    std::weak_ptr<message_receiver> receiver;
+    std::unique_ptr<any_monitor> monitor; ///< Only a roster replaces it, in its constructor.
+    std::set<node_id> redescribed;        ///< Their next event `up` is due even if they are up.
     waiter_queue<void(error_code, peer_event)> waiting;
 };
 

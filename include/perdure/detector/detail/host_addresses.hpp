@@ -82,6 +82,13 @@ public:
         timer_.cancel();
     }
 
+    /// Whether the node's name has this address, and no other.
+    bool is_at(node_id node, endpoint const& at) const
+    {
+        auto const h = hosts_.find(node);
+        return h != hosts_.end() && h->second.found == std::vector{at};
+    }
+
     /// Calls `f(node, name, error)` for each name whose latest lookup has failed.
     template <class F>
     void for_each_failure(F f) const

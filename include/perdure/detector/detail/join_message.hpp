@@ -15,6 +15,7 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <span>
 #include <vector>
 
@@ -34,6 +35,16 @@ struct node_address {
     {
         return std::count(ip.begin(), ip.end(), 0) == (is_v4() ? 14 : 16);
     }
+    /// An unspecified address stands for the source of the node's datagram. Nothing if the node does not
+    /// listen there, because it has only IPv4.
+    std::optional<node_address> seen_from(node_address const& source) const
+    {
+        if (!is_unspecified())
+            return *this;
+        if (is_v4() && !source.is_v4())
+            return std::nullopt;
+        return node_address{source.ip, port};
+    }
     /// Whether it has a port, and is neither multicast nor broadcast.
     bool is_valid() const
     {
@@ -43,6 +54,15 @@ struct node_address {
 
     friend bool operator==(node_address const&, node_address const&) = default;
 };
+
+/// The output function of SplitMix64, which is a permutation. It is part of the protocols.
+constexpr std::uint64_t mix_id(std::uint64_t x)
+{
+    x += 0x9e3779b97f4a7c15;
+    x = (x ^ x >> 30) * 0xbf58476d1ce4e5b9;
+    x = (x ^ x >> 27) * 0x94d049bb133111eb;
+    return x ^ x >> 31;
+}
 
 struct located_node {
     node_id node = 0;
@@ -102,12 +122,7 @@ inline std::span<std::byte const> encode_join_message(join_message const& m,
     write(m.sender);
     for (auto const& n : m.nodes)
         write(n);
-    std::array<std::byte, tag_size_max> tag{};
-    auto const used = std::span(tag).first(keys.tag_size());
-    keys.sign(out.written(), used);
-    out.bytes(used);
-    out.u32(crc32c(out.written()));
-    return out.written();
+    return seal_datagram(out, keys);
 }
 
 /// Has the errors of decode_heartbeat. It allocates only after it has checked the tag.
@@ -118,18 +133,11 @@ inline join_message decode_join_message(std::span<std::byte const> from, authent
         ec = why;
         return join_message{};
     };
-    if (from.size() > heartbeat_size_max)
-        return refuse(errc::too_large);
-    if (from.size() < join_message::header_size + 4)
-        return refuse(errc::truncated);
+    if (auto const why = check_datagram(from, join_message::magic, join_message::version,
+                                        join_message::header_size))
+        return refuse(*why);
     auto const content = from.first(from.size() - 4);
-    byte_reader in(content);
-    if (in.u32() != join_message::magic)
-        return refuse(errc::bad_magic);
-    if (in.u8() != join_message::version)
-        return refuse(errc::unsupported_version);
-    if (byte_reader(from.last(4)).u32() != crc32c(content))
-        return refuse(errc::checksum_mismatch);
+    byte_reader in(content.subspan(5));
 
     join_message m;
     m.kind = static_cast<join_kind>(in.u8());

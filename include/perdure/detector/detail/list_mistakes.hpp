@@ -19,7 +19,10 @@ template <class Options>
 std::vector<std::string> list_mistakes(Options const& o)
 {
     std::vector<std::string> found;
-    bool const joins = o.join.enabled || !o.join.seeds.empty();
+    bool const joins = o.observers || o.join.enabled || !o.join.seeds.empty();
+    if (o.tolerated_pause && !o.observers)
+        found.emplace_back(
+            "`tolerated_pause` needs `observers`; without them, set `estimator` and `monitor`");
     std::map<node_id, std::size_t> entries;
     for (auto const& p : o.peers) {
         auto const node = "node " + std::to_string(p.node);

@@ -18,6 +18,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -87,6 +88,7 @@ public:
     bool remove_peer(node_id node) override
     {
         paces_.erase(node);
+        redescribed.erase(node);
         return monitor->remove_peer(node);
     }
     void hear(node_id node) override
@@ -101,6 +103,15 @@ public:
         settle();
     }
 
+    void handle_closed_port(node_id node) override
+    {
+        if (!opened_ || reading_)
+            return;
+        read(datagrams_in_drain);
+        monitor->handle_closed_port(node, now());
+        settle();
+    }
+
     void settle() override
     {
         // `heard` may call the detector. The function that reads settles afterwards.
@@ -111,8 +122,11 @@ public:
             notice_overflows();
             monitor->handle_drained(now());
         }
+        if (auto const r = receiver.lock())
+            r->on_settling();
         deliver();
-        arm();
+        if (opened_)
+            arm();
     }
 
     void deliver() override
@@ -120,7 +134,7 @@ public:
         if (failure_ && !waiting.empty())
             waiting.complete_front(std::exchange(failure_, error_code()), peer_event());
         while (!waiting.empty()) {
-            auto event = monitor->poll_event();
+            auto event = next_event();
             if (!event)
                 break;
             waiting.complete_front(error_code(), std::move(*event));
@@ -130,6 +144,21 @@ public:
     }
 
 private:
+    // The program reads a description when it handles an event, so any event of a peer that is up shows a change.
+    std::optional<peer_event> next_event()
+    {
+        if (auto const event = monitor->poll_event()) {
+            if (event->change == peer_change::up || event->change == peer_change::restarted)
+                redescribed.erase(event->node);
+            return event;
+        }
+        while (!redescribed.empty())
+            if (auto const node = redescribed.extract(redescribed.begin()).value();
+                monitor->status(node) == peer_status::up)
+                return peer_event{node, peer_change::up, now(), *monitor->evidence(node, now())};
+        return std::nullopt;
+    }
+
     void listen()
     {
         listening_ = true;
@@ -161,23 +190,41 @@ private:
         for (std::size_t count = 0; count < datagrams_max;) {
             error_code ec;
             auto const at = now();
+            auto const r = receiver.lock();
             heard_.clear();
+            arrived_.clear();
             auto const batch = listener_.receive(
-                [&](heartbeat const& h, asio::ip::udp::endpoint const&) {
+                [&](heartbeat const& h, std::string_view description,
+                    asio::ip::udp::endpoint const&) {
+                    if (r)
+                        arrived_.emplace_back(h, description);
+                    if (h.leaving && is_known_leave(h))
+                        return;
                     if (auto const& heard = listener_.options().heard)
                         heard(h, at);
                     heard_.push_back(h);
                 },
-                [&](join_message const& m, asio::ip::udp::endpoint const& source) {
-                    if (on_join)
-                        on_join(m, source);
+                [&](auto const& m, asio::ip::udp::endpoint const& source) {
+                    if (r)
+                        r->receive(m, source);
                 },
                 ec);
             monitor->handle_heartbeats(heard_, at);
+            for (auto const& [h, description] : arrived_)
+                r->receive(h, description);
             count += batch;
             if (ec || batch < listener_.batch_size)
                 return;
         }
+    }
+
+    // Nodes repeat their leave. That must neither admit one again after its removal, nor count as
+    // life of its boot, which would keep a successor with an earlier clock down.
+    bool is_known_leave(heartbeat const& h) const
+    {
+        auto const v = monitor->evidence(h.node, now());
+        return v ? v->cause == peer_cause::left && v->boot == h.boot
+                 : monitor->options().admit_unknown;
     }
 
     // Runs before each verdict. It also runs at each timeout, so that old drops do not seem recent.
@@ -218,6 +265,7 @@ private:
     basic_heartbeat_listener<World> listener_;
     alarm<World> timer_;
     std::vector<heartbeat> heard_; // buffer for the heartbeats of one receive
+    std::vector<std::pair<heartbeat, std::string_view>> arrived_; // the same for the receiver
     std::map<node_id, hearing_pace> paces_;
     std::uint64_t listens_ = 0;
     std::uint64_t overflows_ = 0;

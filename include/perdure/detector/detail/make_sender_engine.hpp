@@ -19,6 +19,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <span>
 #include <utility>
 #include <vector>
@@ -46,7 +47,7 @@ public:
 
     void open(error_code& ec) override
     {
-        sockets_.open(options_.listeners, ec);
+        sockets_.open(options_.listeners, ec, on_closed_port);
         if (ec)
             return;
         opened_ = true;
@@ -70,14 +71,23 @@ public:
 
     void leave() override
     {
+        announce_leave(1);
+        close();
+    }
+    void announce_leave(int copies) override
+    {
         if (!opened_)
             return;
         content_.leaving = true;
-        send(schedule_.take(world_.now()));
-        close();
+        for (auto const sequence = schedule_.take(world_.now()); copies != 0; --copies)
+            send(sequence);
     }
 
     void set_progress(work_progress progress) override { content_.progress = progress; }
+    std::optional<work_progress> progress() override
+    {
+        return options_.progress && !content_.leaving ? options_.progress() : content_.progress;
+    }
     void set_interval(std::chrono::microseconds interval) override
     {
         content_.interval = checked(interval);
@@ -124,6 +134,8 @@ private:
 
     void wait()
     {
+        if (!has_schedule)
+            return;
         timer_.set(schedule_.next_deadline(), [weak = this->weak_from_this()] {
             auto const self = weak.lock();
             if (!self || !self->opened_)
@@ -137,11 +149,11 @@ private:
     void send(std::uint64_t sequence)
     {
         content_.sequence = sequence;
-        if (options_.progress && !content_.leaving)
-            content_.progress = options_.progress();
-        std::array<std::byte, heartbeat_size_written_max> room;
+        content_.progress = progress();
+        std::array<std::byte, heartbeat_size_max> room;
         if (opened_) // `progress` may have closed the sender.
-            sockets_.send(options_.listeners, encode_heartbeat(content_, options_.keys, room));
+            sockets_.send(options_.listeners,
+                          encode_heartbeat(content_, description, options_.keys, room));
     }
 
     World world_;

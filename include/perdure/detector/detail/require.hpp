@@ -5,6 +5,7 @@
 #define PERDURE_DETECTOR_DETAIL_REQUIRE_HPP
 
 #include <perdure/detail/bad_value.hpp>
+#include <perdure/detector/monitor_options.hpp>
 
 #include <chrono>
 #include <cstddef>
@@ -47,6 +48,22 @@ inline void require_duration_or_zero(std::chrono::nanoseconds value, char const*
 inline void require_window(std::size_t value, char const* field)
 {
     require_option(value >= 1 && value <= 65536, field, value, "at least 1 and at most 65536");
+}
+
+inline monitor_options checked_options(monitor_options const& o)
+{
+    require_duration(o.startup_grace, "monitor_options::startup_grace");
+    require_duration_or_zero(o.down_after, "monitor_options::down_after");
+    require_duration(o.stall_tolerance, "monitor_options::stall_tolerance");
+    require_duration(o.pulse, "monitor_options::pulse");
+    require_duration_or_zero(o.earlier_boot_after, "monitor_options::earlier_boot_after");
+    require_option(o.stall_patience >= 2 && o.stall_patience <= 1000,
+                           "monitor_options::stall_patience", o.stall_patience,
+                           "at least 2 and at most 1000");
+    require_option(o.peers_max >= 1 && o.peers_max <= std::size_t(1) << 31,
+                           "monitor_options::peers_max", o.peers_max,
+                           "at least 1 and at most 2^31");
+    return o;
 }
 
 } // namespace perdure::detail

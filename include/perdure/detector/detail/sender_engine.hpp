@@ -16,8 +16,11 @@
 
 #include <chrono>
 #include <cstddef>
+#include <functional>
 #include <memory>
+#include <optional>
 #include <span>
+#include <string>
 
 namespace perdure::detail {
 
@@ -32,8 +35,12 @@ public:
     virtual void open() = 0;
     virtual void close() = 0;
     virtual void leave() = 0;
+    /// Sends a heartbeat that says "leaving" so many times. All later ones say it too.
+    virtual void announce_leave(int copies) = 0;
 
     virtual void set_progress(work_progress) = 0;
+    /// For the next heartbeat. It may call the program, which may close the sender.
+    virtual std::optional<work_progress> progress() = 0;
     virtual void set_interval(std::chrono::microseconds) = 0;
     virtual void add_listener(asio::ip::udp::endpoint const&) = 0;
     virtual void remove_listener(asio::ip::udp::endpoint const&) = 0;
@@ -44,6 +51,11 @@ public:
     virtual asio::ip::udp::endpoint local_endpoint() const = 0;
     virtual heartbeat_sender_counters counters() const = 0;
     virtual error_code last_error() const = 0;
+
+    std::string description; ///< Encoded. Each heartbeat carries it.
+    /// Set these before open(). Without a schedule, only send_to() sends.
+    bool has_schedule = true;
+    std::function<void(asio::ip::udp::endpoint const&)> on_closed_port;
 };
 
 /// The options must contain a boot id.

@@ -9,12 +9,15 @@
 
 #include <perdure/detector/heartbeat_options.hpp>
 #include <perdure/error.hpp>
+#include <perdure/world/any_datagrams.hpp>
 #include <perdure/world/concepts.hpp>
 
 #include <boost/asio/error.hpp>
 #include <boost/asio/ip/udp.hpp>
 
 #include <cstddef>
+#include <functional>
+#include <memory>
 #include <span>
 #include <utility>
 #include <vector>
@@ -41,10 +44,18 @@ public:
     }
 
     /// Fails if there are `receivers`, and all are of a family in which it cannot send.
-    void open(std::span<endpoint const> receivers, error_code& ec)
+    /// @param on_closed_port  gets the destination of each "port unreachable"; may be empty
+    void open(std::span<endpoint const> receivers, error_code& ec,
+              std::function<void(endpoint const&)> const& on_closed_port = {})
     {
         main_.open(from_, ec);
-        if (ec || receivers.empty())
+        if (ec)
+            return;
+        if (on_closed_port)
+            on_closed_port_ =
+                std::make_shared<std::function<void(endpoint const&)>>(on_closed_port);
+        watch(main_);
+        if (receivers.empty())
             return;
         for (auto const& r : receivers)
             if (r.protocol() == from_.protocol())
@@ -56,6 +67,7 @@ public:
     void close()
     {
         error_code ignored;
+        on_closed_port_.reset();
         main_.close(ignored);
         same_family_.close();
         other_family_.close();
@@ -108,7 +120,32 @@ private:
         error_code ec;
         s.socket.open(is_same ? endpoint(from_.address(), 0) : endpoint(family, 0), ec);
         s.is_open = !ec;
+        if (s.is_open)
+            watch(s.socket);
         return ec;
+    }
+
+    void watch(typename World::datagram_socket& socket)
+    {
+        if constexpr (reports_closed_ports<typename World::datagram_socket>)
+            if (on_closed_port_ && socket.watch_closed_ports())
+                wait_for_closed_port(socket);
+    }
+    void wait_for_closed_port(typename World::datagram_socket& socket)
+    {
+        socket.async_wait(asio::socket_base::wait_error,
+                          [this, &socket, weak = std::weak_ptr(on_closed_port_)](error_code ec) {
+                              auto const report = weak.lock(); // Only an open object has it.
+                              if (ec || !report)
+                                  return;
+                              // The report runs the program's code, which may destroy this object.
+                              std::vector<endpoint> closed;
+                              while (auto const at = socket.take_closed_port())
+                                  closed.push_back(*at);
+                              wait_for_closed_port(socket);
+                              for (auto const& at : closed)
+                                  (*report)(at);
+                          });
     }
 
     void send_all(spare& s, batch rest)
@@ -133,13 +170,18 @@ private:
     // Returns the datagrams for which the socket had no room.
     batch fill(typename World::datagram_socket& socket, batch rest)
     {
-        while (!rest.empty()) {
+        for (int failures = 0; !rest.empty();) {
             error_code ec;
             auto const count = socket.try_send(rest, ec);
             counters_.sent += count;
             rest = rest.subspan(count);
             if (!ec || rest.empty())
                 break;
+            // A socket that watches closed ports also fails once for each earlier datagram that bounced.
+            failures = count == 0 ? failures + 1 : 1;
+            if (on_closed_port_ && failures <= 2)
+                continue;
+            failures = 0;
             // This receiver cannot be reached; the others may be.
             last_error_ = ec;
             ++counters_.failed;
@@ -154,6 +196,7 @@ private:
     std::vector<outgoing_datagram> outgoing_;
     heartbeat_sender_counters counters_;
     error_code last_error_;
+    std::shared_ptr<std::function<void(endpoint const&)>> on_closed_port_;
 };
 
 } // namespace perdure::detail

@@ -1,0 +1,132 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+/* One pod of an autoscaled service. The pods find each other by one DNS name, and keep a weighted ring of
+ * their service addresses. On SIGTERM, a pod drains before it leaves.
+ *
+ *   detector_pods POD_NAME POD_IP DNS_NAME PORT WEIGHT
+ */
+
+#include <perdure/detector/heartbeats.hpp>
+#include <perdure/ring/hash_ring.hpp>
+
+#include <boost/asio/io_context.hpp>
+#include <boost/asio/signal_set.hpp>
+#include <boost/asio/steady_timer.hpp>
+
+#include <chrono>
+#include <csignal>
+#include <exception>
+#include <iostream>
+#include <sstream>
+#include <string>
+
+namespace {
+
+namespace asio = boost::asio;
+
+struct settings {
+    std::string name, ip, dns_name, port, weight;
+};
+
+class pod {
+public:
+    //[ pod
+    pod(asio::io_context& io, settings const& s)
+        : self_{.name = s.name, .data = s.ip + ":8080 " + s.weight},
+          peers_(io, {.cluster = perdure::id_of("orders"),
+                      .node = perdure::id_of(s.name),
+                      .listen = s.ip + ':' + s.port,
+                      .join = {.seeds = {s.dns_name + ':' + s.port}},
+                      .on_problem = [](std::string const& text) { std::cerr << text << '\n'; },
+                      .description = self_,
+                      .observers = true}),
+          drained_(io)
+    {
+        peers_.open();
+        follow();
+    }
+    //]
+
+    //[ drain
+    // The pod first leaves every ring, and answers the requests that are still on their way.
+    void drain()
+    {
+        self_.data.clear();
+        peers_.describe(self_);
+        rebuild_ring();
+        drained_.expires_after(std::chrono::seconds(1));
+        drained_.async_wait([this](perdure::error_code) {
+            peers_.leave();
+            peers_.close();
+        });
+    }
+    //]
+
+private:
+    //[ follow
+    void follow()
+    {
+        rebuild_ring();
+        peers_.async_wait_event([this](perdure::error_code ec, perdure::peer_event const&) {
+            if (ec != asio::error::operation_aborted)
+                follow();
+        });
+    }
+
+    void rebuild_ring()
+    {
+        ring_ = perdure::hash_ring();
+        add(self_.data);
+        for (auto const node : peers_.peers())
+            if (peers_.status(node) != perdure::peer_status::down)
+                add(peers_.description(node).data);
+        show();
+    }
+    //]
+
+    // A new pod may get the address of one that is not down yet. The greater weight counts, in any order.
+    void add(std::string const& data)
+    {
+        std::string address;
+        double weight = 0;
+        if (!(std::istringstream(data) >> address >> weight) || !(weight > 0 && weight <= 100))
+            return;
+        if (!ring_.contains(address))
+            ring_.add(address, weight);
+        else if (ring_.weight(ring_.index_of(address)) < weight)
+            ring_.set_weight(address, weight);
+    }
+
+    // A service would send each request to ring_.node_for(key).
+    void show() const
+    {
+        std::cout << "owners";
+        for (int key = 0; key != 200 && !ring_.empty(); ++key)
+            std::cout << ' ' << ring_.node_for("order/" + std::to_string(key));
+        std::cout << "; pods " << ring_.size() << std::endl;
+    }
+
+    perdure::node_description self_;
+    perdure::heartbeats peers_;
+    perdure::hash_ring ring_;
+    asio::steady_timer drained_;
+};
+
+} // namespace
+
+int main(int argc, char** argv)
+try {
+    if (argc != 6) {
+        std::cerr << "usage: " << argv[0] << " POD_NAME POD_IP DNS_NAME PORT WEIGHT\n";
+        return 2;
+    }
+    asio::io_context io;
+    asio::signal_set stop(io, SIGTERM, SIGINT);
+    pod self(io, {argv[1], argv[2], argv[3], argv[4], argv[5]});
+    stop.async_wait([&](perdure::error_code, int) { self.drain(); });
+    io.run();
+} catch (std::exception const& e) {
+    std::cerr << e.what() << '\n';
+    return 1;
+}
