@@ -27,8 +27,10 @@ def beside(rows: Rows, title: str, other: str) -> float:
 
 
 def detector(rows: Rows) -> Iterator[Figure]:
-    for what, unit, column, floor in (("until all 25 nodes know of a crash", "s", 1, 0.1), ("a node's datagrams a second", "", 3, 10),
-                                      ("a node's share of a core", "%", 4, None)):
+    for what, unit, column, floor in (("until all 25 nodes know of a kill", "s", 2, None), ("a node's datagrams a second", "", 5, 10),
+                                      ("until all know of a freeze", "s", 3, cell(rows, 1, "perdure.*")),
+                                      ("the tolerated pause", "s", 1, None), ("a node's bytes a second", "", 6, None),
+                                      ("a node's share of a core", "%", 7, None)):
         yield Figure(what, unit, cell(rows, column, "perdure.*"), {"memberlist": cell(rows, column, "memberlist.*")}, floor)
 
 
@@ -97,8 +99,8 @@ class Part(NamedTuple):
 MEMBERS = "perdure_member floor_member dragonboat hashicorp"
 PARTS = {part.read.__name__: part for part in (
     Part("Failure detector", detector, "perdure_node memberlist",
-         'GOMAXPROCS=1 python3 "$SOURCE"/membership/compare.py . --only perdure memberlist '  # One thread costs Go the least.
-         '--nodes 25 --intervals 100 --probe-interval 100 --seconds 10'),
+         'GOMAXPROCS=1 python3 "$SOURCE"/membership/compare.py . --only observers memberlist '  # One thread costs Go the least.
+         '--nodes 25 --probe-interval 100 --seconds 10 --crashes 9'),
     Part("Snapshots", snapshots, "benchmark_snapshot", "./benchmark_snapshot --small-map"),
     Part("Write-ahead log", log, "benchmark_wal", "./benchmark_wal --only batches"),
     Part("Hash ring", ring, "benchmark_ring", "./benchmark_ring --part rings"),

@@ -10,6 +10,7 @@
 #include <boost/asio/post.hpp>
 
 #include <chrono>
+#include <cstddef>
 #include <cstdint>
 #include <iostream>
 #include <random>
@@ -23,7 +24,7 @@ using namespace perdure;
 namespace {
 
 double loss = 0;
-std::uint64_t sent = 0;
+std::uint64_t sent = 0, bytes = 0;
 
 // Drops a share of the datagrams, as the transport of memberlist's node does.
 struct lossy_socket : system_datagram_socket {
@@ -33,15 +34,22 @@ struct lossy_socket : system_datagram_socket {
     {
         static std::mt19937 random(std::random_device{}());
         kept.clear();
-        for (auto const& d : batch)
-            if (!std::bernoulli_distribution(loss)(random))
-                kept.push_back(d);
-        system_datagram_socket::try_send(kept, ec);
-        sent += batch.size();
-        return batch.size();
+        places.clear();
+        for (std::size_t i = 0; i != batch.size(); ++i)
+            if (!std::bernoulli_distribution(loss)(random)) {
+                kept.push_back(batch[i]);
+                places.push_back(i);
+            }
+        auto const count = system_datagram_socket::try_send(kept, ec);
+        auto const done = batch.first(count == kept.size() ? batch.size() : places[count]);
+        sent += done.size();
+        for (auto const& d : done)
+            bytes += d.bytes.size();
+        return done.size();
     }
 
     std::vector<outgoing_datagram> kept;
+    std::vector<std::size_t> places; // Of those in the batch.
 };
 struct lossy_world : system_world {
     using datagram_socket = lossy_socket;
@@ -64,7 +72,8 @@ void serve(asio::io_context& io, unsigned short port)
     std::cout << "port " << port << std::endl;
     std::thread input([&] {
         for (std::string line; std::getline(std::cin, line);)
-            asio::post(io, [] { std::cout << "sent " << sent << std::endl; });
+            asio::post(io,
+                       [] { std::cout << "bytes " << bytes << "\nsent " << sent << std::endl; });
         io.stop();
     });
     io.run();
@@ -77,7 +86,7 @@ int main(int argc, char** argv)
 {
     if (argc != 6) {
         std::cerr << "usage: " << argv[0]
-                  << " member|observer|senders INTERVAL_MS NODE SEED_PORT LOSS\n";
+                  << " observed|member|observer|senders INTERVAL_MS NODE SEED_PORT LOSS\n";
         return 2;
     }
     std::string const role = argv[1];
@@ -103,6 +112,7 @@ int main(int argc, char** argv)
     }
     node::options_type o{.node = id, .interval = interval, .listen = "127.0.0.1:0"};
     o.monitor.admit_unknown = role == "observer";
+    o.observers = role == "observed";
     o.join.enabled = role == "member";
     if (seed != 0)
         o.join.seeds = {"127.0.0.1:" + std::to_string(seed)};

@@ -22,12 +22,13 @@ import (
 // lossy drops a share of the datagrams. TCP, on which memberlist repeats a failed probe, loses nothing.
 type lossy struct {
 	*memberlist.NetTransport
-	loss float64
-	sent atomic.Uint64
+	loss        float64
+	sent, bytes atomic.Uint64
 }
 
 func (t *lossy) WriteToAddress(b []byte, to memberlist.Address) (time.Time, error) {
 	t.sent.Add(1)
+	t.bytes.Add(uint64(len(b)))
 	if rand.Float64() < t.loss {
 		return time.Now(), nil
 	}
@@ -74,6 +75,7 @@ func main() {
 	}
 	fmt.Println("port", config.AdvertisePort)
 	for in := bufio.NewScanner(os.Stdin); in.Scan(); {
+		fmt.Println("bytes", transport.bytes.Load())
 		fmt.Println("sent", transport.sent.Load())
 	}
 }

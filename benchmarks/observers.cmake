@@ -1,0 +1,1 @@
+perdure_benchmark(observers PARTS detector simulation)
