@@ -287,8 +287,8 @@ private:
             std::pair(m.version, m.sequence) <= sender->heard)
             return false;
         sender->heard = {m.version, m.sequence};
-        sender->fact.at =
-            m.at; // The first receiver may have seen an address that only it can reach.
+        // The first receiver may have seen an address that only it can reach.
+        sender->fact.at = m.at;
         if (sender->is_lost && m.version == sender->fact.version)
             table_.set_lost(*sender, false, false, now);
         inquiries_.hear(*sender, m.kind);
