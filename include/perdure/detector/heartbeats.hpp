@@ -272,7 +272,7 @@ private:
               world_with_names(source),
               {this->inside(), sender_->engine_, for_sender(o), own_place(o).first, o.join,
                [work](node_id node) { work->forget(node); }, detail::list_mistakes(o), o.on_problem,
-               o.watches_closed_ports, o.observers, o.tolerated_pause,
+               detail::only_sends(o), o.watches_closed_ports, o.observers, o.tolerated_pause,
                [work](heartbeat const& h, time_point at) { work->hear(h, at); }})),
           work_(work)
     {

@@ -6,6 +6,7 @@
 
 #include <perdure/detector/heartbeat.hpp>
 
+#include <algorithm>
 #include <cstddef>
 #include <map>
 #include <string>
@@ -13,13 +14,28 @@
 
 namespace perdure::detail {
 
+template <class Options>
+bool joins_others(Options const& o)
+{
+    return o.observers || o.join.enabled || !o.join.seeds.empty();
+}
+
+/// Whether the options give the others no way to learn this node's port.
+template <class Options>
+bool only_sends(Options const& o)
+{
+    auto const is_own = [&](auto const& p) { return p.node == o.node; };
+    return o.listen.empty() && !joins_others(o) &&
+           std::none_of(o.peers.begin(), o.peers.end(), is_own);
+}
+
 /// Describes the likely mistakes in basic_heartbeats_options. They are not refused, because a
 /// program can work despite each: a node that only sends needs no known port, for example.
 template <class Options>
 std::vector<std::string> list_mistakes(Options const& o)
 {
     std::vector<std::string> found;
-    bool const joins = o.observers || o.join.enabled || !o.join.seeds.empty();
+    bool const joins = joins_others(o);
     if (o.tolerated_pause && !o.observers)
         found.emplace_back(
             "`tolerated_pause` needs `observers`; without them, set `estimator` and `monitor`");
@@ -36,7 +52,7 @@ std::vector<std::string> list_mistakes(Options const& o)
         return found;
     if (o.node == 0)
         found.emplace_back("`node` is 0, its default; set this node's id, or list 0 in `peers`");
-    else if (!o.peers.empty() && o.listen.empty() && !joins)
+    else if (!o.peers.empty() && only_sends(o))
         found.push_back("this node, " + std::to_string(o.node) +
                         ", is missing from `peers`, so it listens at a port that the others do not "
                         "know; list it, or set `listen`");

@@ -287,7 +287,7 @@ private:
         auto const now = this->world_.now();
         auto const wait =
             std::max<std::chrono::nanoseconds>(std::chrono::seconds(15), 10 * parts_.self.interval);
-        if (!is_open_ || now - heard_at_ < wait)
+        if (!is_open_ || parts_.only_sends || now - heard_at_ < wait)
             return;
         bool misses_peer = false;
         for (auto const node : monitor().peers()) {

@@ -92,6 +92,7 @@ struct roster_parts {
     std::function<void(node_id)> on_removed;
     std::vector<std::string> mistakes; ///< Those in the options.
     std::function<void(std::string const&)> on_problem;
+    bool only_sends = false; ///< So silent peers are no problem.
     bool watches_closed_ports = false;
     bool has_observers = false;
     std::optional<std::chrono::nanoseconds> tolerated_pause;
