@@ -18,7 +18,7 @@
 #include <vector>
 
 using namespace perdure;
-using detail::node_state, detail::observer_kind, detail::observer_message;
+using detail::fact_state, detail::observer_kind, detail::observer_message;
 
 namespace {
 
@@ -35,8 +35,8 @@ struct toy_key {
 
 std::vector<observer_message> one_of_each_kind()
 {
-    detail::node_fact const own{2, {6, 5}, node_state::up, v4, "\3podhttp://pod"};
-    detail::node_fact const other{3, {9, 8}, node_state::silent, v6};
+    detail::node_fact const own{2, {6, 5}, fact_state::up, v4, "\3podhttp://pod"};
+    detail::node_fact const other{3, {9, 8}, fact_state::silent, v6};
     std::vector<observer_message> all;
     auto const add = [&](observer_kind kind) -> observer_message& {
         return all.emplace_back(observer_message{kind, 1, 2, own.version, 7, 0xd16e57, v4});
@@ -46,12 +46,12 @@ std::vector<observer_message> one_of_each_kind()
     all.back().slot = 40;
     add(observer_kind::probe).facts = {own, other};
     add(observer_kind::answer).facts = {own};
-    add(observer_kind::ask).facts = {{3, {9, 8}, node_state::up, v6}};
+    add(observer_kind::ask).facts = {{3, {9, 8}, fact_state::up, v6}};
     all.back().inquiry = 11;
     add(observer_kind::testimony).inquiry = 11;
     all.back().subject = 3;
     all.back().finding = detail::witness_finding::port_closed;
-    add(observer_kind::news).facts = {other, {4, {1, 1}, node_state::left, v4}};
+    add(observer_kind::news).facts = {other, {4, {1, 1}, fact_state::left, v4}};
     add(observer_kind::pull).digests = {1, 2};
     add(observer_kind::page).facts = {other};
     all.back().cursor = 12;
@@ -127,7 +127,7 @@ TEST_CASE("observer_message: values that the format forbids", "[detector][core][
     CHECK(is_malformed(2, [](auto& m) { m.facts[0].description = std::string(514, '\0'); }));
     CHECK(is_malformed(2, [](auto& m) { m.facts[1].description = "\1a"; }));
     CHECK(is_malformed(2, [](auto& m) { m.facts[1].at.ip = {}; }));
-    CHECK(is_malformed(2, [](auto& m) { m.facts[1].state = node_state{5}; }));
+    CHECK(is_malformed(2, [](auto& m) { m.facts[1].state = fact_state{5}; }));
     CHECK(is_malformed(4, [](auto& m) { m.facts.clear(); }));
     CHECK(is_malformed(7, [](auto& m) { m.digests.clear(); }));
     CHECK(is_malformed(7, [](auto& m) { m.digests.resize(257); }));

@@ -98,7 +98,7 @@ public:
         if (!m || !m->is_known)
             return;
         errand const fresh{ask.at, ask.inquiry, now};
-        if (m->fact.state != node_state::up)
+        if (m->fact.state != fact_state::up)
             return testify(node, fresh,
                            m->is_port_closed ? witness_finding::port_closed
                                              : witness_finding::silent);
@@ -168,11 +168,11 @@ public:
             if (!is_current(node, q))
                 return true;
             auto const state = judge(q);
-            if (state == node_state::up)
+            if (state == fact_state::up)
                 return false;
             auto& m = *table_->find(node);
             if (table_->peers_up() == 1) {
-                table_->set_lost(m, true, state == node_state::port_closed, now);
+                table_->set_lost(m, true, state == fact_state::port_closed, now);
                 return true;
             }
             verdicts.push_back({node, m.fact.version, state, m.fact.at});
@@ -217,7 +217,7 @@ private:
     }
 
     /// `up` while the inquiry is undecided.
-    node_state judge(inquiry const& q) const
+    fact_state judge(inquiry const& q) const
     {
         auto const others = static_cast<std::ptrdiff_t>(table_->peers_up()) - 1;
         auto const needed = std::min<std::ptrdiff_t>(q.rounds >= 2 * wait_ ? 1 : 2, others);
@@ -227,9 +227,9 @@ private:
         };
         if (q.is_port_closed && q.rounds >= (others == 0 ? witness_probes : 1) &&
             agree(witness_finding::port_closed))
-            return node_state::port_closed;
-        return q.rounds >= wait_ && agree(witness_finding::silent) ? node_state::silent
-                                                                   : node_state::up;
+            return fact_state::port_closed;
+        return q.rounds >= wait_ && agree(witness_finding::silent) ? fact_state::silent
+                                                                   : fact_state::up;
     }
 
     void ask_witnesses(node_id node, inquiry& q)

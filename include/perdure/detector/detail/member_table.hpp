@@ -41,7 +41,7 @@ struct fleet_member {
     bool is_port_closed = false;
     bool has_outlived_closed_port = false; ///< So such reports about this boot are false.
 
-    bool is_up() const { return is_known && fact.state == node_state::up && !is_lost; }
+    bool is_up() const { return is_known && fact.state == fact_state::up && !is_lost; }
 };
 
 /* A node's view of the fleet: the newest fact about each node, the rings that they form, and the
@@ -161,7 +161,7 @@ public:
     {
         BOOST_ASSERT(f.node != self().node);
         auto* m = find(f.node);
-        if (!m && f.state == node_state::up)
+        if (!m && f.state == fact_state::up)
             m = add(f.node, now);
         if (!m || (m->is_known &&
                    std::pair(f.version, f.state) <= std::pair(m->fact.version, m->fact.state)))
@@ -169,14 +169,14 @@ public:
 
         auto const previous_boot = m->fact.version.boot;
         bool const has_restarted = m->is_known && previous_boot != f.version.boot;
-        bool const is_up = f.state == node_state::up;
+        bool const is_up = f.state == fact_state::up;
         if (is_up && m->fact.description != f.description)
             redescribed_.push_back(f.node);
         withdraw(*m);
         m->fact = {f.node, f.version, f.state, f.at, is_up ? f.description : m->fact.description};
         m->is_known = true;
         m->is_lost = false;
-        m->is_port_closed = f.state == node_state::port_closed;
+        m->is_port_closed = f.state == fact_state::port_closed;
         m->has_outlived_closed_port &= !has_restarted;
         enter(*m);
         repair_rings(*m);
@@ -229,7 +229,7 @@ public:
         peer_evidence v{.before = m.status, .boot = m.fact.version.boot};
         v.cause = !m.is_known                        ? peer_cause::never_heard
                   : m.is_up()                        ? peer_cause::heartbeat
-                  : m.fact.state == node_state::left ? peer_cause::left
+                  : m.fact.state == fact_state::left ? peer_cause::left
                                                      : peer_cause::silence;
         v.limit = m.is_known ? tolerated_pause_ : options_.startup_grace;
         if (m.status != peer_status::up)
@@ -398,7 +398,7 @@ private:
 
     void follow_fact(fleet_member& m, time_point now)
     {
-        bool const is_certain = m.is_port_closed || m.fact.state == node_state::left;
+        bool const is_certain = m.is_port_closed || m.fact.state == fact_state::left;
         if (m.is_up()) {
             if (m.status != peer_status::up)
                 report(m, peer_status::up, now);

@@ -98,7 +98,7 @@ public:
         next_call_ = next_news_ = now;
         if (auto own = table_.self(); own.at != at || has_left()) {
             own.at = at;
-            own.state = node_state::up;
+            own.state = fact_state::up;
             renew(own, own.version);
         }
     }
@@ -114,7 +114,7 @@ public:
     void leave()
     {
         auto own = table_.self();
-        own.state = node_state::left;
+        own.state = fact_state::left;
         table_.set_self(own);
         inquiries_.clear();
         for (std::size_t r = 0; r != observer_rings; ++r)
@@ -205,7 +205,7 @@ private:
     };
     static constexpr std::size_t datagrams_in_burst = 8, disputes_in_slot = 16;
 
-    bool has_left() const { return table_.self().state == node_state::left; }
+    bool has_left() const { return table_.self().state == fact_state::left; }
     std::chrono::nanoseconds period() const
     {
         return settings_.interval * static_cast<int>(observer_rings);
@@ -254,7 +254,7 @@ private:
         if (has_left() || std::pair(f.version, f.state) <= std::pair(own.version, own.state) ||
             f.version.incarnation == UINT64_MAX)
             return;
-        if (f.state == node_state::up && f.version.boot != own.version.boot)
+        if (f.state == fact_state::up && f.version.boot != own.version.boot)
             twin_seen_at_ = now;
         else
             renew(own, f.version);
@@ -273,7 +273,7 @@ private:
     }
     static bool is_verdict(node_fact const& f)
     {
-        return f.state == node_state::silent || f.state == node_state::port_closed;
+        return f.state == fact_state::silent || f.state == fact_state::port_closed;
     }
 
     // Also takes the sender's own fact, so that its first message counts.
@@ -309,7 +309,7 @@ private:
                 m.kind == observer_kind::answer)
                 continue;
             auto* const known = table_.find(f.node);
-            if (is_fresh && known && known->is_lost && f.state == node_state::up &&
+            if (is_fresh && known && known->is_lost && f.state == fact_state::up &&
                 f.version == known->fact.version)
                 table_.set_lost(*known, false, false, now);
             if (is_disputed(f) && !(is_verdict(f) && (is_current || has_left())))
@@ -329,7 +329,7 @@ private:
             return false;
         if (is_verdict(f))
             return m->is_up() && f.version >= m->fact.version;
-        if (f.state != node_state::up || m->is_up() || f.version > m->fact.version)
+        if (f.state != fact_state::up || m->is_up() || f.version > m->fact.version)
             return false;
         return f.version.boot != m->fact.version.boot ||
                (f.version == m->fact.version && is_verdict(m->fact));
@@ -341,7 +341,7 @@ private:
             return std::nullopt;
         bool const is_replaced = m->is_lost && receiver.boot != m->fact.version.boot;
         return node_fact{m->fact.node, m->fact.version,
-                         is_replaced ? node_state::silent : m->fact.state, m->fact.at};
+                         is_replaced ? fact_state::silent : m->fact.state, m->fact.at};
     }
     // The node itself settles a dispute, by its refutation or by its silence.
     void settle_disputes(time_point now)
@@ -512,7 +512,7 @@ private:
         absent_nodes absent;
         for (auto const& [key, m] : table_.all())
             if (m.is_known && m.status == peer_status::down)
-                absent.add(m.fact.node, m.since, m.fact.state == node_state::left);
+                absent.add(m.fact.node, m.since, m.fact.state == fact_state::left);
         if (absent.size() != 0)
             outbox_.probe(*table_.find(absent.choose(absent_turn_++)));
     }

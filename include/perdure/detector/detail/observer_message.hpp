@@ -37,13 +37,13 @@ struct node_version {
 };
 
 /// For one version, a later state replaces an earlier one.
-enum class node_state : std::uint8_t { up = 1, silent, port_closed, left };
+enum class fact_state : std::uint8_t { up = 1, silent, port_closed, left };
 
 /// The state of one node, as the fleet passes it on.
 struct node_fact {
     node_id node = 0;
     node_version version{};
-    node_state state = node_state::up;
+    fact_state state = fact_state::up;
     node_address at{};
     std::string description{}; ///< Encoded. Messages have it only for a node that is up.
 
@@ -236,12 +236,12 @@ inline node_fact read_fact(byte_reader& in, node_id sender)
     f.node = in.u64();
     f.version.boot = in.u64();
     f.version.incarnation = in.u64();
-    f.state = static_cast<node_state>(in.u8());
+    f.state = static_cast<fact_state>(in.u8());
     f.at = read_address(in);
     f.description = as_text(in.bytes(in.u16()));
     bool const has_state =
-        f.state == node_state::up ||
-        (f.state > node_state::up && f.state <= node_state::left && f.description.empty());
+        f.state == fact_state::up ||
+        (f.state > fact_state::up && f.state <= fact_state::left && f.description.empty());
     if (!has_state || !is_description(f.description) || (f.at.is_unspecified() && f.node != sender))
         in.fail();
     return f;

@@ -47,7 +47,7 @@ public:
         auto* m = &send(kind, to);
         std::size_t bytes = 0;
         for (auto f : facts) {
-            if (f.state != node_state::up)
+            if (f.state != fact_state::up)
                 f.description.clear();
             bytes += f.size();
             if (bytes > observer_message::fact_bytes_max) {
