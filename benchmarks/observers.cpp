@@ -112,7 +112,7 @@ int main(int argc, char** argv)
 try {
     std::vector<std::string> sizes(argv + 1, argv + argc);
     if (sizes.empty())
-        sizes = {"25", "250", "2000"};
+        sizes = {"25", "250"};
     if (sizes[0] == "--smoke")
         sizes = {"12"};
     std::puts(
