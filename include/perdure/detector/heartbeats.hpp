@@ -89,7 +89,7 @@ struct basic_heartbeats_options {
     std::function<void(std::string const&)> on_problem{};
 
     node_description
-        description{}; ///< What the peers learn about this node; see basic_heartbeats::describe.
+        description{}; ///< The metadata that peers receive; see basic_heartbeats::describe.
     /** Gives each node a constant load, and the fleet one view. All nodes need the same value.
      *
      *  Four observers watch each node, a verdict needs witnesses, and it spreads to all nodes. Nodes

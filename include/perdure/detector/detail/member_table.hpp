@@ -27,7 +27,7 @@
 
 namespace perdure::detail {
 
-/// What this node knows of one node.
+/// The record of one node in a member_table.
 struct fleet_member {
     node_fact fact;
     time_point since{}; ///< When the status last changed.
