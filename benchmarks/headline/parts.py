@@ -72,7 +72,7 @@ def group(rows: Rows) -> Iterator[Figure]:
 
 
 def failover(rows: Rows) -> Iterator[Figure]:
-    for column, what in enumerate(("the leader freezes; timeout 1 s", "the leader is killed"), 1):
+    for column, what in enumerate(("a busy leader freezes; timeout 1 s", "the leader is killed"), 1):
         peers = {peer: cell(rows, column, peer) for peer in ("dragonboat", "hashicorp/raft")}
         yield Figure(what, "ms", cell(rows, column, "perdure"), peers, cell(rows, column, "floor"))
 

@@ -3,8 +3,8 @@
 # SPDX-License-Identifier: BSL-1.0
 """Measures the time from the loss of a group's leader until a new leader has committed a command.
 
-A frozen leader keeps its connections open, like a machine without power. The libraries have an election timeout of one second.
-The floor is one command of floor_member, without any time to notice the fault.
+The leader has 64 commands of 256 bytes in flight. A frozen leader keeps its connections open, like a machine without power.
+The libraries have an election timeout of one second. The floor is one command of floor_member, without any time to notice the fault.
 """
 import argparse
 import random
@@ -24,7 +24,10 @@ FAULTS = (signal.SIGSTOP, signal.SIGKILL)
 
 def pause_ms(members: Members, fault: signal.Signals) -> float:
     members.let_first_lead()
-    members.run(1, random.uniform(0.1, 0.3))  # The fault must not keep step with the members' timers.
+    members.tell(f"run 64 100 {1 << 40}")
+    time.sleep(random.uniform(0.5, 0.7))  # The fault must not keep step with the members' timers.
+    if members.status(1).applied == 0 or members.processes[0].poll() is not None:
+        raise Disturbed(f"the leader of {members.name} is not under load")
     began = time.monotonic()
     members.processes[0].send_signal(fault)
     if not wait_until(lambda: any(members.status(member).led for member in (1, 2)), 30, 0.002):

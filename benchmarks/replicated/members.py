@@ -68,13 +68,18 @@ class Members:
         self.directory = directory
         self.groups = groups
 
-    def ask(self, order: str, member: int = 0) -> list[str]:
-        process = self.processes[member]
-        assert process.stdin and process.stdout
+    def tell(self, order: str, member: int = 0) -> None:
+        stdin = self.processes[member].stdin
+        assert stdin
         try:
-            process.stdin.write(f"{order}\n".encode())
+            stdin.write(f"{order}\n".encode())
         except BrokenPipeError:
             raise Disturbed(f"member {member + 1} of {self.name} has ended") from None
+
+    def ask(self, order: str, member: int = 0) -> list[str]:
+        self.tell(order, member)
+        process = self.processes[member]
+        assert process.stdout
         if select.select([process.stdout], [], [], 120)[0] and (answer := process.stdout.readline()):
             return str(answer, "ascii").split()
         raise Disturbed(f"member {member + 1} of {self.name} did not answer '{order}'")

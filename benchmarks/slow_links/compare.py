@@ -1,6 +1,6 @@
 # Copyright (c) 2026 The perdure authors
 # SPDX-License-Identifier: BSL-1.0
-"""Measures groups of perdure and etcd on slow links, with default options and TLS, and prints Markdown. All rows take about 15 minutes.
+"""Measures groups of perdure and etcd on slow links, with default options and TLS, and prints Markdown. All rows take about half an hour.
 A row fails only if it cannot be measured."""
 
 import concurrent.futures
@@ -43,6 +43,10 @@ RATES_AND_CALLERS: list[Row] = list(itertools.product([10, 100, 1000], [1, 64]))
 TABLES = [Table(situations.small, ["Mbit/s", "callers"], RATES_AND_CALLERS),
           Table(situations.large, ["Mbit/s", "callers"], RATES_AND_CALLERS, systems=("perdure",)),
           Table(situations.overload, ["Mbit/s"], [(10,)], concurrent=2),
+          Table(situations.lasting, ["Mbit/s"], [(10,)], systems=("perdure",)),
+          Table(situations.bad_leader, ["link", "change in s"], list(itertools.product(["thin", "late"], [0, 20])), 2, ("perdure",)),
+          Table(situations.busy_failover, ["slow member"], [("none",), ("observer",), ("voter",)], systems=("perdure",)),
+          Table(situations.pause, ["ms"], [(400,)], systems=("perdure",)),
           Table(situations.distance, ["round trip in ms"], [(100,), (300,), (500,)], concurrent=6),
           Table(situations.transfer, ["state in MB"], [(150,)]),
           Table(situations.failover, ["leader", "rest in s"], [("frozen", 12), ("frozen", 3), ("killed", 3)], concurrent=3)]
@@ -86,7 +90,7 @@ def main() -> None:
                        if asked.only in (None, system) and set(asked.names or names) & set(table.names(row))]) for table in TABLES]
     if not any(cases for _, cases in chosen):
         parser.error(f"{asked.only} has none of these rows")
-    programs = programs_in(asked.programs, parser, "network_wire", "network_lists")
+    programs = programs_in(asked.programs, parser, "network_wire", "network_lists", "perdure-ctl")
 
     congestion = pathlib.Path("/proc/sys/net/ipv4/tcp_congestion_control").read_text().strip()
     print(f"{time.strftime('%Y-%m-%d')}, {os.cpu_count()} cores with a load of {os.getloadavg()[0]:.1f}, TCP with {congestion}, "

@@ -7,6 +7,8 @@ compare.py prints the first comment of each above its table.
 
 import concurrent.futures
 import functools
+import itertools
+import pathlib
 import signal
 import statistics
 import threading
@@ -16,7 +18,7 @@ from etcd import Etcd
 from history import Call
 from hosts import BYTES_IN_MBIT, HOSTS
 from operating import wait_until
-from service import CLIENT, Group, Load
+from service import CLIENT, Group, Load, Service
 
 Figures = dict[str, str]
 LIGHT = Load(callers=20, size=10, interval=0.1)
@@ -122,6 +124,85 @@ def overload(group: Group, host: int, mbit: int) -> Figures:
     return {"elections": str(meter.elections()), "first copies": f"{used * meter.copies() * size / (to_followers() - sent):.2f}",
             "repeated": f"{1 - meter.needed(host, size):.2f}", "failed calls": meter.failed(), "drained after": drained,
             "median call before": before, "afterwards": apply_load(group, host, LIGHT, 3).latency()}
+
+
+def lasting(group: Group, host: int, mbit: int) -> Figures:
+    """The overload of the previous table lasts for seven minutes. Only the leader's link is full, so the others look better."""
+    rate, size = mbit * BYTES_IN_MBIT, 25_000
+    group.network.cards(group.members, up=mbit)
+    meter = Meter(group)
+    with group.putting(host, Load(callers=15 * rate // size, size=size, interval=size / rate, slots=100)):
+        time.sleep(300)
+        early, meter = meter.elections(), Meter(group)
+        time.sleep(120)
+        return {"elections in five minutes": str(early), "later": str(meter.elections()), "health": health_of(group)}
+
+
+def health_of(group: Group) -> str:
+    assert isinstance(group, Service)
+    is_healthy = group.try_ctl("health")
+    problems = [line for line in pathlib.Path("ctl.log").read_text().splitlines() if line.startswith("problem:")]
+    return "healthy" if is_healthy else next((line for line in problems if "link" in line), problems[0]).partition(";")[0]
+
+
+def bad_leader(group: Group, host: int, link: str, seconds: int) -> Figures:
+    """Commands of 100 kB arrive at 2 MB/s. Only the leader's link falls from 100 to 10 Mbit/s, or its round trip rises to 200 ms. The
+    change takes the given time. Calls are slow if they take 100 ms, and the time counts from the first slow one to the end of the last."""
+    bad, meter = group.leader(), Meter(group)
+    with group.putting(host, Load(callers=250, size=100_000, interval=0.05)):
+        time.sleep(3)
+        before, meter = meter.latency(), Meter(group)
+        for step in range(1 if seconds else 10, 11):
+            if link == "thin":
+                group.network.cards([bad], up=100 / step, down=100 / step)
+            else:
+                group.network.link([bad], HOSTS, delay=step / 100)
+            time.sleep(seconds / 10)
+        time.sleep(10)
+        afterwards = Meter(group)
+        time.sleep(10)
+        leads, health = group.status(group.others(bad)[0]).leader == bad, health_of(group)
+    slow = [call for call in meter.calls() if call.ended - call.began > 0.1 or call.outcome != "ok"]
+    slow_for = max(call.ended for call in slow) - min(call.began for call in slow) if slow else 0
+    return {"calls are slow for": f"{slow_for:.1f} s", "failed calls": meter.failed(), "elections": str(meter.elections()),
+            "it still leads": "**yes**" if leads else "no", "median call before": before, "afterwards": afterwards.latency(), "health": health}
+
+
+def busy_failover(group: Group, _host: int, slow: str) -> Figures:
+    """The leader freezes seven times, while a follower has 64 commands of 256 bytes in flight. An observer, or one of five voters, has
+    a link of 1 Mbit/s. The time is the longest in which no call ends."""
+    assert isinstance(group, Service)
+    for new in {"none": [], "observer": [4], "voter": [4, 5]}[slow]:
+        group.members.append(new)
+        group.start(new)
+        group.ctl(f"member add {new} {group.address(new)}" + " --observer" * (slow == "observer"))
+    group.network.cards([4], up=1, down=1)
+    times = []
+    for _ in range(7):
+        leader = group.status(1).leader
+        caller = next(member for member in (1, 2, 3) if member != leader)
+        meter = Meter(group)
+        with group.putting(caller, Load(callers=64, size=256)):
+            time.sleep(2)
+            group.processes[leader].send_signal(signal.SIGSTOP)
+            group.expect_progress(caller)
+            group.processes[leader].send_signal(signal.SIGCONT)
+        times.append(max(b - a for a, b in itertools.pairwise(sorted(call.ended for call in meter.calls()))))
+        time.sleep(4)
+    return {"median": f"{statistics.median(times):.2f} s", "least": f"{min(times):.2f} s", "most": f"{max(times):.2f} s"}
+
+
+def pause(group: Group, _host: int, milliseconds: int) -> Figures:
+    """All members pause together. The table counts the problems that they report afterwards."""
+    logs = [pathlib.Path(f"{member}.log") for member in group.members]
+    before = [len(log.read_text()) for log in logs]
+    for what in signal.SIGSTOP, signal.SIGCONT:
+        for member in group.members:
+            group.processes[member].send_signal(what)
+        time.sleep(milliseconds / 1000)
+    group.leader()
+    problems = [line for log, size in zip(logs, before) for line in log.read_text()[size:].splitlines() if "problem:" in line]
+    return {"name the pause": str(sum("pause" in line for line in problems)), "others": str(sum("pause" not in line for line in problems))}
 
 
 def distance(group: Group, host: int, milliseconds: int) -> Figures:

@@ -167,6 +167,7 @@ PERDURE_FUZZER(std::uint8_t const* data, std::size_t size)
         break;
     case 13:
         check(in, or_error(client::decode_answer), without_client_kind);
+        check(in, or_error(client::decode_probe), without_client_kind);
         check(in, or_error(client::decode_probe_response), without_client_kind);
         break;
     case 14:

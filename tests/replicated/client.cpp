@@ -9,6 +9,7 @@
 #include <perdure/replicated/clients/detail/client_calls.hpp>
 #include <perdure/replicated/clients/detail/client_message.hpp>
 #include <perdure/replicated/clients/detail/member_probes.hpp>
+#include <perdure/replicated/group/metrics.hpp>
 #include <perdure/replicated/message_codec.hpp>
 #include <perdure/replicated/peer_link.hpp>
 #include <perdure/replicated/replicated.hpp>
@@ -29,6 +30,7 @@
 #include <memory>
 #include <optional>
 #include <set>
+#include <sstream>
 #include <string>
 #include <tuple>
 #include <utility>
@@ -647,6 +649,142 @@ TEST_CASE("client: it leaves a lost member as quickly as a client that hedges", 
     CHECK(failover(false) <= failover(true) + 10);
 }
 
+TEST_CASE("client: it leaves a removed member that still runs", "[replicated][sim]")
+{
+    served s(1);
+    REQUIRE(!s.wait(s.at(3).async_hand_over(3)).first);
+    client c(s.outside(), s.options());
+    REQUIRE(!s.wait(c.async_execute(1)).first);
+    REQUIRE(!s.wait(s.at(1).async_remove_member(3)).first);
+    s.machines.run_for(1s);
+    auto const began = s.machines.now();
+    CHECK(s.wait(c.async_execute(2)) == result(2));
+    CHECK(s.machines.now() - began < 100ms);
+    CHECK(s.wait(s.at(3).async_execute(3)).first == errc::unavailable);
+}
+
+TEST_CASE("client: a query keeps its connection to a silent member until its deadline",
+          "[replicated][sim]")
+{
+    bool const shared = GENERATE(false, true);
+    auto const port = [shared] {
+        return shared ? std::make_shared<shared_connections>() : nullptr;
+    };
+    served s(1, [&](replicated_options& o) { o.connections = port(); });
+    auto o = s.options();
+    o.connections = port();
+    REQUIRE(!s.wait(s.at(1).async_hand_over(1)).first);
+    client c(s.outside(), o);
+    REQUIRE(!s.wait(c.async_execute(1)).first);
+    auto const connections = [&c] {
+        return std::ranges::count(c.status(), true, &peer_link_status::connected);
+    };
+    s.machines.run_for(1s);
+
+    std::optional<error_code> outcome;
+    s.machines.freeze("a");
+    c.async_query (&ledger::size)([&](error_code ec, std::uint64_t) { outcome = ec; });
+    SECTION("another member answers")
+    {
+        s.machines.run_for(510ms);
+        CHECK(outcome == error_code());
+        s.machines.run_for(2s);
+        CHECK(connections() == 2);
+    }
+    SECTION("the others fall silent too, as if the client's network had failed")
+    {
+        s.machines.freeze("b");
+        s.machines.freeze("c");
+        s.machines.run_for(2500ms);
+        CHECK(connections() == 0);
+    }
+    SECTION("the second member responds, and then computes")
+    {
+        s.machines.freeze("c"); // So that the second member cannot answer yet.
+        s.machines.run_for(510ms);
+        s.machines.freeze("b");
+        s.machines.run_for(5s);
+        CHECK(connections() >= 2);
+        for (auto const* const machine : {"a", "b"})
+            s.machines.thaw(machine);
+        s.machines.run_for(1s);
+        CHECK(outcome == error_code());
+    }
+}
+
+TEST_CASE("client: a query goes to a third member only if the second is not computing it",
+          "[replicated][core]")
+{
+    using perdure::detail::client_calls;
+    enum class second : std::uint8_t { lost, computes, has_a_queue, has_no_leader };
+    auto const [what, leaves_at] = GENERATE(table<second, int>({{second::lost, 1000},
+                                                                {second::computes, 0},
+                                                                {second::has_a_queue, 0},
+                                                                {second::has_no_leader, 1000}}));
+    time_point const start(1s);
+    client_calls calls({}, 1);
+    perdure::detail::member_probes probes(500ms);
+    for (member_id id = 1; id <= 3; ++id) {
+        probes.connected(id, start);
+        probes.enable(id, start);
+        calls.welcomed(id, 1);
+    }
+    calls.add(client_calls::kind::query, start);
+
+    std::map<member_id, std::int64_t> sent;
+    for (auto now = start; now < start + 9s; now += 1ms) {
+        auto const send = [&](std::uint64_t, member_id to, auto const&) {
+            CHECK(sent.emplace(to, (now - start) / 1ms).second);
+            return error_code();
+        };
+        if (sent.contains(2) && what != second::lost &&
+            (what != second::computes || now == start + 501ms))
+            probes.responded(2,
+                             {.clock = 0,
+                              .can_serve = what == second::computes,
+                              .running = {},
+                              .is_querying = what == second::has_a_queue},
+                             now);
+        calls.step(now, probes, send, [](std::uint64_t, error_code) {});
+    }
+    CHECK(sent[2] == 500);
+    CHECK(sent[3] == leaves_at);
+}
+
+TEST_CASE("client: a refusal names its limit, and the member counts it", "[replicated][sim]")
+{
+    auto const [label, name] =
+        GENERATE(table<std::string, std::string>({{"bytes_waiting_max", "bytes_waiting_max"},
+                                                  {"memory_budget", "memory_budget"},
+                                                  {"keys", "session_options::keys"}}));
+    served s(1, [label = label](replicated_options& o) {
+        if (label == "bytes_waiting_max")
+            o.consensus.bytes_waiting_max = 1000;
+        else if (label == "memory_budget")
+            o.memory = std::make_shared<memory_budget>(1 << 20);
+        else
+            o.storage.sessions.keys = 1;
+    });
+    std::vector<error_code> refusals;
+    for (long i = 0; i != (label == "memory_budget" ? 5000 : 100); ++i)
+        s.at(1).async_execute_once(std::to_string(i), i, [&](error_code ec, std::uint64_t) {
+            if (ec)
+                refusals.push_back(ec);
+        });
+    s.machines.run_for(2s);
+    REQUIRE(!refusals.empty());
+    CHECK_THAT(refusals.back().what(), Catch::Contains(name));
+    std::ostringstream metrics;
+    write_metrics(metrics, s.at(1));
+    CHECK_THAT(metrics.str(), Catch::Contains("limit=\"" + label + "\"} " +
+                                              std::to_string(refusals.size()) + '\n'));
+
+    if (label == "keys") {
+        client c(s.outside(), s.options());
+        CHECK_THAT(s.wait(c.async_execute_once("another", 1)).first.what(), Catch::Contains(name));
+    }
+}
+
 TEST_CASE("client: only a running query stays at a member that cannot serve", "[replicated][core]")
 {
     time_point const start(1s);
@@ -1065,4 +1203,10 @@ TEST_CASE("client: the bytes of its messages", "[replicated][core][format]")
               .ends_with("090000000000000001"));
     CHECK(hex(message::encode(message::probe_response{5, true, {7}})) ==
           "1f050000000000000001010000000700000000000000");
+    CHECK(hex(message::encode(message::probe_response{5, false, {}, true})) ==
+          "1f0500000000000000000000000001");
+    CHECK(hex(message::encode(message::probe{5})) == "1e0500000000000000");
+    CHECK(hex(message::encode(message::probe{5, true})) == "1e050000000000000001");
+    auto const refusal = perdure::detail::overloaded_by(perdure::detail::command_limit::keys);
+    CHECK(hex(message::encode(message::answer{5, 2, refusal})).ends_with("0003"));
 }

@@ -495,10 +495,11 @@ TEST_CASE("database: a member reports a client's slow query, and skips a cancell
     };
     auto const probe_until = [&](bool can_serve, rows const& running) {
         f.run_until([&] {
-            send(perdure::detail::encode_fields(message::kind::probe, message::probe()));
+            send(message::encode(message::probe()));
             auto const r =
                 message::decode_probe_response(receive(message::kind::probe_response)).value();
-            return r.can_serve == can_serve && r.running == running;
+            return r.can_serve == can_serve && r.running == running &&
+                   r.is_querying != running.empty();
         });
     };
 

@@ -5,6 +5,8 @@
 
 #include "support/catch.hpp"
 #include "support/simulated_group.hpp"
+#include <perdure/durable/detail/problem_list.hpp>
+#include <perdure/replicated/client.hpp>
 #include <perdure/replicated/consensus/detail/catch_up.hpp>
 #include <perdure/replicated/consensus/detail/transit.hpp>
 #include <perdure/replicated/group/detail/member_links.hpp>
@@ -13,6 +15,7 @@
 #include <perdure/replicated/shared_connections.hpp>
 #include <perdure/simulation/cluster.hpp>
 
+#include <algorithm>
 #include <array>
 #include <chrono>
 #include <cstddef>
@@ -34,6 +37,7 @@ struct byte_count {
     std::size_t count = 0;
     std::size_t apply(std::string const& text) { return count += text.size(); }
     void serialize(auto& archive, unsigned) { archive& count; }
+    static constexpr bool exactly_once = true;
 };
 
 /// The peers and the core of a member_sender.
@@ -113,6 +117,91 @@ public:
 
     member_id leader = 0, follower = 0;
     bool has_lost_leader = false;
+};
+
+/// A group on a fast network, in which single links become slow. Member 1 leads at first.
+class uneven_group : public simulated_group<> {
+public:
+    using member = slow_group::member;
+    struct results {
+        int done = 0, failed = 0;
+        simulation::duration slowest{};
+    };
+
+    explicit uneven_group(member_id voters = 3, simulation::duration lease = {})
+        : simulated_group(1, {.network = {.stream_window = 4 << 20}})
+    {
+        install(voters, [this, lease](simulation::world const& w, replicated_options o) {
+            o.consensus.read_lease = lease;
+            o.storage.on_health = [this, self = o.self](health_event const& e) { note(self, e); };
+            auto made = std::make_shared<member>(w, std::move(o));
+            made->async_open([](error_code ec, replicated_report const&) { CHECK(!ec); });
+            return made;
+        });
+        machines.run_for(3s);
+        let_lead(1);
+    }
+
+    member& at(member_id id) const { return *process_of<member>(id); }
+    void let_lead(member_id id)
+    {
+        REQUIRE(!error_of(at(id).async_hand_over(id)));
+        machines.run_for(1s);
+        leaders = {id};
+        problems.clear();
+    }
+    void limit(member_id id, std::uint64_t rate, simulation::duration delay = {})
+    {
+        simulation::detail::cluster_access::limit_link(machines, name(id), rate, delay);
+    }
+    /// From now on, the caller executes a command at regular intervals.
+    void load(auto& caller, std::size_t bytes, simulation::duration interval)
+    {
+        if (!is_loading)
+            return;
+        caller.async_execute(std::string(bytes, 'x'),
+                             [this, began = machines.now()](error_code ec, std::size_t) {
+                                 ++(ec ? calls.failed : calls.done);
+                                 calls.slowest = std::max(calls.slowest, machines.now() - began);
+                             });
+        machines.after(interval, [=, this, &caller] { load(caller, bytes, interval); });
+    }
+    results calls_within(simulation::duration time)
+    {
+        calls = {};
+        machines.run_for(time);
+        return calls;
+    }
+    /// The milliseconds that a command of member 2 takes after member 1 has frozen.
+    auto failover()
+    {
+        auto const began = machines.now();
+        machines.freeze(name(1));
+        CHECK(!error_of(at(2).async_execute(std::string("x"))));
+        return (machines.now() - began) / 1ms;
+    }
+    bool has_reported(problem_kind kind) const
+    {
+        return detail::find_problem(problems, kind) != nullptr;
+    }
+
+    bool is_loading = true;
+    results calls;
+    std::vector<member_id> leaders; ///< Those that a majority has followed.
+    std::vector<health_problem> problems;
+
+private:
+    void note(member_id by, health_event const& e)
+    {
+        if (e.kind == health_event_kind::problem)
+            problems.push_back(e.problem);
+        views_.at(by) = e.leader;
+        if (e.leader != 0 && 2 * std::ranges::count(views_, e.leader) > std::ssize(listed) &&
+            (leaders.empty() || leaders.back() != e.leader))
+            leaders.push_back(e.leader);
+    }
+
+    std::array<member_id, 6> views_{}; ///< The leader that each member knows.
 };
 
 } // namespace
@@ -251,7 +340,7 @@ TEST_CASE("slow links: a full link causes no election and no repetition", "[repl
                                                  {1000, true, false}}));
     CAPTURE(count, forwards, shares);
     constexpr std::size_t bytes = 1'800'000;
-    slow_group g(400'000, 2ms, shares);
+    slow_group g(700'000, 2ms, shares); // The burst ends before link_watch::patience.
     g.submit(forwards ? g.follower : g.leader, count, bytes / count);
     CHECK(g.traffic_until(bytes) / bytes < (forwards ? 3.3 : 2.3));
     CHECK(!g.has_lost_leader);
@@ -379,4 +468,186 @@ TEST_CASE("slow links: distant members keep their leader, and name the round tri
     status << g.at(g.leader).status();
     CHECK_THAT(status.str(), Catch::Contains("voter, round trip 500 ms"));
     CHECK(g.failover() < 8000);
+}
+
+TEST_CASE("slow links: a leader whose link alone is bad is replaced", "[replicated][sim]")
+{
+    // The third link is full although its round trips stay short.
+    auto const [rate, delay, bytes, lease] =
+        GENERATE(table<std::uint64_t, simulation::duration, std::size_t, simulation::duration>(
+            {{125'000, 0ms, 10'000, 0ms},
+             {125'000, 0ms, 10'000, 250ms},
+             {10'000'000, 0ms, 120'000, 0ms},
+             {0, 40ms, 100, 0ms},
+             {0, 40ms, 100, 250ms},
+             {0, 250ms, 100, 0ms}}));
+    bool const is_gradual = delay != 0ms && GENERATE(false, true);
+    CAPTURE(rate, delay.count(), lease.count(), is_gradual);
+    uneven_group g(3, lease);
+    g.load(g.at(1 + (rate > 1'000'000 ? 0 : 1)), bytes, 20ms);
+    g.machines.run_for(1s);
+    for (int step = 1; is_gradual && step != 20; ++step) {
+        g.limit(1, rate, delay * step / 20);
+        g.machines.run_for(300ms);
+    }
+    g.limit(1, rate, delay);
+    g.machines.run_for(9s);
+    REQUIRE(g.leaders.size() == 2);
+    if (rate > 1'000'000)
+        return; // The callers are behind that link.
+    CHECK(g.calls.failed == 0);
+    auto const calls = g.calls_within(15s);
+    CHECK(calls.done >= 749);
+    CHECK(calls.slowest < 30ms);
+    CHECK(g.leaders.size() == 2);
+}
+
+TEST_CASE("slow links: a client leaves a leader that was replaced for its link",
+          "[replicated][sim]")
+{
+    uneven_group g;
+    g.add_idle_machine("client");
+    g.machines.run_for(1ms);
+    basic_replicated_client<byte_count, std::string, simulation::world> c(
+        g.machines.world_of("client"), {.members = g.listed});
+    g.load(c, 10'000, 20ms);
+    g.machines.run_for(1s);
+    g.limit(1, 125'000);
+    g.machines.run_for(10s);
+    CHECK(g.calls.failed == 0);
+    CHECK(g.calls_within(3s).slowest < 30ms);
+    g.is_loading = false;
+}
+
+TEST_CASE("slow links: each bad leader in turn is replaced, and does not lead next",
+          "[replicated][sim]")
+{
+    uneven_group g(5);
+    g.load(g.at(1), 100, 20ms);
+    g.let_lead(5);
+    for (int i = 0; i != 4; ++i) {
+        auto const bad = g.leaders.back();
+        g.limit(bad, 0, 40ms);
+        g.machines.run_for(8s);
+        REQUIRE(g.leaders.back() != bad);
+        g.limit(bad, 0); // A link that is thin only for sending would look as good.
+        g.machines.run_for(8s);
+    }
+    auto const bad = g.leaders.rbegin()[1];
+    g.is_loading = false;
+    g.machines.kill(g.name(g.leaders.back()));
+    g.machines.run_for(1s);
+    CHECK(g.leaders.size() == 6);
+    CHECK(g.leaders.back() != bad);
+}
+
+TEST_CASE("slow links: a leader stays if no other would do better", "[replicated][sim]")
+{
+    uneven_group g;
+    g.load(g.at(2), 10'000, 20ms);
+    SECTION("it is merely distant")
+    {
+        g.limit(1, 0, 25ms);
+    }
+    SECTION("the quorum needs it")
+    {
+        g.machines.kill(g.name(3));
+        g.limit(1, 0, 40ms);
+    }
+    SECTION("all are distant")
+    {
+        for (member_id id = 1; id <= 3; ++id)
+            g.limit(id, 0, 20ms);
+    }
+    CHECK(g.calls_within(20s).failed == 0);
+    CHECK(g.leaders.size() == 1);
+}
+
+TEST_CASE("slow links: equally thin links cause few elections, and are named as the cause",
+          "[replicated][sim]")
+{
+    uneven_group g;
+    for (member_id id = 1; id <= 3; ++id)
+        g.limit(id, 250'000);
+    g.add_idle_machine("client");
+    g.machines.run_for(1ms);
+    basic_replicated_client<byte_count, std::string, simulation::world> c(
+        g.machines.world_of("client"), {.members = g.listed});
+    GENERATE(true, false) ? g.load(c, 10'000, 50ms) : g.load(g.at(1), 10'000, 50ms);
+    g.machines.run_for(1min);
+    auto const early = g.leaders.size();
+    CHECK(early <= 4);
+    auto const names_the_leader = [&](member_id id) {
+        return std::ranges::any_of(g.at(id).status().problems, [&](health_problem const& p) {
+            return p.kind == problem_kind::calls_time_out &&
+                   p.text.find("link of member") != p.text.npos;
+        });
+    };
+    g.machines.run_for(2min);
+    CHECK(g.leaders.size() == early);
+    CHECK((names_the_leader(1) || names_the_leader(2) || names_the_leader(3)));
+
+    g.is_loading = false;
+    g.machines.run_for(1min);
+    for (member_id id = 1; id <= 3; ++id)
+        CHECK(g.at(id).status().problems.empty());
+}
+
+TEST_CASE("slow links: a slow member that no quorum needs delays no failover", "[replicated][sim]")
+{
+    bool const is_voter = GENERATE(false, true);
+    bool const is_thin = GENERATE(false, true);
+    CAPTURE(is_voter, is_thin);
+    uneven_group g(is_voter ? 5 : 3);
+    if (!is_voter) {
+        g.listed.push_back(g.address_of(4));
+        g.add_machine(4);
+        REQUIRE(!g.error_of(
+            g.at(1).async_add_member(4, g.listed.back().address, member_role::observer)));
+    }
+    is_thin ? g.limit(4, 125'000) : g.limit(4, 0, 250ms);
+    g.load(g.at(2), 10'000, 50ms);
+    g.machines.run_for(10s);
+    auto const status = g.at(1).status();
+    INFO(status);
+    CHECK(status.election_timeout == 300ms);
+    CHECK(status.problems.empty());
+    CHECK(status.members.at(3).late);
+    CHECK((is_thin || status.members.at(3).caught_up));
+    CHECK(g.failover() < 470);
+}
+
+TEST_CASE("slow links: a steady load on good links delays no failover", "[replicated][sim]")
+{
+    uneven_group g;
+    for (member_id const caller : {2U, GENERATE(1U, 3U)})
+        g.load(g.at(caller), 10'000, 4ms);
+    g.machines.run_for(1s + GENERATE(0ms, 25ms, 50ms));
+    CHECK(g.failover() < 470);
+}
+
+TEST_CASE("slow links: members that pause together blame the pause", "[replicated][sim]")
+{
+    uneven_group g;
+    bool const is_one_lost = GENERATE(false, true);
+    if (is_one_lost) {
+        g.machines.isolate(g.name(3));
+        g.machines.run_for(1s);
+        g.problems.clear();
+    }
+    for (member_id id = 1; id <= 3; ++id)
+        g.machines.freeze(g.name(id));
+    g.machines.run_for(400ms);
+    for (member_id id = 1; id <= 3; ++id)
+        g.machines.thaw(g.name(id));
+    CHECK((detail::find_problem(g.at(1).status().problems, problem_kind::member_unreachable, 3) !=
+           nullptr) == is_one_lost);
+    g.machines.run_for(1s);
+    CHECK(g.has_reported(problem_kind::process_paused));
+    for (auto const& p : g.problems) {
+        INFO(p);
+        CHECK((is_one_lost || p.kind == problem_kind::process_paused ||
+               p.text == "knows no leader after its pause"));
+    }
+    CHECK(g.at(1).status().problems.size() == (is_one_lost ? 1U : 0U));
 }

@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <deque>
 #include <memory>
+#include <numeric>
 #include <set>
 #include <string>
 #include <vector>
@@ -22,15 +23,22 @@ using namespace search;
  *  Members and a client send bursts of commands. The promises:
  *  1. A burst succeeds if the links carry it in a fraction of the callers' patience.
  *  2. Once any burst has drained, commands are quick again at all members.
- *  3. Little is sent twice, and a burst causes at most one change of leader.
+ *  3. Little is sent twice. A short burst causes at most one change of leader, and all bursts three.
  *  4. All members apply each acknowledged command once, and in the same order.
+ *
+ *  Other seeds have a fast network and a steady load, and draw a rate and a delay for each member:
+ *  5. While a majority is well connected, its commands are quick again within 10 s, and it leads.
+ *  6. A frozen leader is replaced within 1.5 election timeouts, if a majority has good links without it.
  */
 class slow_links {
 public:
     explicit slow_links(run const& r) : run_(r), simulator_(r.seed(), links_of(r))
     {
         perdure::member_id founders = 3;
-        r.draw("founders", founders, {2, 5});
+        if (has_uneven_links(r))
+            r.draw("founders", founders, {4, 5, 5, 5}, 4);
+        else
+            r.draw("founders", founders, {2, 5});
         perdure::replicated_options o{.directory = "disk", .group = "ledgers"};
         for (perdure::member_id id = 1; id <= founders; ++id)
             o.members.push_back({id, hosts_.emplace_back(simulator_, text('m', id)).address(7000)});
@@ -71,7 +79,7 @@ public:
         for (auto const* const step : {"0", "1"}) {
             auto random = run_.random_for(text("burst ", step));
             if (run_.makes(step))
-                burst(random);
+                has_uneven_links(run_) ? uneven_links(random) : burst(random);
         }
         check_histories();
         for (auto const& host : hosts_)
@@ -82,14 +90,17 @@ private:
     static constexpr std::uint64_t command_overhead =
         150; ///< In bytes, with its share of the answers.
 
+    static bool has_uneven_links(run const& r) { return r.random_for("uneven").chance(0.4); }
     static simulation::options links_of(run const& r)
     {
         auto random = r.random_for("links");
         simulation::options o;
+        o.network.stream_window = 4 << 20;
+        if (has_uneven_links(r))
+            return o;
         auto const megabits = one_of<std::uint64_t>(random, {10, 10, 50, 100});
         note("with ", megabits, " Mbit/s");
         o.network.bytes_per_second = megabits * 125'000;
-        o.network.stream_window = 4 << 20;
         r.draw("network.delay_min", o.network.delay_min, {5ms, 30ms, 150ms, 250ms}, 3);
         return o;
     }
@@ -122,17 +133,92 @@ private:
         auto const failure = execute(caller, count, size);
         note("  they end after ", simulator_.now() - began, ", and the links need ", ideal);
         reached(failure ? "overloaded link" : "burst on a slow link");
-        while (simulator_.now() < began + 2 * ideal + 1s)
+        while (simulator_.now() < began + static_cast<int>(2 + elections_) * ideal + 1s)
             pass();
         note("  ", delivered_, " bytes for ", needed, ", and ", elections_, " changes of leader");
         auto const heartbeats = members_.size() * members_.size() * 10'000 *
                                 static_cast<std::uint64_t>((simulator_.now() - began) / 1s);
         require_quick_commands("a group does not recover from a burst");
         require(!failure || ideal > 4s, "commands fail that the links can carry; ", failure);
-        require(elections_ <= 1, "a burst changes the leader ", elections_, " times");
+        elections_in_bursts_ += elections_;
+        require(elections_ <= 1 || (ideal > 5s && elections_in_bursts_ <= 3),
+                "a burst changes the leader ", elections_, " times");
         // A new leader must send the uncommitted commands once more.
         require(delivered_ <= (1 + elections_) * needed * 5 / 4 + heartbeats,
                 "a burst is sent repeatedly; ", delivered_, " bytes for ", needed);
+    }
+
+    void limit_link(std::size_t member, std::uint64_t rate, duration delay)
+    {
+        simulation::detail::cluster_access::limit_link(simulator_, hosts_[member].name, rate,
+                                                       delay);
+    }
+
+    /// Gives a minority slow links, most often with the leader among them. @returns the others.
+    std::vector<std::size_t> draw_links(random_stream& random)
+    {
+        std::vector<std::size_t> good(members_.size());
+        std::iota(good.begin(), good.end(), 0);
+        for (auto left = 1 + random.below(2); left != 0 && 2 * (good.size() - 1) > members_.size();
+             --left) {
+            auto bad = std::ranges::find(good, leader_ - 1);
+            if (bad == good.end() || random.chance(0.3))
+                bad = good.begin() + static_cast<std::ptrdiff_t>(random.below(good.size()));
+            auto const rate = one_of<std::uint64_t>(random, {0, 0, 20'000, 125'000, 190'000});
+            auto const delay = rate == 0 ? one_of<duration>(random, {35ms, 100ms, 400ms})
+                                         : one_of<duration>(random, {0ms, 0ms, 50ms});
+            note(simulator_.now(), ' ', hosts_[*bad].name, " gets ", rate,
+                 " bytes a second and a delay of ", delay, ", while m", leader_, " leads");
+            limit_link(*bad, rate, delay);
+            good.erase(bad);
+        }
+        return good;
+    }
+
+    void uneven_links(random_stream& random)
+    {
+        pass();
+        auto const good = draw_links(random);
+        auto const caller = good[random.below(good.size())];
+        bool const uses_client = random.chance(0.3);
+        note("  200 kB a second come from ", uses_client ? "the client" : hosts_[caller].name);
+        auto const load_for = [&, from = uses_client ? members_.size() : caller](duration time) {
+            for (auto const end = simulator_.now() + time; simulator_.now() < end; pass())
+                begin_commands(from, 1, 10'000);
+        };
+        load_for(10s);
+        leader_ = members_[caller]->group().status().leader; // A slow member may not know yet.
+        elections_ = 0;
+        slowest_ = {};
+        auto const ended = ended_;
+        load_for(5s);
+        require(ended_ - ended >= 99 && slowest_ < 50ms && elections_ == 0 &&
+                    std::ranges::count(good, leader_ - 1) == 1,
+                "a well connected majority makes no progress; ", ended_ - ended,
+                " commands end, after up to ", slowest_, statuses());
+        // Shared connections have the timeout of their slowest process.
+        if (2 * (good.size() - 1) > members_.size() && !run_.has("connections"))
+            require_failover(good[good[0] == leader_ - 1 ? 1 : 0]);
+
+        note(simulator_.now(), " all links are good again");
+        for (std::size_t i = 0; i != members_.size(); ++i)
+            limit_link(i, 0, {});
+        load_for(8s);
+        require_quick_commands("a group does not recover from slow links");
+    }
+
+    void require_failover(std::size_t caller)
+    {
+        auto const& frozen = hosts_[leader_ - 1].name;
+        auto const began = simulator_.now();
+        note(began, ' ', frozen, " freezes");
+        reached("frozen leader beside a slow member");
+        simulator_.freeze(frozen);
+        auto const ec = execute(caller, 1, 10);
+        // execute() looks every 50 ms.
+        require(!ec && simulator_.now() - began <= 500ms,
+                "a frozen leader is replaced late, after ", simulator_.now() - began, statuses());
+        simulator_.thaw(frozen);
     }
 
     void require_quick_commands(char const* otherwise)
@@ -146,29 +232,34 @@ private:
         }
     }
 
-    /// Runs concurrent commands to their ends, and returns the last error.
-    error_code execute(std::size_t caller, std::uint64_t count, std::uint64_t size)
+    void begin_commands(std::size_t caller, std::uint64_t count, std::uint64_t size)
     {
         ledger_access* const at = caller == members_.size() ? client_ : members_[caller];
-        error_code failure;
-        std::uint64_t ended = 0;
-        hosts_[caller].post([&] {
+        begun_ += count;
+        hosts_[caller].post([=, this, began = simulator_.now()] {
             for (std::uint64_t i = 0; i != count; ++i) {
                 auto const id = ++last_id_;
                 at->execute({}, search::write{id, 0, std::string(size, 'x')},
-                            [&, id](error_code ec, std::uint64_t) {
-                                ++ended;
+                            [=, this](error_code ec, std::uint64_t) {
+                                ++ended_;
+                                slowest_ = std::max(slowest_, simulator_.now() - began);
                                 if (ec)
-                                    failure = ec;
+                                    failure_ = ec;
                                 else
                                     acknowledged_.insert(id);
                             });
             }
         });
-        for (auto const end = simulator_.now() + 60s; ended != count && simulator_.now() < end;)
+    }
+    /// Runs concurrent commands to their ends, and returns the last error.
+    error_code execute(std::size_t caller, std::uint64_t count, std::uint64_t size)
+    {
+        failure_ = {};
+        begin_commands(caller, count, size);
+        for (auto const end = simulator_.now() + 60s; ended_ != begun_ && simulator_.now() < end;)
             pass();
-        require(ended == count, "an operation never completes;", statuses());
-        return failure;
+        require(ended_ == begun_, "an operation never completes;", statuses());
+        return failure_;
     }
 
     /// Lets a moment pass, and counts the changes of leader.
@@ -216,6 +307,10 @@ private:
     std::set<command_id> acknowledged_;
     perdure::member_id leader_ = 0;
     std::uint64_t delivered_ = 0, elections_ = 0; ///< Since the last burst began.
+    std::uint64_t elections_in_bursts_ = 0;
+    std::uint64_t begun_ = 0, ended_ = 0; ///< Commands.
+    duration slowest_{};
+    error_code failure_;
     simulation::cluster simulator_;
 };
 

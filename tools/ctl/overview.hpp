@@ -124,7 +124,7 @@ private:
                           : ": " + c.trouble));
         else if (group_.leader != 0 && (!m.caught_up || m.role == perdure::member_role::joining))
             problems_.push_back(
-                name + why_behind(c) +
+                name + why_behind(m, c) +
                 (m.lag == 0 ? "" : ", and lacks " + std::to_string(m.lag) + " entries"));
         // Open connections outlast a bad certificate, so the member fails only at its next one.
         if (m.reachable && !c.report)
@@ -155,9 +155,11 @@ private:
                 (p.kind == no_progress && r.status.self != group_.self) ||
                 (p.kind == member_unreachable && (other == nullptr || !other->reachable)) ||
                 (p.kind == member_differs && r.status.self == group_.self);
-            // The group and its backup still work, so scripts that wait for health must continue.
+            // A forecast, or a fault that the group and its backup work despite. Scripts that wait
+            // for health must continue.
             bool const is_note = p.kind == backup_shortened || p.kind == backup_unfenced ||
-                                 p.kind == participant_away;
+                                 p.kind == participant_away || p.kind == keys_run_out ||
+                                 p.kind == process_paused;
             if (!is_shown)
                 (is_note ? notes_ : problems_)
                     .push_back(member_name(r.status.self) + ' ' + perdure::detail::problem_line(p));
@@ -181,12 +183,13 @@ private:
     }
 
     /// Only a member's own report shows whether its disk works.
-    static char const* why_behind(contact const& c)
+    static char const* why_behind(perdure::member_status const& m, contact const& c)
     {
-        if (!c.report)
-            return " has not caught up";
-        return std::string_view(disk_word(c.report->status)) == "ok" ? " is catching up"
-                                                                     : " waits for its disk";
+        if (c.report && std::string_view(disk_word(c.report->status)) != "ok")
+            return " waits for its disk";
+        if (m.late)
+            return " is catching up over a slow or full link";
+        return c.report ? " is catching up" : " has not caught up";
     }
     static char const* disk_word(perdure::replicated_status const& s)
     {

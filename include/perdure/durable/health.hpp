@@ -48,6 +48,10 @@ enum class problem_kind : std::uint8_t {
     backup_unfenced,
     /// A coordinator of transactions gets errors or no answer from a participant.
     participant_away,
+    /// This member or its clients have commands that time out, although the group has a leader.
+    calls_time_out,
+    /// This process has not run for a while. The problem stands in for those that the pause explains.
+    process_paused,
 };
 
 /// The enumerator's name, which is also its label in metrics. Empty for any other value.
@@ -96,6 +100,10 @@ constexpr std::string_view to_string(problem_kind k) noexcept
         return "backup_unfenced";
     case problem_kind::participant_away:
         return "participant_away";
+    case problem_kind::calls_time_out:
+        return "calls_time_out";
+    case problem_kind::process_paused:
+        return "process_paused";
     }
     return {};
 }

@@ -4,6 +4,7 @@
 #ifndef PERDURE_DURABLE_METRICS_HPP
 #define PERDURE_DURABLE_METRICS_HPP
 
+#include <perdure/durable/detail/commands/command_limit.hpp>
 #include <perdure/durable/health.hpp>
 #include <perdure/fwd.hpp>
 #include <perdure/wal/metrics.hpp>
@@ -39,6 +40,11 @@ void collect_state(metric_set& m, auto const& e, std::string const& name)
     collect_latency(m, "perdure_state_command_duration_seconds",
                     "The time from the submission of a command to its result.", e.command_latency(),
                     l);
+    for (std::size_t i = 0; i != e.refusals().by_limit.size(); ++i)
+        m.counter("perdure_state_refused_commands_total",
+                  "Commands that this limit has refused as overloaded.",
+                  e.refusals().by_limit.at(i),
+                  {{"name", name}, {"limit", std::string(command_limit_texts.at(i).label)}});
     m.gauge("perdure_state_clients", "Remembered clients of async_execute_once.", e.clients(), l);
     m.gauge("perdure_state_snapshot_failed", "1 if the last background snapshot failed.",
             e.snapshot_error().failed(), l);

@@ -34,6 +34,10 @@
 
 namespace perdure::simulation {
 
+namespace detail {
+struct cluster_access;
+} // namespace detail
+
 /** A cluster of simulated machines, each with one named process: virtual time, a network, disks,
  *  faults.
  *
@@ -338,6 +342,7 @@ public:
 
 private:
     friend struct detail::census;
+    friend struct detail::cluster_access;
 
     struct keepsake {
         virtual ~keepsake() = default;
@@ -571,6 +576,16 @@ private:
     bool running_own_ = false;
     std::vector<std::function<void()>> after_handler_;
     std::uint64_t handlers_at_instant_ = 0;
+};
+
+/// For perdure's own tests.
+struct detail::cluster_access {
+    /// See network::limit_link.
+    static void limit_link(cluster& c, std::string const& machine, std::uint64_t bytes_per_second,
+                           duration delay = {})
+    {
+        c.network_.limit_link(c.machine_of(machine), bytes_per_second, delay);
+    }
 };
 
 } // namespace perdure::simulation

@@ -71,6 +71,12 @@ class Strike:
         self.hold(10)
 
     @fault
+    def thin_one(self) -> None:
+        mbit = self.draw.choice([1, 3])
+        self.network.cards([self.victim], up=mbit, down=self.draw.choice([0, mbit]))
+        self.hold(10)
+
+    @fault
     def delay_all(self) -> None:
         self.network.link(self.service.members, self.service.members, delay=self.draw.choice(DELAYS))
         self.hold(10)

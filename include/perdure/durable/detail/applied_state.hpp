@@ -9,6 +9,7 @@
 #include <perdure/detail/invariant.hpp>
 #include <perdure/durable/detail/command_record.hpp>
 #include <perdure/durable/detail/commands/command_fingerprint.hpp>
+#include <perdure/durable/detail/commands/command_limit.hpp>
 #include <perdure/durable/detail/commands/stored_errors.hpp>
 #include <perdure/durable/detail/durable_image.hpp>
 #include <perdure/durable/detail/durable_types.hpp>
@@ -333,9 +334,7 @@ private:
             else if (keys.size() < how.key.kept_max)
                 return true;
             else
-                ec = explained(errc::overloaded,
-                               "session_options::keys: so many idempotency keys are "
-                               "remembered; raise it, or lower keys_for");
+                ec = overloaded_by(command_limit::keys);
         } else {
             return true;
         }

@@ -28,6 +28,8 @@
 
 namespace perdure::detail {
 
+struct refusal_counts;
+
 class command_log;
 template <class World>
 class disk_log;
@@ -99,6 +101,7 @@ public:
     virtual latency_histogram sync_times() const = 0;
     /// See command_times.
     virtual latency_histogram const& command_latency() const = 0;
+    virtual refusal_counts const& refusals() const = 0;
     /// Whether its log waits for disk space.
     virtual bool log_is_full() const = 0;
     /// Updates its problem_list, and posts the changes to the hook. @returns the problems.

@@ -11,6 +11,7 @@
 #include <perdure/durable/detail/commands/command_archives.hpp>
 #include <perdure/durable/detail/commands/command_fingerprint.hpp>
 #include <perdure/durable/detail/commands/command_forms.hpp>
+#include <perdure/durable/detail/commands/command_limit.hpp>
 #include <perdure/durable/detail/database/database_driver.hpp>
 #include <perdure/durable/detail/directory/manifest.hpp>
 #include <perdure/durable/detail/durable_image.hpp>
@@ -157,6 +158,7 @@ struct state_parts {
             propose(request, in_flight, ec);
         if (ec)
             request.command->conclude(ec);
+        refusals.count(ec);
         request.refused = ec || !request.command;
     }
 
@@ -219,6 +221,7 @@ struct state_parts {
     detail::manifest manifest;
     std::optional<std::uint32_t>
         own_versions; ///< sum_of_versions of this program, once it is needed.
+    refusal_counts refusals{};
 };
 
 /// Makes the engine of a state on any log. state_runner.hpp defines it.

@@ -92,6 +92,7 @@ public:
         return log() ? log()->sync_times() : latency_histogram();
     }
     latency_histogram const& command_latency() const override { return times_.histogram(); }
+    refusal_counts const& refusals() const override { return parts_.refusals; }
     bool log_is_full() const override { return log() && log()->is_full(); }
     std::optional<std::chrono::duration<double>> snapshot_interval() const override
     {
@@ -228,7 +229,7 @@ public:
                 asio::error::invalid_argument,
                 "client_command::sequence, which is 0; number a client's commands from 1");
         if (!ec && parts_.storage->is_overloaded())
-            ec = errc::overloaded;
+            ec = overloaded_by(command_limit::database_backlog);
         // A repeated command is logged again if others may lack the first one. A request in flight
         // may be the client's first command, so it forbids the shortcut too.
         bool const is_known = !ec && from && core_.requests() == 0 && !log()->waits_for_others() &&
@@ -238,6 +239,7 @@ public:
         request.refused = ec || is_known;
         if (request.refused) {
             command.conclude(ec);
+            parts_.refusals.count(ec);
             // Callers complete in order, unless earlier ones wait for other machines.
             if (core_.requests() == 0 || log()->waits_for_others()) {
                 post_waiter(who);
@@ -623,6 +625,8 @@ private:
         saver_.logged((std::max)(who ? request.bytes : 0, c.record.size()));
         auto const thrown = parts_.storage->apply(c, who ? request.command : nullptr);
         core_.on_progress(applied(), whole());
+        if (who && !request.command->key.text.empty()) // The table of keys may be full.
+            parts_.refusals.count(request.command->outcome());
         if (who)
             completed.push_back(*who);
         if (!thrown)

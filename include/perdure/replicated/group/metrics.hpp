@@ -8,6 +8,7 @@
 #include <perdure/fwd.hpp>
 #include <perdure/world/metrics.hpp>
 
+#include <chrono>
 #include <limits>
 #include <optional>
 #include <string>
@@ -34,6 +35,9 @@ void collect_group(metric_set& m, auto const& e, std::string const& given)
     m.counter("perdure_group_elections_total",
               "Elections whose winner this member has followed or been.",
               e.group->leaders().elections(), l);
+    using seconds = std::chrono::duration<double>;
+    m.gauge("perdure_group_election_timeout_seconds", "This member's present election timeout.",
+            seconds(s.election_timeout).count(), l);
     m.gauge("perdure_group_chosen_index", "The last entry that is known to be final.", s.chosen, l);
     m.gauge("perdure_group_applied_index", "The last entry that this member has applied.",
             s.applied, l);
@@ -49,6 +53,9 @@ void collect_group(metric_set& m, auto const& e, std::string const& given)
         metric_set::labels const of{{"name", name}, {"member", std::to_string(member.id)}};
         m.gauge("perdure_group_member_reachable",
                 "1 if the member answered within an election timeout.", member.reachable, of);
+        m.gauge("perdure_group_member_round_trip_seconds",
+                "The time of the member's recent responses to heartbeats.",
+                seconds(member.round_trip).count(), of);
         m.gauge("perdure_group_member_lag_entries", "Final entries that the member lacks.",
                 member.lag, of);
         m.gauge("perdure_group_member_diverged",

@@ -39,7 +39,7 @@ struct member_status {
     std::string address{}; ///< Its address.
     /// Its role, which says whether it has a vote.
     member_role role = member_role::voter;
-    /// It answered within an election timeout, and its connection has not ended since. Always true
+    /// It answered within the timeout of its link, and its connection has not ended since. Always true
     /// for the reporting member.
     bool reachable = false;
     /// The last entry in its log when it last answered.
@@ -63,8 +63,8 @@ struct member_status {
     /// The time that its recent responses to heartbeats have taken, including all queues. 0 for the
     /// reporting member, and until the present connection has been measured.
     std::chrono::nanoseconds round_trip{0};
-    /// That time is too long for replica_options::election_timeout, so the reporting member uses a
-    /// longer timeout. The link is long or full, or one of the two machines is overloaded.
+    /// That time is too long for replica_options::election_timeout, so the reporting member waits
+    /// longer for it. The link is long or full, or one of the two machines is overloaded.
     bool late = false;
 };
 
@@ -89,6 +89,9 @@ struct replicated_status {
     std::uint64_t identity = 0;
     /// The faults that this member knows of, with causes and remedies.
     std::vector<health_problem> problems{};
+    /// This member's present election timeout. It exceeds that of the options while the links to
+    /// the leader or to a quorum are slow.
+    std::chrono::nanoseconds election_timeout{0};
 };
 
 /// On one line, for people.

@@ -237,7 +237,7 @@ private:
     duration now() const noexcept { return at(0).host->now(); }
     network_options options() const
     {
-        return at(0).host == at(1).host ? network::loopback() : network_.options();
+        return at(0).host == at(1).host ? network::loopback() : network_.options_between(*at(0).host, *at(1).host);
     }
     duration delay() { return network_.draw_delay(options()); }
 
@@ -352,7 +352,7 @@ private:
         auto& s = at(i);
         if (s.queued.empty() || s.retransmitting || std::exchange(s.departing, true))
             return;
-        after(network_.depart(*s.host, s.queued.front().bytes.size(), options()) - now(),
+        after(network_.depart(*s.host, *at(1 - i).host, s.queued.front().bytes.size()) - now(),
               [i](connection& c) { c.departed(i); });
     }
     void departed(int i)

@@ -266,15 +266,39 @@ public:
         return o.delay_min + random_.exponential(o.delay_tail);
     }
 
-    /// Queues bytes at a machine's interface, and returns the time at which they will have left.
-    duration depart(machine const& from, std::uint64_t bytes, network_options const& o)
+    /// Limits one machine's link in both directions. Zeros remove the limits.
+    void limit_link(machine const& m, std::uint64_t bytes_per_second, duration delay)
     {
-        if (o.bytes_per_second == 0)
-            return from.now();
-        auto& until = busy_until_[from.id];
-        until = (std::max)(until, from.now()) +
-                duration(static_cast<duration::rep>(bytes * 1'000'000'000 / o.bytes_per_second));
-        return until;
+        constexpr std::uint64_t plenty = 10'000'000'000; // Only paced segments have their own delays.
+        interfaces_[m.id].bytes_per_second = bytes_per_second == 0 && delay != duration() ? plenty : bytes_per_second;
+        interfaces_[m.id].delay = delay;
+    }
+    /// The options of a stream between two machines, with the limits of their links.
+    network_options options_between(machine const& a, machine const& b) const
+    {
+        auto o = options();
+        for (auto const id : {a.id, b.id})
+            if (auto const at = interfaces_.find(id); at != interfaces_.end()) {
+                o.delay_min += at->second.delay;
+                if (auto const rate = at->second.bytes_per_second; rate != 0)
+                    o.bytes_per_second = o.bytes_per_second == 0 ? rate : (std::min)(o.bytes_per_second, rate);
+            }
+        return o;
+    }
+
+    /// Queues bytes at the interfaces, and returns the time at which they will have left.
+    duration depart(machine const& from, machine const& to, std::uint64_t bytes)
+    {
+        auto const pass = [&](duration& until, std::uint64_t rate) {
+            if (rate == 0 || &from == &to)
+                return from.now();
+            return until = (std::max)(until, from.now()) +
+                           duration(static_cast<duration::rep>(bytes * 1'000'000'000 / rate));
+        };
+        auto& out = interfaces_[from.id];
+        auto& in = interfaces_[to.id];
+        return (std::max)(pass(out.sends_until, out.bytes_per_second != 0 ? out.bytes_per_second : options().bytes_per_second),
+                          pass(in.receives_until, in.bytes_per_second));
     }
 
     /// A machine talking to itself: no faults.
@@ -289,6 +313,12 @@ private:
     friend struct census;
 
     using port_id = std::pair<std::uint32_t, std::uint32_t>; // machine, port
+
+    struct machine_link {
+        std::uint64_t bytes_per_second = 0;
+        duration delay{};
+        duration sends_until{}, receives_until{};
+    };
 
     // IPv6 has ports of its own.
     template <class Endpoint>
@@ -344,7 +374,7 @@ private:
         lane_.schedule(make_operation([this, r, copy = std::move(copy)]() mutable {
                            deliver(r, std::move(copy));
                        }),
-                       (std::max)(depart(*r.from, bytes.size(), o), link.clogged_until) + delay);
+                       (std::max)(depart(*r.from, *r.to, bytes.size()), link.clogged_until) + delay);
     }
 
     // Flips one to four bits.
@@ -413,7 +443,7 @@ private:
     random_stream random_;
     detail::links links_;
     std::vector<machine*> machines_;
-    std::map<std::uint32_t, duration> busy_until_; // of each machine's interface
+    std::map<std::uint32_t, machine_link> interfaces_;
     std::map<port_id, std::shared_ptr<datagram_port>> ports_;
     std::map<port_id, std::shared_ptr<tcp_listener>> listeners_;
     std::vector<std::weak_ptr<tcp_connection>> connections_; // in the order of their beginnings

@@ -25,6 +25,7 @@
 #include <map>
 #include <optional>
 #include <set>
+#include <span>
 #include <utility>
 #include <vector>
 
@@ -44,6 +45,7 @@ namespace perdure::detail {
  *  4. A session is dropped only if its command surely had no effect, or has ended.
  *  5. A call goes to no further member while member_probes advises to wait for one that has it,
  *     or for one that had no room for it: in its send queue, or as the leader.
+ *  6. A query goes to no third member while two may be computing it.
  */
 class client_calls {
 public:
@@ -123,6 +125,15 @@ public:
         return ec;
     }
 
+    /// The members that may be computing this query, even if they are silent. There are none if
+    /// several have it and the last was silent before, because the client's own network may have failed.
+    std::span<member_id const> computing(std::uint64_t number, member_probes const& probes) const
+    {
+        auto const& c = in_flight_.at(number);
+        if (c.pending.size() > 1 && !probes.may_be_alive(c.last, c.sent))
+            return {};
+        return c.pending;
+    }
     /// Forgets a query that was sent.
     void cancel(std::uint64_t number) { in_flight_.erase(number); }
 
@@ -149,6 +160,8 @@ public:
                 ec = c.refused ? c.refused : errc::unavailable;
             else if (now >= due(number, c, probes))
                 ec = attempt(number, c, now, probes, send);
+            if (now >= c.deadline && c.what != kind::query)
+                probes.on_timeout();
             if (ec) {
                 end(number, in_doubt(c) ? errc::timed_out : ec);
                 at = in_flight_.erase(at);
@@ -205,6 +218,8 @@ private:
         for (auto const member : c.pending)
             at = (std::max)(
                 at, probes.wait_for(member, number, member == c.last ? c.sent : time_point()));
+        if (c.what == kind::query && c.pending.size() > 1 && c.pending.back() == c.last)
+            at = (std::max)(at, probes.wait_for_repeated(c.last, number, c.sent));
         return at;
     }
 

@@ -7,6 +7,7 @@
 #include <perdure/bytes/codec.hpp>
 #include <perdure/detail/fields.hpp>
 #include <perdure/durable/detail/commands/command_forms.hpp>
+#include <perdure/durable/detail/commands/command_limit.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/group/detail/group_message.hpp>
 #include <perdure/replicated/link/peer_link_options.hpp>
@@ -75,14 +76,15 @@ struct answer {
 };
 /// Asks a member whether the client's calls are worth waiting for.
 struct probe {
-    std::uint64_t clock = 0; ///< Only the client interprets it.
-    static void fields(auto& io, auto& p) { io(p.clock); }
+    std::uint64_t clock = 0;   ///< Only the client interprets it.
+    bool has_timeouts = false; ///< A command of this client has just timed out.
 };
 struct probe_response {
     std::uint64_t clock = 0; ///< Of the probe.
     bool can_serve = false;
     /// The client's queries that the database is executing. They need nothing more from the group.
     std::vector<std::uint64_t> running{};
+    bool is_querying = false; ///< The database is executing a query of any client.
 };
 /// The client no longer waits for this query.
 struct cancel {
@@ -133,8 +135,11 @@ inline std::optional<request> decode_request(kind what, std::span<std::byte cons
 
 inline std::vector<std::byte> encode(answer const& a)
 {
-    return encode_fields(kind::answer, a.number, a.leader, static_cast<std::uint16_t>(a.ec.value()),
-                         a.result);
+    auto bytes = encode_fields(kind::answer, a.number, a.leader,
+                               static_cast<std::uint16_t>(a.ec.value()), a.result);
+    if (auto const limit = limit_of(a.ec))
+        bytes.push_back(static_cast<std::byte>(*limit));
+    return bytes;
 }
 inline std::optional<answer> decode_answer(std::span<std::byte const> bytes)
 {
@@ -143,7 +148,24 @@ inline std::optional<answer> decode_answer(std::span<std::byte const> bytes)
     if (auto const error = in.u16(); error != 0)
         a.ec = error_code(error, category());
     a.result = in.bytes(in.remaining());
+    if (a.ec == errc::overloaded && !a.result.empty()) {
+        auto const limit = std::exchange(a.result, {}).front();
+        if (static_cast<std::size_t>(limit) < command_limit_texts.size())
+            a.ec = overloaded_by(static_cast<command_limit>(limit));
+    }
     return in.ok() ? std::optional(a) : std::nullopt;
+}
+
+inline std::vector<std::byte> encode(probe const& p)
+{
+    return p.has_timeouts ? encode_fields(kind::probe, p.clock, true)
+                          : encode_fields(kind::probe, p.clock);
+}
+inline std::optional<probe> decode_probe(std::span<std::byte const> bytes)
+{
+    byte_reader in(bytes);
+    probe const p{.clock = in.u64(), .has_timeouts = in.remaining() != 0 && in.boolean()};
+    return in.ok() ? std::optional(p) : std::nullopt;
 }
 
 inline std::vector<std::byte> encode(probe_response const& r)
@@ -153,6 +175,8 @@ inline std::vector<std::byte> encode(probe_response const& r)
     byte_writer out(bytes);
     for (auto const number : r.running)
         out.u64(number);
+    if (r.is_querying)
+        out.u8(1);
     return bytes;
 }
 inline std::optional<probe_response> decode_probe_response(std::span<std::byte const> bytes)
@@ -161,6 +185,7 @@ inline std::optional<probe_response> decode_probe_response(std::span<std::byte c
     probe_response r{.clock = in.u64(), .can_serve = in.boolean()};
     for (auto count = in.u32(); count != 0 && in.ok(); --count)
         r.running.push_back(in.u64());
+    r.is_querying = in.remaining() != 0 && in.boolean();
     return in.ok() ? std::optional(std::move(r)) : std::nullopt;
 }
 

@@ -54,6 +54,12 @@ public:
                 numbers.insert(std::ranges::lower_bound(numbers, q->number), q->number);
         return numbers;
     }
+    /// Whether a query has begun, and its client still waits.
+    bool is_any_running() const
+    {
+        return std::ranges::any_of(all_,
+                                   [](auto const& q) { return q->has_begun && !q->cancelled; });
+    }
     /// Whether a query that was cancelled before this time has still not ended.
     bool hangs_since(time_point t) const
     {

@@ -19,6 +19,7 @@
 #include <perdure/replicated/clients/detail/client_queries.hpp>
 #include <perdure/replicated/consensus/detail/replica_core.hpp>
 #include <perdure/replicated/group/detail/group_settings.hpp>
+#include <perdure/replicated/group/detail/group_status.hpp>
 #include <perdure/replicated/link/detail/peer_engine.hpp>
 #include <perdure/snapshot/codec.hpp>
 #include <perdure/world/detail/waiter.hpp>
@@ -81,7 +82,7 @@ public:
         if (!r)
             return;
         ++calls_;
-        if (redirects_)
+        if (redirects_ || is_outside_group(*replica_))
             return answer(client, *r, errc::unavailable);
         what == client_message::kind::query ? query(client, *r, *state)
                                             : execute(client, *r, *state);
@@ -100,6 +101,8 @@ public:
     }
     /// Whether a call has not been answered yet.
     bool has_calls() const noexcept { return calls_ != 0; }
+    /// When a client last reported that its commands time out.
+    time_point timed_out_at() const noexcept { return timed_out_at_; }
 
     /// Sends the new configuration to all clients. Otherwise an idle client would lose the group
     /// once all members that it knows have moved or left.
@@ -157,15 +160,18 @@ private:
 
     void respond(member_id client, std::span<std::byte const> bytes, state_engine const& state)
     {
-        auto const p = decode_fields<client_message::probe>(bytes);
+        auto const p = client_message::decode_probe(bytes);
         if (!p)
             return;
         auto const now = world_.now_with_suspend();
+        if (p->has_timeouts)
+            timed_out_at_ = now;
         if (std::exchange(applied_, state.applied()) != state.applied() || applied_ >= decided_)
             stuck_since_.reset();
         if (applied_ < decided_ && !stuck_since_)
             stuck_since_ = now;
-        client_message::probe_response const r{p->clock, can_serve(now), queries_.running(client)};
+        client_message::probe_response const r{p->clock, can_serve(now), queries_.running(client),
+                                               queries_.is_any_running()};
         peers_->send(client, client_message::probe_channel, client_message::encode(r));
     }
 
@@ -175,8 +181,14 @@ private:
     {
         auto const lately = now - 2 * replica_->options().election_timeout;
         auto const leader = replica_->leader(now);
-        bool const log_works = leader != 0 && !replica_->is_stalled() &&
-                               (leader == replica_->options().self || replica_->as_of() >= lately);
+        auto const self = replica_->options().self;
+        // A slow link raises the timeout, and so hides the lag. That matters at a former leader,
+        // which has the clients' calls.
+        bool const keeps_up =
+            replica_->as_of() >= lately && !replica_->connections().watch().has_fallen_behind(self);
+        bool const log_works = replica_->members().find(self, replica_->log().disk()) &&
+                               leader != 0 && !replica_->is_stalled() &&
+                               (leader == self || keeps_up);
         bool const state_works =
             stuck_since_.value_or(now) >= lately && !queries_.hangs_since(lately);
         return log_works && state_works;
@@ -290,7 +302,8 @@ private:
             a.ec = is_query ? errc::too_large : errc::result_forgotten;
         else if (unsent ==
                  errc::overloaded) // A client does not ask us again until we have answered.
-            a.ec = is_query ? errc::overloaded : errc::timed_out;
+            a.ec =
+                is_query ? overloaded_by(command_limit::send_queue) : error_code(errc::timed_out);
         else
             return; // If it is lost with the connection, the client asks again.
         a.result = {};
@@ -307,6 +320,7 @@ private:
     std::shared_ptr<peer_engine> peers_;
     std::size_t calls_ = 0;
     bool redirects_ = false;
+    time_point timed_out_at_ = (time_point::min)();
     client_queries queries_;
     position decided_ = 0;                  ///< The last command that the state must apply.
     position applied_ = 0;                  ///< By the state, at the last probe.

@@ -75,6 +75,7 @@ public:
           calls_(options, world_.entropy()),
           hedges_(options.hedges.value_or(options.ask_another_after !=
                                           replicated_client_options().ask_another_after)),
+          patience_(options.patience),
           probes_(options.ask_another_after),
           peers_(connect(options)),
           alarm_(world),
@@ -200,7 +201,7 @@ private:
                 welcomed(by, w);
         }
         if (next_sweep_ && now >= *next_sweep_)
-            drop_cancelled_queries(now);
+            sweep_queries(now);
         // The queues may still be full of commands that have timed out.
         probes_.set_burst(bytes_in_flight_ >= burst_bytes || !full_until_.empty());
         resume_drained();
@@ -211,15 +212,18 @@ private:
                 return send(number, to, session);
             },
             [this](std::uint64_t number, error_code ec) { end(number, with_cause(ec), {}); });
-        auto const probes_due = probes_.step(now, [this](member_id to, client_message::probe p) {
-            peers_->send(to, client_message::probe_channel,
-                         encode_fields(client_message::kind::probe, p));
-        });
+        auto const probes_due =
+            probes_.step(now, [this](member_id to, client_message::probe p) { send_probe(to, p); });
         auto const until =
             (std::min)({calls_due, probes_due, group_.deadline(), next_sweep_.value_or(calls_due),
                         full_until_.empty() ? calls_due : after(now, drain_interval)});
         if (!ended_ && !alarm_.rings_by(until))
             alarm_.set(until, this->on_loop([this] { step(); }));
+    }
+
+    void send_probe(member_id to, client_message::probe p)
+    {
+        peers_->send(to, client_message::probe_channel, client_message::encode(p));
     }
 
     void resume_drained()
@@ -232,7 +236,9 @@ private:
         });
     }
 
-    void drop_cancelled_queries(time_point now)
+    /// Drops the cancelled queries. The others keep their connections, because an answer would be
+    /// lost with its connection, and the query would run again.
+    void sweep_queries(time_point now)
     {
         next_sweep_.reset();
         for (auto at = requests_.begin(); at != requests_.end();) {
@@ -241,6 +247,8 @@ private:
                 continue;
             if (r.is_wanted()) {
                 next_sweep_ = after(now, sweep_interval);
+                for (auto const member : calls_.computing(number, probes_))
+                    peers_->tolerate_silence(member, patience_);
             } else {
                 calls_.cancel(number);
                 end(number, asio::error::operation_aborted, {});
@@ -262,6 +270,8 @@ private:
     {
         if (!r.is_wanted())
             return asio::error::operation_aborted;
+        if (auto const p = r.asked.empty() ? std::nullopt : probes_.probe_now(to, world_.now()))
+            send_probe(to, *p);
         auto const ec = peers_->send(
             to, 0,
             client_message::encode(client_message::request{client_message::kind::query, number,
@@ -520,6 +530,7 @@ private:
     id_map<member_id, client_message::welcome> set_aside_;
     client_calls calls_;
     bool const hedges_;
+    std::chrono::nanoseconds const patience_;
     member_probes probes_;
     std::size_t bytes_in_flight_ = 0; ///< The sum of request::bytes.
     /// For each send queue that has refused a command: the position of its end at that time.

@@ -13,6 +13,7 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
+#include <optional>
 #include <utility>
 
 namespace perdure::detail {
@@ -54,6 +55,8 @@ public:
         auto const took = duration(static_cast<duration::rep>(clock_of(m, now) - r.clock));
         m.round_trip = (std::min)(m.round_trip, took);
         m.heard = now;
+        if (r.can_serve || r.is_querying)
+            m.worked = now;
         m.last = std::move(r);
     }
 
@@ -72,15 +75,58 @@ public:
         return after((std::max)(sent, m.heard), patience_ * silence_max_ + m.round_trip);
     }
 
+    /** As wait_for(), for a query that another member may be computing too.
+     *
+     *  A member that responded when it got the query was not lost. If it is silent or busy now, the
+     *  query is the likely cause, and would stall each further member as well.
+     */
+    time_point wait_for_repeated(member_id id, std::uint64_t call, time_point sent)
+    {
+        auto const usual = wait_for(id, call, sent);
+        auto const at = members_.find(id);
+        if (at == members_.end() || at->second.heard <= sent)
+            return usual;
+        auto const& m = at->second;
+        if (m.worked == m.heard)
+            return never;
+        // An election may be under way, because the first member has fallen silent.
+        return (std::max)(usual, after((std::max)(sent, m.worked), silence_max_));
+    }
+    /// False only if the member takes probes, and has responded to none since then.
+    bool may_be_alive(member_id id, time_point since) const
+    {
+        auto const at = members_.find(id);
+        return at == members_.end() || !at->second.is_enabled || at->second.heard > since;
+    }
+    /// The probe to send before a repeated query, unless one has just left.
+    std::optional<client_message::probe> probe_now(member_id id, time_point now)
+    {
+        auto const at = members_.find(id);
+        if (at == members_.end() || !at->second.is_enabled ||
+            std::exchange(at->second.allowed, after(now, interval())) == after(now, interval()))
+            return std::nullopt;
+        return client_message::probe{clock_of(at->second, now)};
+    }
+
+    /// A command has timed out. The members report that as a problem, which they cannot see
+    /// if the command has waited in this client.
+    void on_timeout()
+    {
+        for (auto& [id, m] : members_)
+            m.lacks_timeout = m.is_enabled;
+    }
+
     /// Calls `send(member, probe)` for the probes that are due. Returns when to call it again.
     template <class Send>
     time_point step(time_point now, Send send)
     {
         auto until = never;
         for (auto& [id, m] : members_) {
-            auto due = (std::max)(std::exchange(m.wanted, never), m.allowed);
+            auto const wanted = std::exchange(m.wanted, never);
+            auto due = m.lacks_timeout ? m.allowed : (std::max)(wanted, m.allowed);
             if (due <= now) {
-                send(id, client_message::probe{clock_of(m, now)});
+                send(id, client_message::probe{clock_of(m, now),
+                                               std::exchange(m.lacks_timeout, false)});
                 due = m.allowed = after(now, interval());
             }
             until = (std::min)(until, due);
@@ -98,6 +144,8 @@ private:
         time_point wanted = never; ///< From then on, a call needs probes.
         time_point allowed{};      ///< The earliest time for the next probe.
         time_point heard{};
+        time_point worked{}; ///< The last response that it can serve, or is executing a query.
+        bool lacks_timeout = false; ///< The next probe reports a command that has timed out.
         client_message::probe_response last{};
     };
 

@@ -15,9 +15,9 @@
 
 namespace perdure::detail {
 
-/* The election timeout that the measured round trips of heartbeats require.
+/* The timeout that each link needs, by the measured round trips of its heartbeats.
  *
- * Elections are work too, so a group that takes a late response for a lost one never recovers. The
+ * Elections are work too, so a group that takes a late response for a lost one never recovers. A
  * timeout therefore grows to five round trips, because news of the leader takes two. It also grows
  * to ten times the delay in queues, which can change much faster than the distance.
  *
@@ -34,18 +34,42 @@ public:
     static constexpr int queueing_max = 16, growth_max = 64;
 
     /// 0, or at most the configured timeout, while that suffices.
-    duration value() const noexcept { return value_; }
+    duration needed_for(member_id id) const
+    {
+        auto const p = peers_.find(id);
+        return p == peers_.end() ? duration(0) : p->second.timeout;
+    }
+    /// The timeout of the slowest link.
+    duration longest() const
+    {
+        duration most{0};
+        for (auto const& [id, p] : peers_)
+            most = (std::max)(most, p.timeout);
+        return most;
+    }
     /// As of the last tick that had a measurement; 0 if there was none.
     duration round_trip(member_id id) const
     {
         auto const p = peers_.find(id);
         return p == peers_.end() ? duration(0) : p->second.round_trip;
     }
-    /// Whether that peer alone requires more than the configured timeout.
+    /// Whether its last round trip needs more than the configured timeout, with the margin for queues.
     bool is_late(member_id id, duration configured) const
     {
         auto const p = peers_.find(id);
         return p != peers_.end() && needed_by(p->second, configured) > configured;
+    }
+    /// The same without that margin, which a longer route gets too for a while.
+    bool is_slow(member_id id, duration configured) const
+    {
+        return round_trips * round_trip(id) > configured;
+    }
+    /// Whether such a round trip has waited in no queue that matters.
+    bool is_prompt(member_id id, duration round_trip, duration configured) const
+    {
+        auto const p = peers_.find(id);
+        return p != peers_.end() &&
+               margin_for(round_trip - p->second.fastest, configured) <= configured;
     }
 
     /// @param is_loaded  false if the connection carries too little to explain a delay
@@ -65,38 +89,53 @@ public:
         if (p.fastest_lately == none)
             p.fastest_lately = (std::max)(so_far, p.round_trip);
     }
-    void on_disconnected(member_id id) { peers_.erase(id); }
-    /// Adopts a timeout that a peer needs.
-    void raise_to(duration timeout, duration configured)
+    /// The timeout outlasts the connection, because the next one has the same link.
+    void on_disconnected(member_id id)
     {
-        value_ = (std::max)(value_, (std::min)(timeout, queueing_max * configured));
+        if (auto const p = peers_.find(id); p != peers_.end())
+            p->second = {.timeout = p->second.timeout};
+    }
+    /// For a need that round trips do not show.
+    void raise_to(member_id id, duration timeout, duration configured)
+    {
+        if (timeout <= configured)
+            return;
+        auto& p = peers_[id];
+        p.timeout = (std::max)(p.timeout, (std::min)(timeout, queueing_max * configured));
     }
 
     /// Call it once in each heartbeat interval.
     /// @param elapsed  since the last call
-    /// @param late     how long the call has waited for this process's own loop
-    void tick(duration configured, duration elapsed, duration late = {})
+    void tick(duration configured, duration elapsed)
     {
-        auto needed = margin_for(late, configured);
         bool const ends_window = ++ticks_ % ticks_per_window == 0;
         for (auto& [id, p] : peers_) {
+            duration needed{0};
             if (p.fastest_lately != none) {
                 p.round_trip = std::exchange(p.fastest_lately, none);
-                needed = (std::max)(needed, take_need(p, configured));
+                needed = take_need(p, configured);
+                // Only a long round trip needs more, and this one is new.
+                p.timeout = (std::min)(p.timeout, queueing_max * configured);
             }
             if (ends_window) // A route may have become longer for good.
                 p.fastest = std::exchange(p.next_fastest, none);
+            // One pause must not raise it far. It falls slowly, because queues may fill again.
+            needed = (std::min)(
+                {needed, 4 * (std::max)(configured, p.timeout), growth_max * configured});
+            p.timeout = (std::max)(needed, p.timeout - elapsed / 2);
         }
-        // One pause must not raise it far. It falls slowly, because queues may fill again.
-        needed = (std::min)({needed, 4 * (std::max)(configured, value_), growth_max * configured});
-        value_ = (std::max)(needed, value_ - elapsed / 2);
+        peers_.erase_if([](auto const& p) {
+            return p.second.timeout == duration(0) && p.second.fastest == none;
+        });
     }
 
 private:
+    static constexpr int round_trips = 5;
     static constexpr std::uint64_t ticks_per_window = 400;
     static constexpr duration none = (duration::max)();
 
     struct peer {
+        duration timeout{0};
         duration round_trip{0};
         duration fastest = none;         ///< The round trip without queues.
         duration next_fastest = none;    ///< Since this window began.
@@ -111,7 +150,7 @@ private:
     }
     static duration needed_by(peer const& p, duration configured)
     {
-        auto const distance = 5 * (std::min)(p.round_trip, growth_max * configured);
+        auto const distance = round_trips * (std::min)(p.round_trip, growth_max * configured);
         return (std::max)(distance > configured ? distance : duration(0),
                           margin_for(p.round_trip - p.fastest, configured));
     }
@@ -127,7 +166,6 @@ private:
         return (std::max)((std::ranges::min)(p.needs), 3 * p.round_trip);
     }
 
-    duration value_{0};
     std::uint64_t ticks_ = 0;
     id_map<member_id, peer> peers_;
 };

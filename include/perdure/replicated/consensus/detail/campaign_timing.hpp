@@ -84,17 +84,21 @@ inline time_point election_deadline(member_view const& me)
     bool const lags = std::ranges::any_of(me.heartbeats.reports(), [&](member_report const& r) {
         return r.chosen > me.log.length();
     });
-    auto const delay = lags ? me.options.election_timeout / 2 : std::chrono::nanoseconds(0);
+    auto const delay = me.connections.watch().was_rejected(me.options.self)
+                           ? me.options.election_timeout
+                       : lags ? me.options.election_timeout / 2
+                              : std::chrono::nanoseconds(0);
     return (std::max)(expiry, me.election_timer.due() + delay + election_backoff(me));
 }
 
-/// Starts the election early if a quorum cannot connect to the leader. Those members campaign in
-/// descending order of ids, because the highest id wins among concurrent ballots.
-inline void check_leader_reachable(member_view const& me, election& timer, time_point now)
+/// Starts the election early if a quorum cannot connect to the leader, or rejects it. Those members
+/// campaign in descending order of ids, because the highest id wins among concurrent ballots.
+/// @returns whether there is such a quorum.
+inline bool check_leader_reachable(member_view const& me, election& timer, time_point now)
 {
     auto const leader = timer.leader();
-    if (!leader || !me.quorum || !me.is_follower())
-        return;
+    if (!leader || !me.quorum)
+        return false;
     std::size_t disconnected = me.is_voter() && me.unreachable_leader() ? 1 : 0;
     std::size_t turn = 0;
     for (auto const& r : me.heartbeats.reports())
@@ -103,10 +107,10 @@ inline void check_leader_reachable(member_view const& me, election& timer, time_
             turn += r.id > me.options.self;
         }
     auto const [promises, acceptances] = me.quorum->sizes();
-    if (disconnected >= (std::max)(promises, acceptances))
-        timer.missed(now, turn);
-    else
-        timer.not_missed();
+    bool const is_missed = disconnected >= (std::max)(promises, acceptances);
+    if (me.is_follower())
+        is_missed ? timer.missed(now, turn) : timer.not_missed();
+    return is_missed;
 }
 
 } // namespace perdure::detail

@@ -175,7 +175,7 @@ public:
     /// Precondition: `first` is readable. @returns false if the request needs no stream.
     bool on_request(member_view const& me, member_id from, log_index first, time_point now)
     {
-        auto const tick = me.options.election_timeout / ticks_per_election_timeout;
+        auto const tick = me.timeout_of(from) / ticks_per_election_timeout;
         if (first > me.log.base() &&
             (!has(from) || first < streams_[from].first || first > me.applied.index))
             return false;
@@ -223,8 +223,7 @@ public:
             auto const i = s.next();
             if (i == s.end() && i >= first_readable && i <= (std::min)(s.last, me.log.base()))
                 reads.push_back({id, i});
-            else if (now - s.asked_at > 2 * me.options.election_timeout &&
-                     !me.is_sending(id, s.first))
+            else if (now - s.asked_at > 2 * me.timeout_of(id) && !me.is_sending(id, s.first))
                 streams_.erase(std::prev(at));
         }
     }

@@ -6,11 +6,14 @@
 
 #include <perdure/detail/id_map.hpp>
 #include <perdure/replicated/consensus/ballot.hpp>
+#include <perdure/replicated/consensus/configuration.hpp>
 #include <perdure/replicated/consensus/detail/adaptive_timeout.hpp>
 #include <perdure/replicated/consensus/detail/burst.hpp>
+#include <perdure/replicated/consensus/detail/link_watch.hpp>
 #include <perdure/replicated/consensus/detail/message_bodies.hpp>
 #include <perdure/replicated/consensus/detail/ticks.hpp>
 #include <perdure/replicated/consensus/detail/transit.hpp>
+#include <perdure/replicated/consensus/entry.hpp>
 #include <perdure/replicated/consensus/pulse.hpp>
 #include <perdure/time.hpp>
 
@@ -20,7 +23,10 @@
 
 namespace perdure::detail {
 
-/* A replica's knowledge of its connections: the entries in transit, and the timeout that they need.
+/* A replica's knowledge of its connections: the entries in transit, and the timeouts that they need.
+ *
+ * Each link has its own timeout. The election timeout is that of the leader's link, or that of the
+ * quickest quorum if it is longer. So a slow member that no quorum needs delays no election.
  *
  * A bare replica reports no connections. So it takes any message for lost after a timeout, and
  * keeps the configured one.
@@ -37,7 +43,19 @@ public:
     /// All members use at least this timeout now, so they need fewer heartbeats.
     void set_shortest_timeout(duration timeout) { shortest_ = timeout; }
     duration heartbeat_interval() const { return shortest_ / ticks_per_election_timeout; }
-    duration timeout() const { return (std::max)(shortest_, measured_.value()); }
+    duration election_timeout(member_id leader) const
+    {
+        return (std::max)(quorum_timeout_, timeout_of(leader));
+    }
+    duration timeout_of(member_id id) const
+    {
+        return (std::max)(shortest_, measured_.needed_for(id));
+    }
+    duration longest_timeout() const { return (std::max)(shortest_, measured_.longest()); }
+    /// Whether its round trips need more than the configured timeout.
+    bool is_slow(member_id id) const { return measured_.is_slow(id, configured_); }
+    link_watch& watch() noexcept { return watch_; }
+    link_watch const& watch() const noexcept { return watch_; }
     adaptive_timeout const& measured() const noexcept { return measured_; }
 
     void on_connected(member_id id) { all_[id] = transit(); }
@@ -81,31 +99,107 @@ public:
         auto* const t = find(from);
         if (!t || r.heartbeat_sent_at > now || r.heartbeat_sent_at < now - std::chrono::hours(24))
             return;
-        measured_.on_response(from, now - r.heartbeat_sent_at, t->is_loaded());
-        t->on_response(r.round);
+        auto const round_trip = now - r.heartbeat_sent_at;
+        measured_.on_response(from, round_trip, t->is_loaded());
+        t->on_response(r.round, measured_.is_prompt(from, round_trip, configured_));
         // The leader's links to its quorum may be slower than all links of this member.
         if (from == leader.member && r.known_leader == leader && r.is_settled_leader)
-            measured_.raise_to(2 * std::clamp(r.since_quorum_contact, duration(0), timeout()),
-                               configured_);
+            measured_.raise_to(
+                from, 2 * std::clamp(r.since_quorum_contact, duration(0), election_timeout(from)),
+                configured_);
     }
+
+    /// This member's place in its group.
+    struct standing {
+        member_id self = 0;
+        configuration const& members;
+        pulse const& heartbeats;
+        ballot leader{};      ///< The newest that it knows.
+        bool follows = false; ///< It accepts that leader's entries, and its disk keeps up.
+        log_index length = 0; ///< Of its log.
+    };
     /// Call it with each regular round of heartbeats.
-    void on_heartbeats(pulse const& heartbeats, time_point now)
+    void on_heartbeats(standing const& s, time_point now)
     {
-        for (auto const& r : heartbeats.reports())
+        for (auto const& r : s.heartbeats.reports())
             if (auto* const t = find(r.id)) {
                 if (auto const wait = t->take_wait())
                     measured_.on_waiting(r.id, *wait);
                 if (t->waits_behind_burst())
-                    measured_.raise_to(burst_patience * configured_, configured_);
+                    measured_.raise_to(r.id, burst_patience * configured_, configured_);
                 t->on_heartbeat(now);
             }
-        measured_.tick(configured_, now - measured_at_.value_or(now));
+        auto const elapsed = now - measured_at_.value_or(now);
         measured_at_ = now;
+        measured_.tick(configured_, elapsed);
+        quorum_timeout_ = quickest_quorum(s, now);
+        if (any())
+            watch_.tick(s.leader, judge_leader(s, now),
+                        (std::min)(elapsed, 2 * heartbeat_interval()), now);
     }
 
 private:
+    /// A member stops counting shortly before its timeout, so that a slower one can take its place.
+    bool answers(standing const& s, member_id id, time_point now) const
+    {
+        auto const* const r = s.heartbeats.find(id);
+        return r && !r->is_stalled && r->asked >= now - timeout_of(id) + heartbeat_interval();
+    }
+
+    duration quickest_quorum(standing const& s, time_point now) const
+    {
+        auto quickest = longest_timeout();
+        auto const try_with = [&](duration timeout) {
+            if (timeout < quickest && is_quorum(s.members, [&](member_id id) {
+                    return id == s.self || (timeout_of(id) <= timeout && answers(s, id, now));
+                }))
+                quickest = timeout;
+        };
+        try_with(shortest_);
+        for (auto const& r : s.heartbeats.reports())
+            try_with(timeout_of(r.id));
+        return quickest == shortest_ ? duration(0) : quickest; // shortest_ may fall meanwhile.
+    }
+
+    leader_link judge_leader(standing const& s, time_point now)
+    {
+        auto const leader = s.leader.member;
+        if (!is_connected(leader) || !answers(s, leader, now))
+            return leader_link::unknown;
+        // Heartbeats overtake entries, so a full link may still have short round trips.
+        bool const are_entries_late = time_entries(s, now) > shortest_;
+        if (!are_entries_late && !is_slow(leader))
+            return leader_link::good;
+        bool const are_others_good = is_quorum(s.members, [&](member_id id) {
+            return id == s.self || (id != leader && answers(s, id, now) && !is_slow(id));
+        });
+        return are_others_good ? leader_link::slow_alone : leader_link::slow_like_others;
+    }
+
+    /// Times one entry at a time, from the leader's report of it until its arrival.
+    duration time_entries(standing const& s, time_point now)
+    {
+        auto const reported = s.heartbeats.find(s.leader.member)->length;
+        if (!s.follows || s.length >= reported)
+            awaited_ = {};
+        else if (s.length >= awaited_.index || awaited_.leader != s.leader)
+            awaited_ = {s.leader, reported, now,
+                        awaited_.leader == s.leader ? now - awaited_.since : duration(0)};
+        return awaited_.leader ? (std::max)(awaited_.last_took, now - awaited_.since) : duration(0);
+    }
+
+    struct awaited_entry {
+        ballot leader{};
+        log_index index = 0;
+        time_point since{};
+        duration last_took{0}; ///< The entry before it.
+    };
+
     duration configured_, shortest_;
+    duration quorum_timeout_{0};
     adaptive_timeout measured_;
+    link_watch watch_;
+    awaited_entry awaited_{};
     std::optional<time_point> measured_at_;
     id_map<member_id, transit> all_;
 };

@@ -18,7 +18,7 @@
 #include <perdure/time.hpp>
 
 #include <algorithm>
-#include <cstdint>
+#include <chrono>
 #include <optional>
 
 namespace perdure::detail {
@@ -57,18 +57,24 @@ struct member_view {
     {
         return election_timer.led(now) ? election_timer.leader().member : 0;
     }
-    /// The leader's ballot if this member cannot connect to it; else the default.
+    /// The leader's ballot if this member cannot connect to it, or rejects it for its slow link;
+    /// else the default.
     ballot unreachable_leader() const
     {
         auto const known = election_timer.leader();
         auto const* const r = heartbeats.find(known.member);
-        return r && !r->reachable ? known : ballot();
+        return r && (!r->reachable || connections.watch().rejects(known)) ? known : ballot();
     }
 
-    /// Whether that member has responded within the last election timeout, and is not stalled.
+    /// The election timeout, or that of the link to this member if it is longer.
+    std::chrono::nanoseconds timeout_of(member_id id) const
+    {
+        return (std::max)(options.election_timeout, connections.timeout_of(id));
+    }
+    /// Whether that member has responded within its timeout, and is not stalled.
     bool is_active(member_report const& r, time_point now) const
     {
-        return r.asked >= now - options.election_timeout && !r.is_stalled;
+        return r.asked >= now - timeout_of(r.id) && !r.is_stalled;
     }
     /// Whether a kind of message, or the entry with an index, is still on its way to that member.
     bool is_sending(member_id to, auto what) const
@@ -94,10 +100,12 @@ struct member_view {
     bool reaches_quorum(configuration const& members, time_point now,
                         time_point since = (time_point::min)()) const
     {
-        constexpr ballot any_ballot{~std::uint64_t(0), 0};
-        return heartbeats.answered(members, larger_quorum(members), any_ballot,
-                                   is_voter_in(members) ? now : (time_point::min)()) >=
-               (std::max)(since, now - options.election_timeout);
+        return is_quorum(members, [&](member_id id) {
+            auto const* const r = heartbeats.find(id);
+            return id == options.self
+                       ? is_voter_in(members)
+                       : r && pulse::counts(*r, members) && is_active(*r, now) && r->asked >= since;
+        });
     }
     /// For a leader: the last time when a quorum had certainly promised no higher ballot.
     time_point last_quorum_contact(time_point now) const

@@ -29,7 +29,7 @@ struct heartbeat_request {
     time_point sent_at{};    ///< By the sender's clock.
     /// For this long, the receiver must promise only to the sender.
     std::chrono::nanoseconds lease{0};
-    ballot unreachable_leader{};   ///< The leader, if the sender cannot connect to it.
+    ballot unreachable_leader{};   ///< The leader, if the sender cannot reach it in time.
     bool has_damaged_tail = false; ///< The sender takes no part yet; see tail_recovery.
 
     static heartbeat_request of(message const& m)
@@ -58,7 +58,7 @@ struct heartbeat_response {
     ballot known_leader{};          ///< The last leader that the sender knows of.
     /// The time since that leader was certainly in contact with a quorum.
     std::chrono::nanoseconds since_quorum_contact{0};
-    ballot unreachable_leader{}; ///< The leader, if the sender cannot connect to it.
+    ballot unreachable_leader{}; ///< The leader, if the sender cannot reach it in time.
     /// The sender leads, and has committed every entry that earlier leaders may have committed.
     bool is_settled_leader = false;
     bool holds_lease = false; ///< The sender leads, and holds a read lease.

@@ -49,6 +49,7 @@
 #include <optional>
 #include <span>
 #include <string>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -207,7 +208,7 @@ public:
         if (outbox_.silent() || before == me().unreachable_leader())
             return;
         broadcast_heartbeat(now); // It names the unreachable leader.
-        check_leader_reachable(me(), election_, now);
+        check_leader(now);
     }
 
     void stored(on_disk written) { outbox_.stored(written); }
@@ -390,7 +391,7 @@ public:
             return false;
         if (role_.heir() != to) { // A repeated request does not extend the deadline.
             role_.hand_over(to, log_);
-            transfer_deadline_ = now + options_.election_timeout;
+            transfer_deadline_ = now + me().timeout_of(to);
         }
         return true;
     }
@@ -460,6 +461,18 @@ public:
     time_point as_of() const { return reads_.as_of(); }
     /// The options, with the present election timeout.
     replica_options const& options() const { return options_; }
+    /// How long that member may take to respond. It is at least the election timeout.
+    std::chrono::nanoseconds timeout_of(member_id id) const { return me().timeout_of(id); }
+    /// The longest of those times.
+    std::chrono::nanoseconds longest_timeout() const
+    {
+        return (std::max)(options_.election_timeout, connections_.longest_timeout());
+    }
+    /// Whether another member should lead instead of that one, if it can.
+    bool has_bad_link(member_id id) const
+    {
+        return connections_.is_slow(id) || connections_.watch().was_rejected(id);
+    }
     /// This member's commands that are not applied yet.
     command_queue const& commands() const { return commands_; }
     /// The first entry that is in memory, or can be read from the disk.
@@ -633,6 +646,7 @@ private:
                 c.index = applied_.index;
                 c.ticket = is_own ? commands_.applied() : 0;
                 c.bytes = e.bytes();
+                connections_.watch().on_committed(c.bytes.size());
             }
         }
     }
@@ -713,7 +727,7 @@ private:
         if (!role_.settled(log_))
             return;
         for (auto& next : due_promotions(applied_.members, role_, caught_up_at, heartbeats_, now,
-                                         options_.election_timeout))
+                                         longest_timeout()))
             if (propose_configuration(std::move(next), now) == change_outcome::begun)
                 return;
     }
@@ -844,6 +858,19 @@ private:
             step_down();
     }
 
+    // Returns whether a quorum rejects a leader that still runs. That leader steps down.
+    bool check_leader(time_point now)
+    {
+        auto const leader = election_.leader();
+        if (!check_leader_reachable(me(), election_, now) ||
+            !(role_.leading() ? connections_.any() : connections_.is_connected(leader.member)))
+            return false;
+        connections_.watch().on_rejected(leader);
+        if (role_.leading())
+            step_down();
+        return true;
+    }
+
     // Steps down. A leader asks its best follower to campaign, which spares the group a timeout.
     void resign(time_point now)
     {
@@ -851,7 +878,8 @@ private:
         auto const target =
             std::ranges::max_element(followers, {}, [&](follower_progress const& f) {
                 auto const* const r = heartbeats_.find(f.id);
-                return std::pair(f.votes && r && me().is_active(*r, now), f.through);
+                return std::tuple(f.votes && r && me().is_active(*r, now), !has_bad_link(f.id),
+                                  f.through);
             });
         if (role_.leading() && target != followers.end())
             outbox_.send(target->id, outbox_.make(message_kind::hand_over, log_));
@@ -873,14 +901,19 @@ private:
 
     void update_timeout()
     {
-        options_.election_timeout = election_.timeout_ = connections_.timeout();
+        options_.election_timeout = election_.timeout_ =
+            connections_.election_timeout(election_.leader().member);
         discovery_.set_timeout(options_.election_timeout);
     }
 
     void send_regular_heartbeats(time_point now)
     {
         next_heartbeat_ = now + connections_.heartbeat_interval();
-        connections_.on_heartbeats(heartbeats_, now);
+        bool const follows = log_.accepted() == election_.leader() &&
+                             disk_delay() < connections_.heartbeat_interval();
+        connections_.on_heartbeats({options_.self, applied_.members, heartbeats_,
+                                    election_.leader(), follows, log_.length()},
+                                   now);
         update_timeout();
         broadcast_heartbeat(now);
         // A tick begins with the last heartbeat before it is overdue.
@@ -948,11 +981,13 @@ private:
     void on_heartbeat(message const& m, time_point now)
     {
         auto const request = heartbeat_request::of(m);
+        heartbeats_.misses(m.from, request.unreachable_leader);
+        // A response renews the lease, and the next election must wait for its end.
+        if (check_leader(now) && request.lease.count() > 0 && m.attempt == election_.leader())
+            return;
         if (request.lease.count() > 0 && m.attempt >= log_.promised())
             election_.lease(m.attempt, now + request.lease);
-        heartbeats_.misses(m.from, request.unreachable_leader);
         catch_up_.on_heartbeat(me(), m, group_to_follow(now));
-        check_leader_reachable(me(), election_, now);
         delay_.hurry(); // The sender's reads will wait for the index in the response.
 
         auto const own = me().report(now);
@@ -981,7 +1016,6 @@ private:
             return;
         auto const response = heartbeat_response::of(m);
         connections_.on_response(m.from, response, election_.leader(), now);
-        update_timeout();
         // The accept with this commit index may wait behind many entries.
         if (response.is_settled_leader && connections_.is_connected(m.from) && is_from_member(m) &&
             has_highest_ballot(m) && log_.accepted() == m.attempt && !is_stalled())
@@ -989,8 +1023,9 @@ private:
         if (response.known_leader)
             election_.seen(response.known_leader,
                            response.heartbeat_sent_at - response.since_quorum_contact);
+        update_timeout();
         note_quorum_contact(now);
-        check_leader_reachable(me(), election_, now);
+        check_leader(now);
     }
 
     // -- catching up, which non-members may do too, and bootstrapping

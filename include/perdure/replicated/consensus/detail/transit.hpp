@@ -26,6 +26,8 @@ namespace perdure::detail {
  * keeps the order of its bytes. So a message has left all queues, even those of routers, once the
  * member has responded to a heartbeat that entered the socket later. Every release gives that proof.
  *
+ * The class also tells a burst from a load that the link has just carried without delay.
+ *
  * Safety never depends on this class, because it only postpones repetitions.
  */
 class transit {
@@ -37,6 +39,7 @@ public:
     void on_queued(message const& m, std::uint64_t end)
     {
         sent_.push_back({m.kind, m.attempt, m.first, entry_count(m), bytes_of(m), end});
+        sent_bytes_ += sent_.back().bytes;
     }
     /// The socket has the channel's bytes up to `end`, before heartbeat round `next` begins.
     void on_written(std::uint64_t end, std::uint64_t next)
@@ -78,15 +81,30 @@ public:
 
     // -- heartbeats
 
-    void on_heartbeat(time_point now) { asked_at_ = asked_at_.value_or(now); }
-    void on_response(std::uint64_t round)
+    void on_heartbeat(time_point now)
+    {
+        prompt_intervals_ = asked_at_ ? 0 : prompt_intervals_ + 1;
+        carried_ -= carried_ / 32;
+        // A long message counts only at its end, so the intervals before that must be prompt too.
+        if (auto const bytes = std::exchange(delivered_, 0); prompt_intervals_ >= 4)
+            carried_ = (std::max)(carried_, bytes);
+        if (!asked_at_) {
+            asked_at_ = now;
+            sent_before_asking_ = sent_bytes_;
+        }
+    }
+    void on_response(std::uint64_t round, bool is_prompt = true)
     {
         asked_at_.reset();
-        received_ = 0;
-        auto const is_proven = [round](sent const& s) {
-            return s.proving_round && *s.proving_round <= round;
-        };
-        sent_.erase(sent_.begin(), std::ranges::find_if_not(sent_, is_proven));
+        if (!is_prompt)
+            prompt_intervals_ = 0;
+        delivered_ += std::exchange(received_, 0);
+        auto s = sent_.begin();
+        for (; s != sent_.end() && s->proving_round && *s->proving_round <= round; ++s) {
+            sent_bytes_ -= s->bytes;
+            delivered_ += s->bytes;
+        }
+        sent_.erase(sent_.begin(), s);
         if (sent_.empty())
             sent_ = std::vector<sent>(); // A process may have many idle groups.
     }
@@ -95,16 +113,17 @@ public:
     std::optional<std::chrono::nanoseconds> take_wait()
     {
         auto const heard_at = std::exchange(heard_at_, std::nullopt);
-        if (!asked_at_ || heard_at <= asked_at_ || !is_loaded())
+        if (!asked_at_ || heard_at <= asked_at_ || load(sent_bytes_) < load_bytes_min)
             return std::nullopt;
         return *heard_at - *asked_at_;
     }
     /// Whether enough entries were on their way to delay the next response.
-    bool is_loaded() const { return has_load(load_bytes_min); }
+    bool is_loaded() const { return is_unusual(load(sent_bytes_), load_bytes_min); }
     /// Whether a heartbeat has no response yet, while a burst is on its way in either direction.
+    /// Entries that left after that heartbeat cannot have caused the silence.
     bool waits_behind_burst() const
     {
-        return asked_at_ && (is_arriving() || has_load(burst_bytes));
+        return asked_at_ && is_unusual(load(sent_before_asking_), is_arriving() ? 1 : burst_bytes);
     }
 
 private:
@@ -120,12 +139,10 @@ private:
         std::optional<std::uint64_t> proving_round{};
     };
 
-    bool has_load(std::size_t least) const
+    std::size_t load(std::size_t outgoing) const { return outgoing + received_ + arriving_; }
+    bool is_unusual(std::size_t bytes, std::size_t least) const
     {
-        auto bytes = received_ + arriving_;
-        for (auto s = sent_.begin(); s != sent_.end() && bytes < least; ++s)
-            bytes += s->bytes;
-        return bytes >= least;
+        return bytes >= least && bytes > 2 * carried_;
     }
     static std::size_t bytes_of(message const& m)
     {
@@ -136,10 +153,15 @@ private:
     }
 
     std::vector<sent> sent_;
+    std::size_t sent_bytes_ = 0;         ///< Of `sent_`.
+    std::size_t sent_before_asking_ = 0; ///< That number at `asked_at_`.
     std::optional<time_point> asked_at_; ///< The first heartbeat since the last response.
     std::optional<time_point> heard_at_;
     std::size_t received_ = 0; ///< The bytes of entries since the last response.
     std::size_t arriving_ = 0;
+    std::size_t delivered_ = 0;          ///< In both directions, in this heartbeat interval.
+    std::size_t carried_ = 0;            ///< The most in a recent interval without delay.
+    std::uint64_t prompt_intervals_ = 0; ///< In a row.
 };
 
 } // namespace perdure::detail

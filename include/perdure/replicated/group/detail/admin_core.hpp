@@ -166,19 +166,15 @@ private:
     static constexpr char not_committed[] =
         "the group has not committed a probe in time; check the disks of its voters";
 
-    std::chrono::nanoseconds election_timeout() const
-    {
-        return replica_.options().election_timeout;
-    }
+    std::chrono::nanoseconds timeout() const { return replica_.longest_timeout(); }
     /// Whether the members have had the time to answer a heartbeat.
     bool were_asked(waiting_request const& w, time_point now) const
     {
-        return now >= w.demand.began + election_timeout();
+        return now >= w.demand.began + timeout();
     }
     bool is_late(waiting_request const& w, time_point now) const
     {
-        return now >= w.stored_by.value_or(w.demand.began +
-                                           (std::max)(probe_time_, 4 * election_timeout()));
+        return now >= w.stored_by.value_or(w.demand.began + (std::max)(probe_time_, 4 * timeout()));
     }
 
     /// @returns false if the request must wait longer.
@@ -187,7 +183,7 @@ private:
         if (w.probe == stage::committed && !w.stored_by) {
             w.demand.entry = replica_.members().index;
             // If all disks are slow, each may have to finish an earlier write first.
-            w.stored_by = now + 4 * election_timeout() + 2 * (now - w.demand.began);
+            w.stored_by = now + 4 * timeout() + 2 * (now - w.demand.began);
         }
         if (!(w.pending.request.is_probe() ? decide_health(w, now) : decide_quorum(w, now)))
             return false;

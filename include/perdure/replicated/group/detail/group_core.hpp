@@ -7,6 +7,7 @@
 #include <perdure/detail/invariant.hpp>
 #include <perdure/detail/life_cycle.hpp>
 #include <perdure/detail/new_shared.hpp>
+#include <perdure/durable/detail/commands/command_limit.hpp>
 #include <perdure/durable/detail/log/decided_command.hpp>
 #include <perdure/durable/detail/problem_list.hpp>
 #include <perdure/durable/record.hpp>
@@ -145,6 +146,8 @@ public:
             ec = explained(errc::too_large, "this command, which a member of the group could not "
                                             "receive; raise network.message_bytes_max on all");
         auto const ticket = ec ? 0 : replica_.execute(record, ec);
+        if (ec == errc::overloaded)
+            ec = overloaded_by(command_limit::waiting_bytes);
         if (ec)
             return;
         requests_.add_command(ticket, deadline, identity_expires(record));
@@ -596,9 +599,12 @@ private:
             return false;
         // A leader first hands over, so that the others need not detect that it is gone.
         if (replica_.leader(now) == options_.self && now < closing_since_ + election_timeout())
-            for (auto const& r : replica_.others().reports())
-                if (r.asked >= now - election_timeout() / 2 && replica_.hand_over(r.id, now))
-                    return false;
+            for (bool const takes_bad_links : {false, true})
+                for (auto const& r : replica_.others().reports())
+                    if (r.asked >= now - election_timeout() / 2 &&
+                        (takes_bad_links || !replica_.has_bad_link(r.id)) &&
+                        replica_.hand_over(r.id, now))
+                        return false;
         return true;
     }
 

@@ -4,6 +4,7 @@
 #ifndef PERDURE_REPLICATED_GROUP_DETAIL_GROUP_LOG_HPP
 #define PERDURE_REPLICATED_GROUP_DETAIL_GROUP_LOG_HPP
 
+#include <perdure/durable/detail/commands/command_limit.hpp>
 #include <perdure/durable/detail/directory/state_directory.hpp>
 #include <perdure/durable/detail/log/command_log.hpp>
 #include <perdure/error.hpp>
@@ -168,7 +169,7 @@ public:
         if (core_.is_resuming() || runner_->memory().admits(record.size()))
             core_.propose(record, parts_.now(), ec);
         else
-            ec = errc::overloaded;
+            ec = overloaded_by(command_limit::memory_budget);
         runner_->run_later(); // The step also corrects the budget, if the core has refused.
     }
     bool waits_for_others() const override { return true; }

@@ -259,9 +259,13 @@ private:
         auto const newest = newest_members();
         if (joins != 0 && newest.group != 0 && newest.group != joins) {
             failed_ = errc::wrong_cluster;
-            report_->detail = "it is a directory of group " + std::to_string(newest.group) +
-                              ", but joins is " + std::to_string(joins) +
-                              "; correct joins, or give this member an empty directory";
+            report_->detail =
+                "it is a directory of group " + std::to_string(newest.group) + ", but joins is " +
+                std::to_string(joins) +
+                (newest.members.size() == 1
+                     ? "; remove joins, and keep this directory: it is that group's only "
+                       "copy, as after `perdure-inspect alone`"
+                     : "; correct joins, or give this member an empty directory");
             return;
         }
         for (auto const& m : newest.members)

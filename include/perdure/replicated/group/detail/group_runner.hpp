@@ -247,6 +247,7 @@ private:
         auto const deadline = (std::min)(
             core_.deadline(exchange_->is_busy() || admin_->is_busy() || turns_.is_busy()),
             health_.deadline());
+        health_.expect_step(deadline);
         if (this->has_alarm() && alarm_deadline_ <= deadline)
             return;
         if (has_answered || this->is_posted())
@@ -493,6 +494,7 @@ private:
             admin_->received(from, false, body, parts_.now());
         } else if (client_message::is_from_client(what)) {
             clients_->received(from, what, body);
+            health_.on_client_timeout(clients_->timed_out_at());
         }
     }
 

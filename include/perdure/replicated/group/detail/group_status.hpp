@@ -90,6 +90,7 @@ inline replicated_status status_of(replica_core const& r, replica_options const&
     auto const& members = r.members();
     replicated_status s;
     s.self = o.self;
+    s.election_timeout = o.election_timeout;
     s.identity = members.group;
     s.leader = open ? r.leader(now) : 0;
     s.applied = r.point().index;
@@ -114,7 +115,7 @@ inline replicated_status status_of(replica_core const& r, replica_options const&
         if (m.id != o.self) {
             auto const* const report = r.others().find(m.id);
             one.length = report ? report->length : 0;
-            one.reachable = report && report->asked >= now - o.election_timeout;
+            one.reachable = report && report->asked >= now - r.timeout_of(m.id);
             is_stalled = report && report->is_stalled;
             one.differs = report ? report->diverged : 0;
             if (one.reachable && report->disk != m.disk)

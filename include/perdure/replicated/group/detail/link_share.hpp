@@ -154,6 +154,11 @@ public:
     {
         return link_ ? link_->share_heartbeats(*group_, election_timeout) : nullptr;
     }
+    void tolerate_silence(member_id id, std::chrono::nanoseconds length) override
+    {
+        if (link_)
+            link_->engine().tolerate_silence(id, length);
+    }
     void set_idle(idle_point at) override
     {
         if (link_)

@@ -13,6 +13,7 @@
 #include <perdure/replicated/link/detail/certificate_watch.hpp>
 #include <perdure/time.hpp>
 
+#include <algorithm>
 #include <chrono>
 #include <optional>
 #include <string>
@@ -47,12 +48,18 @@ public:
     /// Call it after each step. It gives problems their time, and the hook its events.
     void step(time_point now)
     {
+        notice_pause(now);
+        step_due_ = (time_point::max)();
         auto const leader = core_.consensus().leader(now);
         if (std::exchange(leader_, leader) == leader && now < next_check_ && !core_.is_quiescent())
             return;
         next_check_ = now + parts_.options.consensus.election_timeout;
         status();
     }
+    /// A much later step shows that this process was paused.
+    void expect_step(time_point due) { step_due_ = due; }
+    /// A client has reported that its commands time out.
+    void on_client_timeout(time_point at) { client_timed_out_at_ = at; }
     /// The time of the next step that an idle member needs, because certificates expire unasked.
     time_point deadline() const
     {
@@ -62,10 +69,24 @@ public:
     }
 
 private:
+    /// A client repeats its report sooner than this, while its commands time out.
+    static constexpr std::chrono::seconds client_report_lasts{2};
+
+    struct pause {
+        time_point began{}, ended = (time_point::min)();
+    };
+
+    void notice_pause(time_point now)
+    {
+        if (step_due_ < now - parts_.options.consensus.election_timeout / 4)
+            pause_ = {std::exchange(step_due_, (time_point::max)()), now};
+    }
+
     std::pair<replicated_status, health_findings> examine()
     {
         auto const now = parts_.now();
         auto const trouble = parts_.log ? parts_.log->trouble() : std::nullopt;
+        notice_pause(now);
         core_.refresh(now);
         core_.on_disk_space(parts_.disk_is_full());
         auto s = core_.status(now);
@@ -80,6 +101,9 @@ private:
         certificates_.report(found.problems);
         if (core_.takes_part())
             examine_group(s, now, found.problems);
+        if (auto const* const paused = find_problem(found.problems, problem_kind::process_paused);
+            paused && s.leader == 0)
+            s.why_no_leader = "this process " + paused->text;
         return {std::move(s), std::move(found)};
     }
 
@@ -94,18 +118,34 @@ private:
             out.push_back(make_problem(problem_kind::snapshot_failed,
                                        "cannot store or load the snapshot that it needs",
                                        "remove the cause, and it catches up", ec));
-        if (s.leader == 0)
+        auto const& replica = core_.consensus();
+        bool const was_paused = pause_.ended > now - replica.options().election_timeout;
+        // The others have had no chance to respond since.
+        auto const is_excused = [&](member_id id) {
+            auto const* const r = replica.others().find(id);
+            return was_paused && r && r->reachable && r->asked < pause_.ended &&
+                   r->asked >= pause_.began - replica.timeout_of(id);
+        };
+        if (std::ranges::any_of(s.members,
+                                [&](auto const& m) { return !m.reachable && is_excused(m.id); }))
+            out.push_back(pause_problem());
+        if (s.leader == 0 && find_problem(out, problem_kind::process_paused))
+            out.push_back(
+                make_problem(problem_kind::no_leader, "knows no leader after its pause", {}));
+        else if (s.leader == 0)
             out.push_back(
                 make_problem(problem_kind::no_leader, "knows no leader: " + s.why_no_leader, {}));
         else if (auto const waited = core_.voters().commit_wait(now);
-                 waited >= 10 * core_.consensus().options().election_timeout)
+                 waited >= 10 * replica.options().election_timeout)
             out.push_back({.kind = problem_kind::no_progress,
                            .text = "is in a group that commits nothing",
                            .remedy = "check the disks of the voters",
                            .lasted = waited});
+        else if (out.empty() && do_calls_time_out(now))
+            out.push_back(timeout_problem(s));
         for (auto const& m : s.members) {
             // A member that waits to begin has not asked the others yet.
-            if (!m.reachable && m.id != s.self && core_.beginning().begun())
+            if (!m.reachable && m.id != s.self && core_.beginning().begun() && !is_excused(m.id))
                 out.push_back(unreachable_problem(m, link_error(m.id)));
             if (m.differs != 0)
                 out.push_back({.kind = problem_kind::member_differs,
@@ -115,6 +155,46 @@ private:
                                          "was restored from a copy",
                                .member = m.id});
         }
+    }
+
+    health_problem pause_problem() const
+    {
+        auto const length = (pause_.ended - pause_.began) / std::chrono::milliseconds(1);
+        return make_problem(problem_kind::process_paused,
+                            "was paused for at least " + std::to_string(length) + " ms",
+                            "look for a long handler or query on its loop, swapping, or a stopped "
+                            "virtual machine");
+    }
+
+    /// A client's report counts only while commands wait here too, because its own link may be slow.
+    bool do_calls_time_out(time_point now) const
+    {
+        auto const& o = parts_.options;
+        return core_.requests().is_overdue() ||
+               (client_timed_out_at_ > now - client_report_lasts &&
+                core_.requests().oldest_deadline() <
+                    after(now - o.consensus.election_timeout, o.patience));
+    }
+    health_problem timeout_problem(replicated_status const& s) const
+    {
+        auto const& replica = core_.consensus();
+        auto const link = replica.connections().watch().link();
+        bool const is_own_link_slow = !is_quorum(replica.members(), [&](member_id id) {
+            auto const m = std::ranges::find(s.members, id, &member_status::id);
+            return m->reachable && !m->late;
+        });
+        auto const cause = link == leader_link::slow_alone ? s.leader
+                           : is_own_link_slow              ? s.self
+                                                           : 0;
+        if (cause == 0)
+            return make_problem(problem_kind::calls_time_out, "has commands that time out",
+                                "send less, or check the links and disks of the voters");
+        auto p = make_problem(problem_kind::calls_time_out,
+                              "has commands that time out, because the link of member " +
+                                  std::to_string(cause) + " is slow or full",
+                              "repair that link, or send less");
+        p.member = cause == s.self ? 0 : cause;
+        return p;
     }
 
     error_code link_error(member_id peer) const
@@ -129,6 +209,9 @@ private:
     group_core& core_ = parts_.core;
     member_id leader_ = 0; ///< At the last step.
     time_point next_check_ = (time_point::min)();
+    time_point step_due_ = (time_point::max)();
+    pause pause_{};
+    time_point client_timed_out_at_ = (time_point::min)();
     certificate_watch certificates_;
 };
 

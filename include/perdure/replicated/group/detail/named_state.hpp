@@ -169,6 +169,7 @@ public:
     wal_counters log_counters() const override { return group_->log_counters(); }
     latency_histogram sync_times() const override { return group_->sync_times(); }
     latency_histogram const& command_latency() const override { return group_->command_latency(); }
+    refusal_counts const& refusals() const override { return group_->refusals(); }
     bool log_is_full() const override { return group_->log_is_full(); }
     std::vector<health_problem> check_health() const override { return group_->check_health(); }
     void add_problem_source(problem_source s) override { group_->add_problem_source(std::move(s)); }

@@ -216,7 +216,7 @@ private:
     /// Forgets the members that have caught up, are silent, or do not advance.
     void follow_fetches(time_point now)
     {
-        auto const timeout = replica_.options().election_timeout;
+        auto const timeout = replica_.longest_timeout();
         for (auto f = fetches_.begin(); f != fetches_.end();) {
             auto const* const r = replica_.others().find(f->member);
             if (r && r->chosen > f->reached) {

@@ -243,7 +243,7 @@ private:
                                  "the address " + request.address + ", at which member " +
                                      std::to_string(holder->id) +
                                      " answers; give each member its own");
-            if (now < p.began + retry_interval())
+            if (now < p.began + replica_.longest_timeout())
                 return std::nullopt; // It is too early to conclude that the holder is gone.
         }
         p.next_try = now + retry_interval();
@@ -323,8 +323,9 @@ private:
     bool others_know_members(time_point now) const
     {
         return std::ranges::all_of(replica_.others().reports(), [&](member_report const& r) {
-            return r.asked < now - retry_interval() || r.stored >= replica_.members().index ||
-                   r.is_stalled || !pulse::counts(r, replica_.members());
+            return r.asked < now - replica_.timeout_of(r.id) ||
+                   r.stored >= replica_.members().index || r.is_stalled ||
+                   !pulse::counts(r, replica_.members());
         });
     }
 

@@ -7,6 +7,7 @@
 #include <perdure/detail/entry_memory.hpp>
 #include <perdure/detail/fifo.hpp>
 #include <perdure/detail/invariant.hpp>
+#include <perdure/durable/detail/commands/command_limit.hpp>
 #include <perdure/durable/detail/log/decided_command.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/consensus/detail/replica_core.hpp>
@@ -57,7 +58,7 @@ public:
         if (bytes > o.command_bytes_max)
             ec = errc::too_large;
         else if (deferred_bytes_ + bytes > o.bytes_waiting_max)
-            ec = errc::overloaded;
+            ec = overloaded_by(command_limit::waiting_bytes);
         if (ec)
             return;
         deferred_.push_back({bytes, deadline});
@@ -78,6 +79,17 @@ public:
         deferred_.pop_front();
         deferred_bytes_ -= oldest.bytes;
         return oldest.deadline;
+    }
+
+    /// Whether a command has timed out although there was a leader, and is still in flight.
+    bool is_overdue() const
+    {
+        return has_timed_out_ && replica_.commands().size() > commands_.size();
+    }
+    /// The deadline of the oldest command; the maximum if there is none.
+    time_point oldest_deadline() const
+    {
+        return commands_.empty() ? (time_point::max)() : commands_.front().deadline;
     }
 
     /// The earliest of all deadlines and `until`.
@@ -151,6 +163,8 @@ public:
             bool const unsent = replica_.withdraw(c.ticket);
             if (!unsent && c.expires)
                 replica_.expire(c.ticket);
+            if (!unsent)
+                has_timed_out_ = replica_.leader(now) != 0;
             reject(unsent ? errc::unavailable : errc::timed_out, out);
         }
         for (; !deferred_.empty() && deferred_.front().deadline <= now; take_deferred())
@@ -219,6 +233,7 @@ private:
     std::deque<request> commands_, reads_;
     fifo<deferred_command> deferred_;
     std::size_t deferred_bytes_ = 0;
+    bool has_timed_out_ = false; ///< The last command that timed out had a leader.
     configuration members_;
     log_index last_change_ = 0;
     log_index delivered_ = 0; ///< The last entry that was reported to the state.

@@ -51,7 +51,7 @@ public:
             bool const is_gap = !has_samples(now);
             auto const previous = std::exchange(newer_, highest_commit());
             older_ = is_gap ? newer_ : previous;
-            next_sample_ = now + options_.election_timeout;
+            next_sample_ = now + replica_.longest_timeout();
             auto const* const report = replica_.others().find(leader);
             if ((report ? report->length : replica_.log().length()) <= newer_)
                 waits_since_.reset();
@@ -87,7 +87,7 @@ public:
     bool answers(member_id id, time_point now) const
     {
         auto const* const r = replica_.others().find(id);
-        return r && r->reachable && !is_outdated(id) && r->asked >= now - options_.election_timeout;
+        return r && r->reachable && !is_outdated(id) && r->asked >= now - replica_.timeout_of(id);
     }
 
     /// Why the group cannot rely on this member; null if it can.
@@ -147,7 +147,7 @@ public:
     }
 
 private:
-    bool is_stuck(time_point now) const { return commit_wait(now) > options_.election_timeout; }
+    bool is_stuck(time_point now) const { return commit_wait(now) > replica_.longest_timeout(); }
 
     bool has_stored_commit(member_id id, log_index configuration) const
     {
@@ -166,7 +166,7 @@ private:
 
     bool has_samples(time_point now) const
     {
-        return now < next_sample_ + options_.election_timeout;
+        return now < next_sample_ + replica_.longest_timeout();
     }
     log_index highest_commit() const
     {

@@ -8,8 +8,10 @@
 #include <perdure/replicated/link/detail/peer_inbox.hpp>
 #include <perdure/replicated/link/detail/peer_outbox.hpp>
 #include <perdure/replicated/link/detail/peer_rights.hpp>
+#include <perdure/time.hpp>
 
 #include <algorithm>
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <cstring>
@@ -78,6 +80,8 @@ struct peer_connection {
     unsigned active_tick = 0;            ///< When it last made progress.
     unsigned contested_tick = 0;         ///< When another process claimed its id; 0: never.
     unsigned unused_tick = 0;            ///< When peer_engine::set_unused marked it; 0: it is used.
+    std::chrono::nanoseconds tolerated{0}; ///< See peer_engine::tolerate_silence.
+    time_point tolerant_until = (time_point::min)();
     bool reading = false;
     bool writing = false;
     bool keeps_up = false;       ///< The socket has taken all of the last write at once.

@@ -115,6 +115,10 @@ public:
      */
     virtual void set_unused(member_id, bool) {}
 
+    /// For the next second, the peer's connection ends only after this much silence, if that
+    /// exceeds peer_link_options::silence_max.
+    virtual void tolerate_silence(member_id, std::chrono::nanoseconds) = 0;
+
     /// Starts the heartbeats of shared connections, after open(). Null for other connections.
     virtual std::shared_ptr<process_heartbeats const>
     share_heartbeats(std::chrono::nanoseconds /*election_timeout*/)

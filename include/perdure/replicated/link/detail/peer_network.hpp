@@ -255,6 +255,17 @@ public:
             since = is_unused ? tick_ : 0;
     }
 
+    void tolerate_silence(member_id id, std::chrono::nanoseconds length) override
+    {
+        auto const found = peers_.find(id);
+        if (found == peers_.end() || !found->second.established)
+            return;
+        auto& c = *found->second.established;
+        auto const now = world_.now();
+        c.tolerated = now < c.tolerant_until ? (std::max)(c.tolerated, length) : length;
+        c.tolerant_until = now + std::chrono::seconds(1);
+    }
+
     void put_peer(member_address const& m, std::string const& alternative = {}) override
     {
         if (m.id == options_.self)
@@ -848,10 +859,20 @@ private:
 
     // -- heartbeats and timeouts
 
+    std::chrono::nanoseconds tick_length() const
+    {
+        return std::chrono::nanoseconds(options_.silence_max) / (silent_ticks_max + 1);
+    }
+    bool is_silent(connection const& c) const
+    {
+        auto const ticks = tick_ - c.active_tick;
+        return ticks > silent_ticks_max &&
+               (world_.now() >= c.tolerant_until || (ticks - 1) * tick_length() > c.tolerated);
+    }
+
     void start_ticking()
     {
-        tick_timer_.expires_after(std::chrono::nanoseconds(options_.silence_max) /
-                                  (silent_ticks_max + 1));
+        tick_timer_.expires_after(tick_length());
         tick_timer_.wait([weak = this->weak_from_this()](error_code ec) {
             auto const self = weak.lock();
             if (ec || !self || self->state_ == state::closed)
@@ -874,7 +895,7 @@ private:
                 c->outbox.put_heartbeat(handshake_.identity());
                 write(c);
             }
-            if (tick_ - c->active_tick > silent_ticks_max)
+            if (is_silent(*c))
                 drop(c, errc::timed_out);
             if (c->stage == stage::open && c->unused_tick != 0 &&
                 tick_ - c->unused_tick > unused_ticks_max)

@@ -48,7 +48,7 @@ public:
     duration backoff() const noexcept
     {
         return serves_groups()
-                   ? (std::min)(measured_.value(), adaptive_timeout::queueing_max * shortest_)
+                   ? (std::min)(measured_.longest(), adaptive_timeout::queueing_max * shortest_)
                    : duration(0);
     }
     adaptive_timeout const& measured() const noexcept { return measured_; }
@@ -70,7 +70,7 @@ public:
     void on_heartbeat(duration backoff)
     {
         if (serves_groups())
-            measured_.raise_to(backoff, shortest_);
+            measured_.raise_to(this_process, backoff, shortest_);
     }
     void on_response(member_id from, time_point sent_at, time_point now)
     {
@@ -91,7 +91,10 @@ public:
     /// @param late  how long the call has waited for this process's own loop
     std::vector<member_id> tick(time_point now, duration late)
     {
-        measured_.tick(shortest_, interval() + late, late);
+        // The loop is a queue too. One pause must not raise the timeout far.
+        auto const needed = (std::min)(10 * late, 4 * timeout());
+        measured_.tick(shortest_, interval() + late);
+        measured_.raise_to(this_process, needed, shortest_);
 
         // Two heartbeats are unanswered then, and the groups' elections are not due yet.
         std::vector<member_id> silent;
@@ -102,6 +105,8 @@ public:
     }
 
 private:
+    static constexpr member_id this_process = 0; ///< For needs that belong to no link.
+
     struct peer {
         time_point responded_at = (time_point::min)();
         bool is_silent = false;
