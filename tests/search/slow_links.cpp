@@ -186,7 +186,8 @@ private:
             for (auto const end = simulator_.now() + time; simulator_.now() < end; pass())
                 begin_commands(from, 1, 10'000);
         };
-        load_for(10s);
+        load_for(run_.has("connections") ? 20s
+                                         : 10s); // Those have the timeout of their slowest process.
         leader_ = members_[caller]->group().status().leader; // A slow member may not know yet.
         elections_ = 0;
         slowest_ = {};
@@ -196,7 +197,6 @@ private:
                     std::ranges::count(good, leader_ - 1) == 1,
                 "a well connected majority makes no progress; ", ended_ - ended,
                 " commands end, after up to ", slowest_, statuses());
-        // Shared connections have the timeout of their slowest process.
         if (2 * (good.size() - 1) > members_.size() && !run_.has("connections"))
             require_failover(good[good[0] == leader_ - 1 ? 1 : 0]);
 

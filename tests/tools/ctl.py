@@ -181,6 +181,12 @@ def operate(group):
     assert counts and len(counts) == len(set(counts))
 
 
+def forecast(group):
+    print("A forecast leaves the group healthy.")
+    group.start(1, [1], options="admin keys")
+    eventually(f"{group.at(1)} health", 0, "note: member 1 gets idempotency keys faster")
+
+
 def sign(name, role, days=365):
     """As docs/peer_link.md does. @returns the tool's options for this certificate."""
     pathlib.Path("role.cnf").write_text(f"subjectAltName = URI:perdure:{role}\n")
@@ -361,7 +367,7 @@ def recover(group):
 
 if __name__ == "__main__":
     wrong_usage()
-    for scenario in (operate, secure, recover):
+    for scenario in (operate, forecast, secure, recover):
         with Group() as fresh:
             scenario(fresh)
     print("passed")

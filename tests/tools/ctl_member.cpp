@@ -37,6 +37,7 @@ struct counter {
     long value = 0;
     long apply(long by) { return value += by; }
     void serialize(auto& archive, unsigned) { archive& value; }
+    static constexpr bool exactly_once = true;
 };
 
 perdure::replicated_options options_of(std::vector<std::string> const& words)
@@ -59,6 +60,8 @@ perdure::replicated_options options_of(std::vector<std::string> const& words)
                 7, perdure::aes_gcm_encryption::key{std::byte{0xab}});
         else if (word == "shared")
             o.connections = std::make_shared<perdure::shared_connections>();
+        else if (word == "keys")
+            o.storage.sessions.keys = 10;
         else if (word == "tls")
             o.network.security = perdure::tls({self + ".pem", self + ".key", "authority.pem"});
     o.storage.encrypts_copies = std::ranges::count(words, "encrypts_copies") != 0;
@@ -83,6 +86,9 @@ int main(int argc, char** argv)
             throw boost::system::system_error(ec);
         if (std::ranges::count(words, "continuous") != 0)
             copy.async_open([](perdure::error_code) {});
+        if (std::ranges::count(words, "keys") != 0)
+            for (int key = 0; key != 10; ++key)
+                total.async_execute_once(std::to_string(key), 0, [](perdure::error_code, long) {});
         is_idle = true;
     });
     auto const note = [](char const* file, auto number) {

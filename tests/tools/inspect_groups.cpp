@@ -233,6 +233,18 @@ void tokens_after_alone(std::size_t bytes_kept)
     auto const lost = run("lost", 5, 100);
     auto const r = expect("alone tokens/left --apply", 0);
     copy("left", "crashed");
+    {
+        perdure::coordination forgetful(
+            io,
+            {.directory = root / "tokens" / "left", .self = 1, .members = {{1, ""}}, .joins = 2});
+        perdure::replicated_report report;
+        wait(forgetful.async_open(), report);
+        check(error == perdure::errc::wrong_cluster &&
+                  report.detail.find("keep this directory") != std::string::npos,
+              "an old `joins` gets no advice to empty the only copy", r);
+    }
+    io.restart();
+    io.run();
     check(run("left", 1, 0) == 0 && error == boost::asio::error::invalid_argument,
           "a clock that cannot raise the tokens is refused", r);
     auto const first = run("left", 1, 100);

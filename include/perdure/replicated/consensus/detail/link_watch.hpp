@@ -48,8 +48,10 @@ public:
     /// link that is thin only for sending looks good while its member follows.
     bool was_rejected(member_id id) const
     {
-        return replaced_ == id || (rejected_ == leader_ && leader_.member == id);
+        return replaced_ == id || (is_leader_rejected() && leader_.member == id);
     }
+    /// Whether a quorum has rejected the present leader.
+    bool is_leader_rejected() const { return leader_ && rejected_ == leader_; }
     /// Whether this member led before the present leader, and its link to that one is slow.
     bool has_fallen_behind(member_id self) const
     {
@@ -99,7 +101,7 @@ private:
 
     void on_new_leader(ballot leader)
     {
-        if (leader_ && rejected_ == leader_) {
+        if (is_leader_rejected()) {
             ++tries_;
             replaced_ = leader_.member;
         }

@@ -45,7 +45,9 @@ public:
     duration heartbeat_interval() const { return shortest_ / ticks_per_election_timeout; }
     duration election_timeout(member_id leader) const
     {
-        return (std::max)(quorum_timeout_, timeout_of(leader));
+        // Candidates wait for shares of this time, which a rejected leader must not lengthen.
+        return (std::max)(quorum_timeout_,
+                          watch_.is_leader_rejected() ? shortest_ : timeout_of(leader));
     }
     duration timeout_of(member_id id) const
     {

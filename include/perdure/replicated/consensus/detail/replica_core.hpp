@@ -866,6 +866,7 @@ private:
             !(role_.leading() ? connections_.any() : connections_.is_connected(leader.member)))
             return false;
         connections_.watch().on_rejected(leader);
+        update_timeout();
         if (role_.leading())
             step_down();
         return true;
