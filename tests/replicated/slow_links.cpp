@@ -573,7 +573,9 @@ TEST_CASE("slow links: equally thin links cause few elections, and are named as 
     g.machines.run_for(1ms);
     basic_replicated_client<byte_count, std::string, simulation::world> c(
         g.machines.world_of("client"), {.members = g.listed});
-    GENERATE(true, false) ? g.load(c, 10'000, 50ms) : g.load(g.at(1), 10'000, 50ms);
+    bool const uses_client = GENERATE(true, false);
+    CAPTURE(uses_client);
+    uses_client ? g.load(c, 10'000, 50ms) : g.load(g.at(1), 10'000, 50ms);
     g.machines.run_for(1min);
     auto const early = g.leaders.size();
     CHECK(early <= 4);
@@ -583,7 +585,13 @@ TEST_CASE("slow links: equally thin links cause few elections, and are named as 
                    p.text.find("link of member") != p.text.npos;
         });
     };
+    auto const applied = [&g] {
+        return std::max({g.at(1).state().count, g.at(2).state().count, g.at(3).state().count});
+    };
+    auto const before = applied();
     g.machines.run_for(2min);
+    CHECK(applied() - before >
+          120 * 100'000); // The leader can send 125 kB a second to each follower.
     CHECK(g.leaders.size() == early);
     CHECK((names_the_leader(1) || names_the_leader(2) || names_the_leader(3)));
 

@@ -159,12 +159,13 @@ private:
     {
         std::vector<std::size_t> good(members_.size());
         std::iota(good.begin(), good.end(), 0);
+        std::uint64_t const thinnest = run_.has("connections") ? 125'000 : 20'000;
         for (auto left = 1 + random.below(2); left != 0 && 2 * (good.size() - 1) > members_.size();
              --left) {
             auto bad = std::ranges::find(good, leader_ - 1);
             if (bad == good.end() || random.chance(0.3))
                 bad = good.begin() + static_cast<std::ptrdiff_t>(random.below(good.size()));
-            auto const rate = one_of<std::uint64_t>(random, {0, 0, 20'000, 125'000, 190'000});
+            auto const rate = one_of<std::uint64_t>(random, {0, 0, thinnest, 125'000, 190'000});
             auto const delay = rate == 0 ? one_of<duration>(random, {35ms, 100ms, 400ms})
                                          : one_of<duration>(random, {0ms, 0ms, 50ms});
             note(simulator_.now(), ' ', hosts_[*bad].name, " gets ", rate,

@@ -93,6 +93,12 @@ public:
             }
     }
 
+    /// Any answer may name one. Under overload no call succeeds, and forwarding would add to the load.
+    void on_new_leader(member_id leader)
+    {
+        if (ready_.contains(leader))
+            prefer(leader);
+    }
     /// The send queue to this member has drained.
     void has_room(member_id member)
     {

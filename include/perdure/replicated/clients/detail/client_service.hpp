@@ -184,8 +184,8 @@ private:
         auto const self = replica_->options().self;
         // A slow link raises the timeout, and so hides the lag. That matters at a former leader,
         // which has the clients' calls.
-        bool const keeps_up =
-            replica_->as_of() >= lately && !replica_->connections().watch().has_fallen_behind(self);
+        bool const keeps_up = replica_->as_of() >= lately &&
+                              !replica_->connections().watch().has_fallen_behind(self, now);
         bool const log_works = replica_->members().find(self, replica_->log().disk()) &&
                                leader != 0 && !replica_->is_stalled() &&
                                (leader == self || keeps_up);

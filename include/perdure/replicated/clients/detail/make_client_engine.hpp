@@ -504,9 +504,12 @@ private:
 
     void answered(member_id by, client_message::answer const& a)
     {
-        // With a new leader there may be new members, which perdure 0.3 does not announce.
-        if (std::exchange(leader_, a.leader) != a.leader && a.leader != 0 && !knows(a.leader))
-            greet(by);
+        if (std::exchange(leader_, a.leader) != a.leader && a.leader != 0) {
+            calls_.on_new_leader(a.leader);
+            // There may be new members too, which perdure 0.3 does not announce.
+            if (!knows(a.leader))
+                greet(by);
+        }
         if (auto const at = requests_.find(a.number); at != requests_.end())
             std::erase(at->second.asked, by);
         if (auto const ec = calls_.answered(by, a.number, a.ec, a.leader, world_.now()))

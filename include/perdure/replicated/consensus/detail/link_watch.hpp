@@ -20,6 +20,7 @@ enum class leader_link : std::uint8_t {
     good,
     slow_like_others,
     slow_alone, ///< The links to a quorum without the leader are good.
+    draining, ///< The same, but it only carries the rest of a burst, which a new leader would repeat.
 };
 
 /* Decides whether a follower rejects its leader, because only the leader's link is slow. The group
@@ -52,13 +53,17 @@ public:
     }
     /// Whether a quorum has rejected the present leader.
     bool is_leader_rejected() const { return leader_ && rejected_ == leader_; }
-    /// Whether this member led before the present leader, and its link to that one is slow.
-    bool has_fallen_behind(member_id self) const
+    /// Whether this member led before the present leader, and has a slower link than that one's quorum.
+    bool has_fallen_behind(member_id self, time_point now) const
     {
-        return previous_leader_ == self && is_slow(link_);
+        return previous_leader_ == self && is_slow(link_) &&
+               now >= slow_quorum_at_ + std::chrono::seconds(1);
     }
+    ballot leader() const { return leader_; }
     leader_link link() const { return link_; }
 
+    /// The leader reports that its quorum responds late.
+    void on_slow_quorum(time_point now) { slow_quorum_at_ = now; }
     void on_committed(std::uint64_t bytes) { window_.bytes += bytes; }
     /// A quorum rejects this leader, which still runs.
     void on_rejected(ballot leader) { rejected_ = leader; }
@@ -67,16 +72,19 @@ public:
     /// @param elapsed  since the last call, without pauses
     void tick(ballot leader, leader_link link, duration elapsed, time_point now)
     {
-        if (leader != leader_)
+        if (leader != leader_) {
             on_new_leader(leader);
+            slow_quorum_at_ = now; // Its load is still to come.
+        }
         link_ = link;
         if (link == leader_link::unknown) {
             window_ = {};
             return;
         }
         // The limit leaves room for one quick response, so that the verdict does not flicker.
-        slow_for_ = std::clamp(slow_for_ + (link == leader_link::slow_alone ? 1 : -4) * elapsed,
-                               duration(0), patience + patience / 4);
+        if (link != leader_link::draining)
+            slow_for_ = std::clamp(slow_for_ + (link == leader_link::slow_alone ? 1 : -4) * elapsed,
+                                   duration(0), patience + patience / 4);
         window_.length += elapsed;
         if (is_slow(link)) {
             window_.slow += elapsed;
@@ -128,7 +136,7 @@ private:
     member_id previous_leader_ = 0;
     leader_link link_ = leader_link::unknown;
     duration slow_for_{0};
-    time_point slow_at_{};
+    time_point slow_at_{}, slow_quorum_at_{};
     window window_{};
 
     ballot rejected_{};

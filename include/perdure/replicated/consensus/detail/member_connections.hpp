@@ -9,6 +9,7 @@
 #include <perdure/replicated/consensus/configuration.hpp>
 #include <perdure/replicated/consensus/detail/adaptive_timeout.hpp>
 #include <perdure/replicated/consensus/detail/burst.hpp>
+#include <perdure/replicated/consensus/detail/leader_entries.hpp>
 #include <perdure/replicated/consensus/detail/link_watch.hpp>
 #include <perdure/replicated/consensus/detail/message_bodies.hpp>
 #include <perdure/replicated/consensus/detail/ticks.hpp>
@@ -104,8 +105,12 @@ public:
         auto const round_trip = now - r.heartbeat_sent_at;
         measured_.on_response(from, round_trip, t->is_loaded());
         t->on_response(r.round, measured_.is_prompt(from, round_trip, configured_));
+        if (from != leader.member || r.known_leader != leader)
+            return;
+        if (r.since_quorum_contact > heartbeat_interval() + configured_ / 5)
+            watch_.on_slow_quorum(now);
         // The leader's links to its quorum may be slower than all links of this member.
-        if (from == leader.member && r.known_leader == leader && r.is_settled_leader)
+        if (r.is_settled_leader)
             measured_.raise_to(
                 from, 2 * std::clamp(r.since_quorum_contact, duration(0), election_timeout(from)),
                 configured_);
@@ -168,40 +173,25 @@ private:
         auto const leader = s.leader.member;
         if (!is_connected(leader) || !answers(s, leader, now))
             return leader_link::unknown;
-        // Heartbeats overtake entries, so a full link may still have short round trips.
-        bool const are_entries_late = time_entries(s, now) > shortest_;
-        if (!are_entries_late && !is_slow(leader))
+        auto const& report = *s.heartbeats.find(leader);
+        if (s.leader != watch_.leader())
+            entries_ = {};
+        entries_.update(report, s.follows ? s.length : report.length, now);
+        if (entries_.delay(now) <= shortest_ && !is_slow(leader))
             return leader_link::good;
-        bool const are_others_good = is_quorum(s.members, [&](member_id id) {
-            return id == s.self || (id != leader && answers(s, id, now) && !is_slow(id));
-        });
-        return are_others_good ? leader_link::slow_alone : leader_link::slow_like_others;
+        if (!is_quorum(s.members, [&](member_id id) {
+                return id == s.self || (id != leader && answers(s, id, now) && !is_slow(id));
+            }))
+            return leader_link::slow_like_others;
+        bool const is_full = s.length < report.length || find(leader)->has_entries();
+        return is_full && !entries_.grows() ? leader_link::draining : leader_link::slow_alone;
     }
-
-    /// Times one entry at a time, from the leader's report of it until its arrival.
-    duration time_entries(standing const& s, time_point now)
-    {
-        auto const reported = s.heartbeats.find(s.leader.member)->length;
-        if (!s.follows || s.length >= reported)
-            awaited_ = {};
-        else if (s.length >= awaited_.index || awaited_.leader != s.leader)
-            awaited_ = {s.leader, reported, now,
-                        awaited_.leader == s.leader ? now - awaited_.since : duration(0)};
-        return awaited_.leader ? (std::max)(awaited_.last_took, now - awaited_.since) : duration(0);
-    }
-
-    struct awaited_entry {
-        ballot leader{};
-        log_index index = 0;
-        time_point since{};
-        duration last_took{0}; ///< The entry before it.
-    };
 
     duration configured_, shortest_;
     duration quorum_timeout_{0};
     adaptive_timeout measured_;
     link_watch watch_;
-    awaited_entry awaited_{};
+    leader_entries entries_;
     std::optional<time_point> measured_at_;
     id_map<member_id, transit> all_;
 };

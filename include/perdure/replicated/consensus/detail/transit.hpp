@@ -113,11 +113,13 @@ public:
     std::optional<std::chrono::nanoseconds> take_wait()
     {
         auto const heard_at = std::exchange(heard_at_, std::nullopt);
-        if (!asked_at_ || heard_at <= asked_at_ || load(sent_bytes_) < load_bytes_min)
+        if (!asked_at_ || heard_at <= asked_at_ || !has_entries())
             return std::nullopt;
         return *heard_at - *asked_at_;
     }
     /// Whether enough entries were on their way to delay the next response.
+    bool has_entries() const { return load(sent_bytes_) >= load_bytes_min; }
+    /// The same, unless the link has just carried as much without delay.
     bool is_loaded() const { return is_unusual(load(sent_bytes_), load_bytes_min); }
     /// Whether a heartbeat has no response yet, while a burst is on its way in either direction.
     /// Entries that left after that heartbeat cannot have caused the silence.

@@ -183,7 +183,7 @@ private:
             auto const m = std::ranges::find(s.members, id, &member_status::id);
             return m->reachable && !m->late;
         });
-        auto const cause = link == leader_link::slow_alone ? s.leader
+        auto const cause = link >= leader_link::slow_alone ? s.leader
                            : is_own_link_slow              ? s.self
                                                            : 0;
         if (cause == 0)
