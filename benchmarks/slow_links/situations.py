@@ -6,7 +6,6 @@ compare.py prints the first comment of each above its table.
 """
 
 import concurrent.futures
-import functools
 import itertools
 import pathlib
 import signal
@@ -110,18 +109,17 @@ def large(group: Group, host: int, mbit: int, callers: int) -> Figures:
 
 
 def overload(group: Group, host: int, mbit: int) -> Figures:
-    """For a minute, commands of 25 kB arrive twice as fast as the leader can send them to both followers. First copies are that minute's
-    traffic to the followers less the repeated share, as a part of one link's rate. TCP's headers leave at most 0.96."""
+    """For a minute, commands of 25 kB arrive twice as fast as the leader can send them to both followers. First copies are the commands
+    that the followers apply in that minute, as a part of one link's rate. TCP's headers leave at most 0.96."""
     rate, size = mbit * BYTES_IN_MBIT, 25_000
     group.network.cards(group.members, up=mbit)
     before = apply_load(group, host, LIGHT, 3).latency()
-    to_followers = functools.partial(group.network.sent, group.members, group.others(group.leader()))
-    meter, sent = Meter(group), to_followers()
+    meter = Meter(group)
     with group.putting(host, Load(callers=15 * rate // size, size=size, interval=size / rate, slots=60_000)):  # More than can be waiting.
         time.sleep(60)
-        used = (to_followers() - sent) / meter.seconds() / rate
+        used = meter.copies() * size / meter.seconds() / rate
     drained = drain(group)
-    return {"elections": str(meter.elections()), "first copies": f"{used * meter.copies() * size / (to_followers() - sent):.2f}",
+    return {"elections": str(meter.elections()), "first copies": f"{used:.2f}",
             "repeated": f"{1 - meter.needed(host, size):.2f}", "failed calls": meter.failed(), "drained after": drained,
             "median call before": before, "afterwards": apply_load(group, host, LIGHT, 3).latency()}
 

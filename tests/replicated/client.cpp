@@ -673,6 +673,7 @@ TEST_CASE("client: a query keeps its connection to a silent member until its dea
     served s(1, [&](replicated_options& o) { o.connections = port(); });
     auto o = s.options();
     o.connections = port();
+    o.hedges = GENERATE(false, true);
     REQUIRE(!s.wait(s.at(1).async_hand_over(1)).first);
     client c(s.outside(), o);
     REQUIRE(!s.wait(c.async_execute(1)).first);
@@ -700,6 +701,8 @@ TEST_CASE("client: a query keeps its connection to a silent member until its dea
     }
     SECTION("the second member responds, and then computes")
     {
+        if (o.hedges == true)
+            return;             // It would ask the third member, which this section needs frozen.
         s.machines.freeze("c"); // So that the second member cannot answer yet.
         s.machines.run_for(510ms);
         s.machines.freeze("b");
@@ -718,7 +721,7 @@ TEST_CASE("client: a query goes to a third member only if the second is not comp
     using perdure::detail::client_calls;
     enum class second : std::uint8_t { lost, computes, has_a_queue, has_no_leader };
     auto const [what, leaves_at] = GENERATE(table<second, int>({{second::lost, 1000},
-                                                                {second::computes, 0},
+                                                                {second::computes, 7500},
                                                                 {second::has_a_queue, 0},
                                                                 {second::has_no_leader, 1000}}));
     time_point const start(1s);

@@ -659,3 +659,44 @@ TEST_CASE("slow links: members that pause together blame the pause", "[replicate
     }
     CHECK(g.at(1).status().problems.size() == (is_one_lost ? 1U : 0U));
 }
+
+TEST_CASE("slow links: equally thin links recover from a passing overload", "[replicated][sim]")
+{
+    uneven_group g;
+    for (member_id id = 1; id <= 3; ++id)
+        g.limit(id, 250'000);
+    g.add_idle_machine("client");
+    g.machines.run_for(1ms);
+    basic_replicated_client<byte_count, std::string, simulation::world> c(
+        g.machines.world_of("client"), {.members = g.listed});
+    for (int round = 0; round != 4; ++round) {
+        if (round == 2) { // The first overload costs an election, and with it a few calls.
+            CHECK(g.calls.failed < g.calls.done / 10);
+            g.calls = {};
+        }
+        for (auto const& [interval, length] : {std::pair(100ms, 30s), {55ms, 8s}}) {
+            g.is_loading = true;
+            g.load(c, 10'000, interval);
+            g.machines.run_for(length);
+            g.is_loading = false;
+            g.machines.run_for(interval);
+        }
+    }
+    CHECK(g.calls.failed == 0);
+    CHECK(g.leaders.size() <= 3);
+}
+
+TEST_CASE("slow links: a distant member gets its vote, and takes a handover", "[replicated][sim]")
+{
+    uneven_group g;
+    g.listed.push_back(g.address_of(4));
+    g.add_machine(4);
+    bool const is_busy = GENERATE(true, false);
+    g.limit(4, 0, is_busy ? 650ms : 400ms);
+    g.load(g.at(1), 100, is_busy ? 50ms : 500ms);
+    g.at(1).async_add_member(4, g.listed.back().address, [](error_code) {});
+    g.machines.run_for(20s);
+    CHECK(g.at(1).status().members.at(3).role == member_role::voter);
+    CHECK(!g.error_of(g.at(1).async_hand_over(4)));
+    CHECK(!g.has_reported(problem_kind::process_paused));
+}

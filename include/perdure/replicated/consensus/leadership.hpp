@@ -339,15 +339,18 @@ public:
     /// once in each heartbeat interval.
     void look_after(replicated_log const& log)
     {
-        look_after(log, [](follower_progress const&) { return false; });
+        look_after(
+            log, [](follower_progress const&) { return false; },
+            [](follower_progress const&) { return true; });
     }
     /// For perdure's own use: the timer of a follower stands still while `is_in_transit(follower)`.
-    void look_after(replicated_log const& log, auto const& is_in_transit)
+    /// Only the calls with `is_due(follower)` count for it.
+    void look_after(replicated_log const& log, auto const& is_in_transit, auto const& is_due)
     {
         for (auto& f : followers_) {
             if (f.synced && f.through >= log.length()) {
                 f.quiet = f.overdue = 0;
-            } else if (f.answered) {
+            } else if (f.answered && is_due(f)) {
                 ++f.quiet;
                 if (!is_in_transit(f) && detail::is_resend_due(++f.overdue))
                     resend(f);

@@ -45,7 +45,7 @@ namespace perdure::detail {
  *  4. A session is dropped only if its command surely had no effect, or has ended.
  *  5. A call goes to no further member while member_probes advises to wait for one that has it,
  *     or for one that had no room for it: in its send queue, or as the leader.
- *  6. A query goes to no third member while two may be computing it.
+ *  6. Without hedges, a query goes to a third member only near its deadline, while two may be computing it.
  */
 class client_calls {
 public:
@@ -93,7 +93,7 @@ public:
             }
     }
 
-    /// Any answer may name one. Under overload no call succeeds, and forwarding would add to the load.
+    /// A welcome or any answer may name one. Under overload no call succeeds, and forwarding would add to the load.
     void on_new_leader(member_id leader)
     {
         if (ready_.contains(leader))
@@ -131,12 +131,14 @@ public:
         return ec;
     }
 
-    /// The members that may be computing this query, even if they are silent. There are none if
-    /// several have it and the last was silent before, because the client's own network may have failed.
+    /// The members that may be computing this query, even if they are silent. There are none if it
+    /// was repeated and none has responded since, because the client's own network may have failed.
     std::span<member_id const> computing(std::uint64_t number, member_probes const& probes) const
     {
         auto const& c = in_flight_.at(number);
-        if (c.pending.size() > 1 && !probes.may_be_alive(c.last, c.sent))
+        if (c.pending.size() > 1 && std::ranges::none_of(c.pending, [&](member_id id) {
+                return probes.has_responded(id, c.repeated);
+            }))
             return {};
         return c.pending;
     }
@@ -188,6 +190,7 @@ private:
         std::vector<member_id> pending{}; ///< Members that have not answered yet.
         member_id last = 0;               ///< The member of the last attempt.
         time_point sent{};                ///< When the last member got it, or first had no room.
+        time_point repeated{};            ///< When a second member got it.
         bool is_blocked = false;          ///< The last member, or its send queue, had no room.
         unsigned attempts = 0;
         bool may_have_applied = false; ///< An attempt may have taken effect.
@@ -214,7 +217,7 @@ private:
     }
 
     /// The time of the next attempt.
-    static time_point due(std::uint64_t number, call const& c, member_probes& probes)
+    time_point due(std::uint64_t number, call const& c, member_probes& probes) const
     {
         auto at = c.next_attempt;
         if (c.is_blocked) // The backoff must not delay a failover.
@@ -225,7 +228,8 @@ private:
             at = (std::max)(
                 at, probes.wait_for(member, number, member == c.last ? c.sent : time_point()));
         if (c.what == kind::query && c.pending.size() > 1 && c.pending.back() == c.last)
-            at = (std::max)(at, probes.wait_for_repeated(c.last, number, c.sent));
+            at = (std::max)(
+                at, probes.wait_for_repeated(c.last, number, c.sent, c.deadline - timeout_ / 4));
         return at;
     }
 
@@ -322,6 +326,8 @@ private:
             return {};
         }
         if (!ec) {
+            if (c.pending.size() == 1)
+                c.repeated = now;
             c.pending.push_back(to);
             c.sent = now;
             c.next_attempt = after(now, hedge_delay_);

@@ -43,7 +43,7 @@ struct configuration_id {
     std::uint64_t group = 0;
     std::uint64_t index = 0;
 };
-/// The answer to `hello`: this member serves clients. It is sent again when the members change.
+/// The answer to `hello`: this member serves clients. It is sent again when the members or the leader change.
 struct welcome {
     member_id leader = 0;
     std::vector<member_address> members{};

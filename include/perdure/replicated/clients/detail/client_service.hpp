@@ -112,6 +112,13 @@ public:
             welcome(client);
     }
 
+    /// Clients learn of a new leader at once, because the answers of a slow old one may take long.
+    void on_leader(member_id leader)
+    {
+        if (leader != 0 && std::exchange(leader_, leader) != leader)
+            members_changed();
+    }
+
     /// The connection may have room for messages that it did not take before.
     void written(member_id client)
     {
@@ -320,6 +327,7 @@ private:
     std::shared_ptr<peer_engine> peers_;
     std::size_t calls_ = 0;
     bool redirects_ = false;
+    member_id leader_ = 0; ///< The last one that the clients were told of.
     time_point timed_out_at_ = (time_point::min)();
     client_queries queries_;
     position decided_ = 0;                  ///< The last command that the state must apply.

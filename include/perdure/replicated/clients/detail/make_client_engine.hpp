@@ -73,10 +73,10 @@ public:
           listed_(options.members),
           group_(options),
           calls_(options, world_.entropy()),
-          hedges_(options.hedges.value_or(options.ask_another_after !=
-                                          replicated_client_options().ask_another_after)),
           patience_(options.patience),
-          probes_(options.ask_another_after),
+          probes_(options.ask_another_after,
+                  options.hedges.value_or(options.ask_another_after !=
+                                          replicated_client_options().ask_another_after)),
           peers_(connect(options)),
           alarm_(world),
           greet_again_(world),
@@ -485,8 +485,7 @@ private:
         greeted_.erase(by);
         if (w.takes_probes) {
             send_cancels(by, cancels_[by]);
-            if (!hedges_)
-                probes_.enable(by, world_.now());
+            probes_.enable(by, world_.now());
         }
         // A member without a group would give our commands to whichever group it joins.
         if (auto const& c = w.configuration; c && (c->group == 0 || c->group != group_.chosen())) {
@@ -500,6 +499,8 @@ private:
         update_peers();
         agree_on_forms(by, w.forms);
         calls_.welcomed(by, w.leader);
+        if (w.leader != 0 && std::exchange(leader_, w.leader) != w.leader)
+            calls_.on_new_leader(w.leader);
     }
 
     void answered(member_id by, client_message::answer const& a)
@@ -532,7 +533,6 @@ private:
     /// The welcomes of connected members that are not known to belong to our group.
     id_map<member_id, client_message::welcome> set_aside_;
     client_calls calls_;
-    bool const hedges_;
     std::chrono::nanoseconds const patience_;
     member_probes probes_;
     std::size_t bytes_in_flight_ = 0; ///< The sum of request::bytes.

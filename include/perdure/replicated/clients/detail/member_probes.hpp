@@ -28,7 +28,11 @@ class member_probes {
 public:
     using duration = std::chrono::nanoseconds;
 
-    explicit member_probes(duration silence_max) : silence_max_(silence_max) {}
+    /// @param hedges  no call waits for a slow member, so probes only show which members are alive
+    explicit member_probes(duration silence_max, bool hedges = false)
+        : silence_max_(silence_max), hedges_(hedges)
+    {
+    }
 
     duration interval() const { return silence_max_ / 4; }
 
@@ -65,7 +69,7 @@ public:
     time_point wait_for(member_id id, std::uint64_t call, time_point sent)
     {
         auto const at = members_.find(id);
-        if (at == members_.end() || !at->second.is_enabled)
+        if (at == members_.end() || !at->second.is_enabled || hedges_)
             return {};
         auto& m = at->second;
         m.wanted = (std::min)(m.wanted, after(sent, interval()));
@@ -79,24 +83,26 @@ public:
      *
      *  A member that responded when it got the query was not lost. If it is silent or busy now, the
      *  query is the likely cause, and would stall each further member as well.
+     *
+     *  @param last_chance  ends the wait for a silent member, which may have frozen just then
      */
-    time_point wait_for_repeated(member_id id, std::uint64_t call, time_point sent)
+    time_point wait_for_repeated(member_id id, std::uint64_t call, time_point sent,
+                                 time_point last_chance)
     {
         auto const usual = wait_for(id, call, sent);
         auto const at = members_.find(id);
-        if (at == members_.end() || at->second.heard <= sent)
+        if (at == members_.end() || at->second.heard <= sent || hedges_)
             return usual;
         auto const& m = at->second;
         if (m.worked == m.heard)
-            return never;
+            return m.last.is_querying ? never : (std::max)(usual, last_chance);
         // An election may be under way, because the first member has fallen silent.
         return (std::max)(usual, after((std::max)(sent, m.worked), silence_max_));
     }
-    /// False only if the member takes probes, and has responded to none since then.
-    bool may_be_alive(member_id id, time_point since) const
+    bool has_responded(member_id id, time_point since) const
     {
         auto const at = members_.find(id);
-        return at == members_.end() || !at->second.is_enabled || at->second.heard > since;
+        return at != members_.end() && at->second.heard > since;
     }
     /// The probe to send before a repeated query, unless one has just left.
     std::optional<client_message::probe> probe_now(member_id id, time_point now)
@@ -155,6 +161,7 @@ private:
     }
 
     duration silence_max_;
+    bool hedges_;
     int patience_ = 1;
     id_map<member_id, member> members_;
 };

@@ -9,6 +9,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <cstddef>
 #include <cstdint>
 #include <utility>
 
@@ -27,7 +28,7 @@ enum class leader_link : std::uint8_t {
  * elects another leader once a quorum rejects it.
  *
  * Only a try shows whether that helps. If all links are equally thin, the leader's is the only full
- * one, and the others look good. So the group tries two other leaders, and then keeps the last.
+ * one, and the others look good. So the group tries at most two other leaders, and then keeps the last.
  * It gets those tries back when a leader commits about as much without delay as the slow ones did,
  * or after a long time without a slow link.
  *
@@ -43,7 +44,9 @@ public:
 
     bool rejects(ballot leader) const
     {
-        return leader == leader_ && slow_for_ >= patience && tries_ < tries_max;
+        // If more than a minority has been slow in turn, no majority has good links.
+        return leader == leader_ && slow_for_ >= patience && tries_ < tries_max &&
+               2 * (tries_in_a_row_ + 1) < voters_;
     }
     /// Whether a quorum has rejected this member, and none since. It then campaigns last, because a
     /// link that is thin only for sending looks good while its member follows.
@@ -65,8 +68,9 @@ public:
     /// The leader reports that its quorum responds late.
     void on_slow_quorum(time_point now) { slow_quorum_at_ = now; }
     void on_committed(std::uint64_t bytes) { window_.bytes += bytes; }
-    /// A quorum rejects this leader, which still runs.
-    void on_rejected(ballot leader) { rejected_ = leader; }
+    /// A quorum rejects this leader, which still runs. @returns whether that is news.
+    bool on_rejected(ballot leader) { return std::exchange(rejected_, leader) != leader; }
+    void set_voters(std::size_t count) { voters_ = count; }
 
     /// Call it once in each heartbeat interval.
     /// @param elapsed  since the last call, without pauses
@@ -111,6 +115,7 @@ private:
     {
         if (is_leader_rejected()) {
             ++tries_;
+            ++tries_in_a_row_;
             replaced_ = leader_.member;
         }
         if (leader.member != leader_.member)
@@ -123,6 +128,8 @@ private:
     void judge(window const& w, time_point now)
     {
         auto const rate = static_cast<double>(w.bytes) / static_cast<double>(w.length.count());
+        if (w.slow == duration(0))
+            tries_in_a_row_ = 0;
         if (w.slow > w.length / 2) {
             slow_rate_ = (std::max)(slow_rate_, rate);
         } else if (w.slow == duration(0) &&
@@ -141,7 +148,9 @@ private:
 
     ballot rejected_{};
     member_id replaced_ = 0;
+    std::size_t voters_ = 0;
     unsigned tries_ = 0;
+    std::size_t tries_in_a_row_ = 0; ///< Without a good window between them.
     double slow_rate_ = 0; ///< The most bytes a nanosecond that the slow leaders have committed.
 };
 

@@ -140,6 +140,7 @@ public:
         measured_at_ = now;
         measured_.tick(configured_, elapsed);
         quorum_timeout_ = quickest_quorum(s, now);
+        watch_.set_voters(count_voters(s.members, [](member_id) { return true; }));
         if (any())
             watch_.tick(s.leader, judge_leader(s, now),
                         (std::min)(elapsed, 2 * heartbeat_interval()), now);

@@ -721,9 +721,12 @@ private:
     // Gives a learner its vote, or admits a member's new disk.
     void promote_learners(time_point now)
     {
-        auto& oldest = recent_commit_indexes_[++ticks_ % recent_commit_indexes_.size()];
         auto const caught_up_at =
-            (std::max)(std::exchange(oldest, log_.chosen()), applied_.members.index);
+            (std::max)(recent_commit_indexes_.front(), applied_.members.index);
+        if (is_tick_for(longest_timeout())) {
+            std::shift_left(recent_commit_indexes_.begin(), recent_commit_indexes_.end(), 1);
+            recent_commit_indexes_.back() = log_.chosen();
+        }
         if (!role_.settled(log_))
             return;
         for (auto& next : due_promotions(applied_.members, role_, caught_up_at, heartbeats_, now,
@@ -865,8 +868,14 @@ private:
         if (!check_leader_reachable(me(), election_, now) ||
             !(role_.leading() ? connections_.any() : connections_.is_connected(leader.member)))
             return false;
-        connections_.watch().on_rejected(leader);
-        update_timeout();
+        if (connections_.watch().on_rejected(leader)) {
+            update_timeout();
+            // The shorter timeout has expired for all at once, which must not undo their turns.
+            bool const is_last = connections_.watch().was_rejected(options_.self);
+            no_campaign_before_ =
+                now + options_.election_timeout / 8 *
+                          static_cast<std::int64_t>(is_last ? 8 : election_.turn_);
+        }
         if (role_.leading())
             step_down();
         return true;
@@ -922,9 +931,16 @@ private:
             tick(now);
     }
 
+    // A link with a longer timeout has fewer ticks.
+    bool is_tick_for(std::chrono::nanoseconds timeout) const
+    {
+        return ticks_ % static_cast<std::size_t>(timeout / options_.election_timeout) == 0;
+    }
+
     void tick(time_point now)
     {
         last_tick_ = now;
+        ++ticks_;
         note_quorum_contact(now);
         // Another campaign would only have the same long promise or entries sent again.
         if (role_.preparing() && me().is_receiving(now))
@@ -937,10 +953,13 @@ private:
             retention_.compact(me(), log_, last_heartbeat_);
         log_.shrink();
         command_memory_.shrink();
-        role_.look_after(log_, [this](follower_progress const& f) { // Resends lost entries.
-            return me().is_sending(f.id, message_kind::sync) ||
-                   me().is_sending(f.id, f.through + 1);
-        });
+        role_.look_after(
+            log_,
+            [this](follower_progress const& f) { // Resends lost entries.
+                return me().is_sending(f.id, message_kind::sync) ||
+                       me().is_sending(f.id, f.through + 1);
+            },
+            [this](follower_progress const& f) { return is_tick_for(timeout_of(f.id)); });
         role_.ask_for_promises(log_, outbox_);
         if (role_.leading())
             resync_caught_up();
@@ -1150,7 +1169,7 @@ private:
     bool starts_at_snapshot_ = true;
     bool is_member_ = false;
     bool was_just_removed_ = false;                     // in this step
-    std::array<log_index, 16> recent_commit_indexes_{}; // a ring, with one for each tick
+    std::array<log_index, 16> recent_commit_indexes_{}; // oldest first, of four timeouts
 
     member_connections connections_{options_.election_timeout};
     pulse heartbeats_;

@@ -351,6 +351,7 @@ private:
             turns_.step({state, r.point().index, clients_->has_calls(), r.others().reports()}, now);
         for (auto const& [to, m] : todo.messages)
             peers_.send(to, 0, group_message::encode(m));
+        clients_->on_leader(r.leader(now));
         clients_->redirect(todo.redirects_clients);
         if (todo.saves)
             parts_.owner->save(true);

@@ -49,6 +49,7 @@ public:
     void step(time_point now)
     {
         notice_pause(now);
+        stepped_at_ = now;
         step_due_ = (time_point::max)();
         auto const leader = core_.consensus().leader(now);
         if (std::exchange(leader_, leader) == leader && now < next_check_ && !core_.is_quiescent())
@@ -57,7 +58,7 @@ public:
         status();
     }
     /// A much later step shows that this process was paused.
-    void expect_step(time_point due) { step_due_ = due; }
+    void expect_step(time_point due) { step_due_ = (std::max)(due, stepped_at_); }
     /// A client has reported that its commands time out.
     void on_client_timeout(time_point at) { client_timed_out_at_ = at; }
     /// The time of the next step that an idle member needs, because certificates expire unasked.
@@ -209,6 +210,7 @@ private:
     group_core& core_ = parts_.core;
     member_id leader_ = 0; ///< At the last step.
     time_point next_check_ = (time_point::min)();
+    time_point stepped_at_{};
     time_point step_due_ = (time_point::max)();
     pause pause_{};
     time_point client_timed_out_at_ = (time_point::min)();
