@@ -460,6 +460,7 @@ private:
         p.count(event::page_unreadable, damage.pages_unreadable);
         p.count(event::bit_flipped, damage.bits_flipped);
         p.powered = false;
+        ++p.power_losses;
     }
     void stop(process& p)
     {

@@ -8,6 +8,7 @@
 // Qt's macros are hidden until the end of this file.
 
 #include <perdure/detail/direct_io.hpp>
+#include <perdure/detail/directory_identity.hpp>
 #include <perdure/simulation/detail/incarnation.hpp>
 #include <perdure/simulation/disk.hpp>
 #include <perdure/world/files.hpp>
@@ -108,6 +109,16 @@ public:
     }
 
 private:
+    friend struct perdure::detail::directory_identity;
+
+    std::string identify_directory(std::string const& path) const
+    {
+        if (!incarnation_ || !incarnation_->is_alive())
+            return {};
+        auto const& m = incarnation_->machine();
+        return std::to_string(m.id) + ':' + std::to_string(m.power_losses) + ':' + path;
+    }
+
     // One call: the machine and its disk if the call is to be done at all, and when.
     struct call {
         detail::machine* machine = nullptr;

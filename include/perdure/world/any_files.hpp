@@ -5,6 +5,7 @@
 #define PERDURE_WORLD_ANY_FILES_HPP
 
 #include <perdure/detail/direct_io.hpp>
+#include <perdure/detail/directory_identity.hpp>
 #include <perdure/detail/directory_lock.hpp>
 #include <perdure/world/files.hpp>
 
@@ -59,6 +60,7 @@ struct files_inside {
     virtual std::string absolute(std::string const&) = 0;
     virtual std::uint64_t free_space(std::string const&) = 0;
     virtual directory_lock::held lock_directory(std::string const&, directory_use, error_code&) = 0;
+    virtual std::string identify_directory(std::string const&) = 0;
 };
 
 template <world_file File>
@@ -164,6 +166,10 @@ struct files_adapter final : files_inside {
                                         error_code& ec) override
     {
         return directory_lock::take(files, path, use, ec);
+    }
+    std::string identify_directory(std::string const& path) override
+    {
+        return directory_identity::of(files, path);
     }
 
     Files files;
@@ -309,8 +315,13 @@ public:
     std::uint64_t free_space(std::string const& path) { return inside_->free_space(path); }
 
 private:
+    friend struct detail::directory_identity;
     friend struct detail::directory_lock;
 
+    std::string identify_directory(std::string const& path)
+    {
+        return inside_->identify_directory(path);
+    }
     detail::directory_lock::held lock_directory(std::string const& path, detail::directory_use use,
                                                 error_code& ec)
     {

@@ -5,6 +5,7 @@
 #define PERDURE_WORLD_POSIX_FILES_HPP
 
 #include <perdure/detail/direct_io.hpp>
+#include <perdure/detail/directory_identity.hpp>
 #include <perdure/detail/directory_lock.hpp>
 #include <perdure/fwd.hpp>
 #include <perdure/world/detail/caller_directory.hpp>
@@ -462,6 +463,7 @@ public:
     std::uint64_t free_space(std::string const& path) { return detail::free_disk_space(path); }
 
 private:
+    friend struct detail::directory_identity;
     friend struct detail::directory_lock;
     friend class basic_system_world<Calls>;
 
@@ -470,6 +472,11 @@ private:
         : calls_(std::move(calls)),
           remover_(std::same_as<Calls, posix_calls> ? remover : nullptr)
     {
+    }
+
+    static std::string identify_directory(std::string const& path)
+    {
+        return detail::kernel_identity_of(path);
     }
 
     // Other calls must see every access, and may give the path another meaning.

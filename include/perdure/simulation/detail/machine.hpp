@@ -102,6 +102,7 @@ struct machine {
     simulation::disk disk;
     machine_clock clock;
     bool powered = true;
+    std::uint32_t power_losses = 0;
     detail::network* network = nullptr;
     std::uint32_t ports_given = 0;
     std::uint32_t incarnations = 0; // how many there have been

@@ -7,6 +7,7 @@
 #include <perdure/detail/hide_qt_macros.hpp>
 // Qt's macros are hidden until the end of this file.
 
+#include <perdure/world/detail/call_cancellation.hpp>
 #include <perdure/world/detail/http_connection.hpp>
 #include <perdure/world/detail/make_system_world.hpp>
 
@@ -16,6 +17,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <chrono>
 #include <cstdint>
 #include <exception>
 #include <functional>
@@ -45,6 +47,9 @@ public:
     using securing = std::function<any_stream(any_stream, std::string const& host)>;
 
     explicit blocking_http(securing secure = {}) : secure_(std::move(secure)) {}
+
+    /// It closes the connection, and ends pauses. A lookup of a name runs until its timeout.
+    call_cancellation cancellation;
 
     bool is_open() const
     {
@@ -109,9 +114,15 @@ public:
         return is_open();
     }
 
-    static void pause(std::chrono::nanoseconds time) { std::this_thread::sleep_for(time); }
+    void pause(std::chrono::nanoseconds time) const
+    {
+        for (; time.count() > 0 && !cancellation.ends_calls(); time -= cancellation_delay)
+            std::this_thread::sleep_for((std::min)(time, cancellation_delay));
+    }
 
 private:
+    static constexpr std::chrono::nanoseconds cancellation_delay = std::chrono::milliseconds(100);
+
     struct loop {
         asio::io_context io{1};
         /// Keeps `io` from stopping between two calls.
@@ -152,8 +163,14 @@ private:
         std::optional<std::exception_ptr> ended;
         asio::co_spawn(loop_->io, std::move(operation),
                        [&](std::exception_ptr const& e) { ended = e; });
-        while (!ended)
-            loop_->io.run_one();
+        while (!ended) {
+            if (loop_->connection && cancellation.ends_calls())
+                loop_->connection->close();
+            if (cancellation.may_end_calls())
+                loop_->io.run_one_for(cancellation_delay);
+            else
+                loop_->io.run_one();
+        }
         if (*ended)
             std::rethrow_exception(*ended);
     }

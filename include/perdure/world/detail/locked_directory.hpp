@@ -9,9 +9,15 @@
 #include <perdure/world/detail/forks.hpp>
 #include <perdure/world/detail/system.hpp>
 
+#include <array>
 #include <cerrno>
 #include <fcntl.h>
 #include <string>
+
+#if defined(__linux__)
+#include <sys/stat.h>
+#include <unistd.h>
+#endif
 
 namespace perdure::detail {
 
@@ -73,6 +79,25 @@ struct locked_directory {
 };
 
 #endif
+
+/// The system's directory_identity: the kernel's random boot id, the device and the inode. A device's
+/// number is given out again only after an unmount, which no process in that directory outlives.
+inline std::string kernel_identity_of([[maybe_unused]] std::string const& path)
+{
+#if defined(__linux__)
+    std::array<char, 36> boot{};
+    int const file = ::open("/proc/sys/kernel/random/boot_id", O_RDONLY | O_CLOEXEC);
+    if (file < 0)
+        return {};
+    bool const is_read =
+        ::read(file, boot.data(), boot.size()) == static_cast<::ssize_t>(boot.size());
+    ::close(file);
+    if (struct ::stat found = {}; is_read && ::stat(path.c_str(), &found) == 0)
+        return std::string(boot.data(), boot.size()) + ':' + std::to_string(found.st_dev) + ':' +
+               std::to_string(found.st_ino);
+#endif
+    return {};
+}
 
 } // namespace perdure::detail
 
