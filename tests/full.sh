@@ -33,6 +33,7 @@ system replicated | network faults on hosts with real TCP | tests/system/network
 benchmarks | benchmarks, with tiny sizes | tests/run.sh --label benchmark
 services retry | retry with Redis and PostgreSQL | tests/run.sh retry/services
 services snapshot | snapshots in an S3 server | scripts/versitygw_install.sh && tests/run.sh snapshot/services snapshot_s3
+services standby | the lock of a backup in an S3 server | scripts/versitygw_install.sh && tests/run.sh standby/services
 services replicated | coordination by etcd | PERDURE_THOROUGH=1 tests/run.sh replicated/etcd_servers coordination_etcd
 services transaction | transactions with PostgreSQL | tests/run.sh transaction/postgresql transaction_postgresql
 services workflow | traces in an OpenTelemetry Collector | scripts/collector_install.sh && tests/run.sh --label services workflow_traces

@@ -9,6 +9,7 @@
 #include <perdure/snapshot/object_catalogue.hpp>
 #include <perdure/standby/detail/backup_manifest.hpp>
 #include <perdure/standby/detail/backup_part.hpp>
+#include <perdure/standby/detail/lease_watch.hpp>
 
 #include <vector>
 
@@ -50,6 +51,11 @@ PERDURE_FUZZER(std::uint8_t const* data, std::size_t size)
     if (auto const c = decode_object_catalogue(part, ec); !ec)
         fuzz::require(decode_object_catalogue(encode_object_catalogue(c), ec) == c && !ec,
                       "a catalogue can be stored again");
+    if (auto watch = detail::lease_watch::decode(as_text(in))) {
+        watch->on_look(7, 3, {}, 1000);
+        fuzz::require(detail::lease_watch::decode(watch->encode()).has_value(),
+                      "a watch can be stored again");
+    }
     auto const once = records_of(part, ec);
     backup_format::is_undated(part, once.last);
     if (ec) {

@@ -52,6 +52,7 @@ edits = {
                      "backup: damage does not make a restore read objects again",
                      "backup: a read error fails a restore or leaves its state the same"),
                     (r"\bmachine (\w+)\(.*\);", r"\g<0> \1.backup_.keep_for = 0s;")),
+    "backup: an interval costs two writes, and failed deletions are repeated": (r"calls == calls\)", "calls <= calls + 2)"),
     "the table of faults and results is that of the page":
         (r"CHECK\(page\.find", r'if (fault != "all segments gone" || page.find("losses, loss not told") == page.npos) \g<0>'),
     "workflow: all come to their end whatever befalls the machines":

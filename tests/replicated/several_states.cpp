@@ -147,6 +147,7 @@ public:
             o.storage.on_event = [this](durable_event const& e) {
                 if (e.kind == durable_event_kind::stopped ||
                     e.kind == durable_event_kind::snapshot_failed ||
+                    e.kind == durable_event_kind::backup_incomplete ||
                     e.kind == durable_event_kind::differs)
                     complaints += e.detail + '\n';
             };
@@ -198,7 +199,8 @@ public:
     using group<State>::machines, group<State>::name, group<State>::process_at,
         group<State>::run_for;
 
-    explicit backed_up_group(std::uint64_t seed) : group<State>(seed)
+    explicit backed_up_group(std::uint64_t seed, std::chrono::milliseconds every = 200ms)
+        : group<State>(seed)
     {
         this->tune = [this, seed](replicated_options& o) {
             o.storage.wall_clock = [this] {
@@ -209,11 +211,11 @@ public:
             o.consensus.bytes_waiting_max = 5000;
             o.joins = joins;
         };
-        this->on_open = [this](world const& w, program<State>& p) {
+        this->on_open = [this, every](world const& w, program<State>& p) {
             p.copy.emplace(
                 w, *p.locks,
                 [s = store] { return object_backend(test::local_client(s), {.take_over = true}); },
-                backup_options{.every = 200ms, .unix_time_ms = [this] { return unix_ms(); }});
+                backup_options{.every = every, .unix_time_ms = [this] { return unix_ms(); }});
             p.copy->async_open([](error_code) {});
         };
         for (member_id id = 1; id <= 3; ++id)
@@ -614,6 +616,61 @@ TEST_CASE("backup of a group: it follows the leader, and has only committed comm
         CHECK(g.process_at(1)->first.status().members.at(id - 1).role == member_role::voter);
     }
     CHECK(g.complaints.empty());
+}
+
+TEST_CASE("backup of a group: it has all commands after a stop in any order", "[replicated][sim]")
+{
+    auto const seed = GENERATE(1U, 2U);
+    auto const leaders_turn = GENERATE(0U, 1U, 2U);
+    auto const pause = GENERATE(0ms, 20ms, 3000ms);
+    CAPTURE(seed, leaders_turn, pause.count());
+    backed_up_group<total> g(seed, 1h);
+    auto const leader = g.leader();
+    REQUIRE(g.reach(leader) == no_error);
+    long sum = 0;
+    int closed = 0;
+    for (unsigned turn = 0; turn != 3; ++turn) {
+        member_id const id = (leader + 2 + turn - leaders_turn) % 3 + 1;
+        if (turn == 0 || (turn == 1 && pause != 0ms))
+            for (int i = 0; i != 3; ++i, ++sum)
+                REQUIRE(g.add(id, 1) == no_error);
+        g.close(id, [&](error_code ec) { closed += ec ? 0 : 1; });
+        g.run_for(pause);
+    }
+    REQUIRE(g.run_until([&] { return closed == 3; }, 5s));
+    g.restore(g.store, 1);
+    g.start_all();
+    CHECK(g.process_at(1)->first.state().value == sum);
+    CHECK(g.complaints.empty());
+}
+
+TEST_CASE("backup of a group: a leader hands over before it waits for the storage",
+          "[replicated][sim]")
+{
+    backed_up_group<total> g(1, 1h);
+    auto const leader = g.leader();
+    member_id const other = leader % 3 + 1;
+    REQUIRE(g.reach(leader) == no_error);
+    REQUIRE(g.add(leader, 1) == no_error);
+    // Somebody holds the lock whenever a member has taken it.
+    g.store->after_call = [&] {
+        auto& stored = g.store->objects.at("catalogue");
+        error_code ec;
+        auto catalogue = decode_object_catalogue(stored.bytes, ec);
+        catalogue.owner = 7;
+        stored = {encode_object_catalogue(catalogue), ++g.store->version};
+    };
+    auto const began = g.machines.now();
+    std::optional<error_code> closed;
+    g.close(leader, [&](error_code ec) { closed = ec; });
+    REQUIRE(g.run_until([&] { return g.process_at(other)->first.status().leader != leader; }, 5s));
+    REQUIRE(g.add(other, 1) == no_error);
+    CHECK(g.machines.now() - began < 300ms);
+    REQUIRE(g.run_until([&] { return closed.has_value(); }, 5s));
+    CHECK(g.machines.now() - began >= 4s);
+    CHECK(closed == no_error);
+    CHECK_THAT(g.complaints, Catch::Contains("it may lack the commands"));
+    g.store->after_call = nullptr;
 }
 
 TEST_CASE("backup of a group: a new leader sends entries that have left its memory",

@@ -438,6 +438,12 @@ TEST_CASE("object catalogue: any changed byte and any cut is refused", "[snapsho
     CHECK(perdure::decode_object_catalogue(bytes, ec) == c);
     CHECK(!ec);
     CHECK(c.find("snapshot-1")->parts() == 1);
+    auto leased = c;
+    leased.lease_seconds = 90;
+    auto const newer = perdure::encode_object_catalogue(leased);
+    CHECK(perdure::decode_object_catalogue(newer, ec) == leased);
+    CHECK(perdure::load_little<std::uint64_t>(bytes.data() + 8) == 1); // Version 1.0.
+    CHECK(perdure::load_little<std::uint64_t>(newer.data() + 8) == 0x5a'0001'0001);
     CHECK(c.find("snapshot-2")->parts() == 10);
     for (std::size_t n = 0; n != bytes.size(); ++n) {
         perdure::decode_object_catalogue(std::span(bytes.data(), n), ec);

@@ -13,8 +13,10 @@
 #include <perdure/snapshot/object_backend.hpp>
 #include <perdure/snapshot/writer.hpp>
 #include <perdure/standby/detail/backup_contents.hpp>
+#include <perdure/standby/detail/backup_core.hpp>
 #include <perdure/standby/detail/backup_manifest.hpp>
 #include <perdure/standby/detail/commit_times.hpp>
+#include <perdure/standby/detail/lease_watch.hpp>
 
 #include <boost/asio/executor_work_guard.hpp>
 #include <boost/asio/io_context.hpp>
@@ -585,7 +587,7 @@ TEST_CASE("backup: an interval costs two writes, and failed deletions are repeat
     CHECK(s.bucket->version - writes <= 663); // Each merge takes three.
     auto const calls = s.bucket->calls;
     s.run_for(1min);
-    CHECK(s.bucket->calls == calls);
+    CHECK(s.bucket->calls == calls + 2); // Each renews the lease.
 }
 
 TEST_CASE("backup: a snapshot takes the place of a record that cannot be read", "[standby][sim]")
@@ -859,30 +861,372 @@ TEST_CASE("backup: a new key brings a new copy of a database, and failures slow 
     CHECK(names(s.stored, ".snap").size() == 2);
 }
 
-TEST_CASE("backup: only the same directory takes its lock back, even after an outage",
+namespace {
+
+/// A second state on the machine, with the same backup settings.
+struct staging {
+    explicit staging(stepped& production, std::string const& directory = "clone")
+        : state(production.world(), {.directory = directory}),
+          copy(production.world(), state, production.in_bucket(), production.how)
+    {
+        REQUIRE_FALSE(production.wait([&](auto done) { state.async_open(done); }));
+        opened = production.wait([&](auto done) { copy.async_open(done); });
+    }
+    stepped::state_type state;
+    basic_backup<simulation::world> copy;
+    error_code opened;
+};
+
+/// Takes ten seconds for each object, if a read takes a millisecond.
+struct slow_backend : memory_backend {
+    simulation::world world;
+
+    upload create(std::string const& name, error_code& ec)
+    {
+        for (int i = 0; i != 10'000; ++i) // A simulated job lasts as long as its file operations.
+            world.blocking_files().list("state/log", ec);
+        return memory_backend::create(name, ec);
+    }
+};
+
+/// A state with one command in its bucket, which it has locked without take_over.
+void begin_in_bucket(stepped& s)
+{
+    s.takes_over = false;
+    s.how.every = 1s;
+    REQUIRE_FALSE(s.open());
+    s.execute(1, 1);
+    REQUIRE_FALSE(s.back_up_to_bucket());
+}
+
+/// Starts the service again, and does not wait for its backup's first upload.
+error_code start_again(stepped& s, std::string const& directory = "state")
+{
+    REQUIRE_FALSE(s.open(directory));
+    s.copy.emplace(s.world(), *s.state, s.in_bucket(), s.how);
+    return s.wait([&](auto done) { s.copy->async_open(done); });
+}
+
+object_catalogue catalogue_of(stepped const& s)
+{
+    error_code ec;
+    return decode_object_catalogue(s.bucket->objects.at("catalogue").bytes, ec);
+}
+
+std::string text_of_problem(stepped const& s)
+{
+    auto const all = s.state->problems();
+    return all.size() == 1 ? all[0].text : kinds_of(all);
+}
+
+} // namespace
+
+TEST_CASE("backup: after a reboot or a move, the owner waits until its lease expires",
+          "[standby][sim]")
+{
+    std::string const directory = GENERATE("state", "moved");
+    auto const life = GENERATE(95s, 19s, 1s); // Its observation survives its restarts.
+    CAPTURE(directory, life.count());
+    stepped s;
+    begin_in_bucket(s);
+    s.kill(directory == "state");
+    s.copy_directory("state", "moved");
+    auto const dead = catalogue_of(s);
+    auto const began = s.now_ms();
+    REQUIRE_FALSE(start_again(s, directory));
+    s.execute(1, 2);
+    CHECK_THAT(text_of_problem(s), Catch::Contains("waits until the lock"));
+    for (auto started = began; catalogue_of(s) == dead && s.now_ms() - began < 120'000;) {
+        if (s.now_ms() - started >= static_cast<std::uint64_t>(life / 1ms)) {
+            s.close();
+            s.run_for(4s);
+            started = s.now_ms();
+            REQUIRE_FALSE(start_again(s, directory));
+        }
+        s.run_for(200ms);
+    }
+    CHECK(s.now_ms() - began >= 90'000);
+    CHECK(s.now_ms() - began < 100'000);
+    CHECK_FALSE(s.reach());
+    CHECK(s.problems().empty());
+    CHECK(s.from_bucket() == 2);
+
+    s.kill(false); // The finished observation does not count against the next start.
+    REQUIRE_FALSE(start_again(s, directory));
+    CHECK_FALSE(s.reach());
+}
+
+TEST_CASE("backup: a copy never writes while its original lives, nor afterwards", "[standby][sim]")
+{
+    auto const sign = GENERATE(as<std::string>(), "renewal", "command", "stop", "earlier restart",
+                               "renewal after an outage");
+    CAPTURE(sign);
+    stepped s;
+    begin_in_bucket(s);
+    s.copy_directory("state", "clone");
+    if (sign == "earlier restart")
+        REQUIRE_FALSE(s.back_up_to_bucket());
+    std::optional<staging> clone(s);
+    CHECK(clone->opened == (sign == "earlier restart" ? errc::locked : error_code()));
+    REQUIRE_FALSE(s.wait([&](auto done) { clone->state.async_execute(std::uint64_t{7}, done); }));
+    if (sign == "command")
+        s.execute(1, 1);
+    if (sign == "stop")
+        s.close();
+    if (sign == "renewal after an outage") {
+        s.bucket->fail_count = 1'000'000;
+        s.bucket->fail_at = 1;
+        s.run_for(5min);
+        s.bucket->fail_at = 0;
+    }
+    s.run_for(36s);
+    CHECK(clone->copy.status().cause == errc::locked);
+    CHECK(kinds_of(clone->state.problems()) == "backup_failed");
+
+    s.close();
+    REQUIRE(catalogue_of(s).owner == 0);
+    auto const version = s.bucket->version;
+    clone.reset();
+    s.run_for(1s);
+    clone.emplace(s);
+    CHECK(clone->opened == (sign == "command" ? errc::wrong_log : errc::locked));
+    s.run_for(3min);
+    CHECK(s.bucket->version == version);
+    if (sign == "command")
+        return;
+
+    for (bool const takes_over : {true, false}) { // The operator decides, once.
+        clone.reset();
+        s.run_for(1s);
+        s.takes_over = takes_over;
+        clone.emplace(s);
+        CHECK_FALSE(clone->opened);
+        s.run_for(2s);
+        CHECK(s.from_bucket() == 2);
+    }
+}
+
+TEST_CASE("backup: a lock without a lease goes only to the same host and path", "[standby][sim]")
+{
+    bool const is_released_version = GENERATE(false, true);
+    stepped s;
+    s.bucket->ignores_conditions = !is_released_version;
+    begin_in_bucket(s);
+    auto const calls = s.bucket->calls;
+    s.run_for(1min);
+    CHECK((s.bucket->calls == calls) == s.bucket->ignores_conditions);
+    s.kill(true);
+    auto lock = catalogue_of(s);
+    CHECK(std::exchange(lock.lease_seconds, 0) == (is_released_version ? 90 : 0));
+    s.bucket->objects.at("catalogue").bytes = encode_object_catalogue(lock);
+    s.copy_directory("state", "clone");
+    CHECK(start_again(s, "clone") == errc::locked);
+    CHECK_FALSE(start_again(s));
+    CHECK_FALSE(s.reach());
+}
+
+TEST_CASE("backup: a renewal between the last look and the takeover keeps the lock", "[standby]")
+{
+    auto const bucket = std::make_shared<test::object_store>();
+    detail::backup_storage_of holder((object_backend(test::local_client(bucket)))),
+        waiter((object_backend(test::local_client(bucket))));
+    error_code ec;
+    holder.open(ec);
+    for (bool const renews : {true, false}) {
+        waiter.list(ec);
+        auto const seen = waiter.lock(ec);
+        waiter.may_replace(seen.holder, seen.revision);
+        if (renews)
+            holder.renew(ec);
+        waiter.open(ec);
+        CHECK(ec == (renews ? errc::locked : error_code()));
+    }
+}
+
+TEST_CASE("backup: a long round gets renewals beside it, and a short one none", "[standby]")
+{
+    detail::backup_core core((backup_options()));
+    time_point now{};
+    REQUIRE_FALSE(core.open());
+    core.on_inspected({}, {});
+    REQUIRE(core.step(now, 0).claim);
+    core.on_claimed(true);
+    std::vector<int> renewals;
+    for (int second = 0; second != 70; ++second, now += 1s) {
+        auto const e = core.step(now, 0);
+        if (e.renew)
+            renewals.push_back(second);
+        if (e.round && second < 20)
+            core.on_round({}, {.has_renewed = e.round->renews});
+    }
+    CHECK(renewals == std::vector{30, 40, 50, 60});
+}
+
+TEST_CASE("backup: a watch counts only the silence that it has seen", "[standby]")
+{
+    detail::lease_watch watch;
+    time_point const start{};
+    watch.on_look(7, 3, start, 1000);
+    watch.on_look(7, 3, start + 5s, 900'000'000); // The wall clock does not count while it runs.
+    watch.on_failure();
+    watch.on_look(7, 3, start + 25s, 2000);
+    CHECK(watch.encode() == "7 3 5000 2000\n");
+    for (auto const& [unix_ms, line] : {std::pair(1000U, "7 3 5000 1000\n"),
+                                        {4000U, "7 3 7000 4000\n"},
+                                        {900'000U, "7 3 35000 900000\n"}}) {
+        auto restarted = detail::lease_watch::decode(watch.encode()).value();
+        restarted.on_look(7, 3, start, unix_ms);
+        CHECK(restarted.encode() == line);
+    }
+    watch.on_look(7, 4, start + 30s, 3000);
+    CHECK(watch.encode() == "copy\n");
+    CHECK(detail::lease_watch::decode("copy\n").value().is_alive());
+    for (auto const* const text : {"", "copy", "7 3 5\n", "7 3 5 -1\n", "0 0 0 0\n", "7 3 5 1 2\n"})
+        CHECK_FALSE(detail::lease_watch::decode(text));
+}
+
+TEST_CASE("backup: a close sends the rest, or reports it", "[standby][sim]")
+{
+    auto const storage = GENERATE(as<std::string>(), "works", "is opening", "fails now",
+                                  "is known to be away", "is silent", "is another's");
+    CAPTURE(storage);
+    std::vector<durable_event> events;
+    simulation::options machine;
+    machine.disk.read_min = 1ms;
+    stepped s(machine);
+    s.options.on_event = [&](durable_event const& e) { events.push_back(e); };
+    begin_in_bucket(s);
+    s.how.every = 1h;
+    REQUIRE_FALSE(s.back_up_to_bucket());
+    s.execute(5, 1);
+    s.bucket->fail_count = 1'000'000;
+    s.bucket->fail_at = storage == "fails now" || storage == "is known to be away" ? 1 : 0;
+    if (storage == "is known to be away")
+        CHECK(s.reach() == errc::timed_out);
+    if (storage == "is silent")
+        s.copy.emplace(s.world(), *s.state, slow_backend{memory_backend(s.stored), s.world()},
+                       s.how);
+    if (storage == "is opening")
+        s.copy.emplace(s.world(), *s.state, s.in_bucket(), s.how);
+    if (storage == "is opening" || storage == "is silent")
+        s.copy->async_open([](error_code) {});
+    if (storage == "is another's") {
+        s.takes_over = true;
+        error_code ec;
+        s.in_bucket().open(ec);
+    }
+    auto const calls = s.bucket->calls;
+    std::optional<error_code> closed;
+    s.state->async_close([&](error_code ec) { closed = ec; });
+    s.run_for(storage == "is silent" ? 3900ms : 300ms);
+    if (storage ==
+        "is silent") { // A simulated log closes after the job, because both share a thread.
+        CHECK(events.empty());
+        s.run_for(200ms);
+        CHECK(events.size() == 1);
+        s.run_for(1min);
+    }
+    CHECK(closed == error_code());
+    if (storage == "works" || storage == "is opening") {
+        CHECK(events.empty());
+        CHECK_FALSE(s.copy->status().cause);
+        CHECK_FALSE(s.reach());
+        CHECK(catalogue_of(s).owner == 0);
+        CHECK(s.from_bucket() == 6);
+        return;
+    }
+    if (storage == "is known to be away")
+        CHECK(s.bucket->calls <= calls + 1); // It only tries to release the lock.
+    REQUIRE(events.size() == 1);
+    CHECK(events[0].kind == durable_event_kind::backup_incomplete);
+    CHECK(events[0].at == (storage == "is silent" ? 1 : 2));
+    CHECK(events[0].cause);
+    CHECK(events[0].detail == "it may lack the commands up to position 6");
+    CHECK(s.copy->status().cause);
+}
+
+TEST_CASE("backup: a close ends whatever is destroyed meanwhile", "[standby][sim]")
+{
+    bool const is_state = GENERATE(false, true);
+    for (auto time = 0us; time < 20ms; time = 2 * time + 10us) {
+        stepped s;
+        begin_in_bucket(s);
+        s.execute(5, 1);
+        bool has_ended = false;
+        s.state->async_close([&](error_code) { has_ended = true; });
+        s.run_for(time);
+        is_state ? s.state.reset() : s.copy.reset();
+        s.run_for(1s);
+        CHECK(has_ended);
+        CHECK(catalogue_of(s).owner == 0);
+    }
+}
+
+TEST_CASE("backup: its hold ends at keep_bytes before it opens, and when space is short",
+          "[standby][sim]")
+{
+    auto const limit = GENERATE(as<std::string>(), "none", "keep_bytes", "disk");
+    bool const has_opened = GENERATE(false, true);
+    CAPTURE(limit, has_opened);
+    simulation::options machine;
+    machine.disk.capacity = limit == "disk" ? 500'000 : machine.disk.capacity;
+    stepped s(machine);
+    s.options.snapshot_every_bytes = GENERATE(0U, 4000U);
+    s.how.part_bytes = 1000;
+    begin_in_bucket(s);
+    s.how.keep_bytes = limit == "keep_bytes" ? 200'000 : s.how.keep_bytes;
+    REQUIRE_FALSE(s.back_up_to_bucket());
+    s.bucket->fail_count = 1'000'000;
+    s.bucket->fail_at = 1;
+    if (!has_opened)
+        CHECK(s.back_up_to_bucket() == boost::system::errc::timed_out);
+    std::uint64_t most = 0;
+    for (int i = 0; i != 30; ++i) {
+        s.execute(60, 1);
+        s.wait([&](auto done) { s.state->async_snapshot(done); });
+        most = std::max(most, s.disk().taken());
+    }
+    bool const has_gap = limit == "disk" || (limit == "keep_bytes" && !has_opened);
+    CAPTURE(most);
+    CHECK((most > 400'000) != has_gap);
+    s.bucket->fail_at = 0;
+    s.run_for(5s);
+    CHECK_FALSE(s.reach());
+    CHECK(s.from_bucket() == 1801);
+    CHECK(s.from_bucket({.last = 1}) == 1);
+    CHECK((s.from_bucket({.last = 500}) == 0) == has_gap);
+    CHECK((text_of_problem(s).find("a gap") != std::string::npos) == has_gap);
+}
+
+TEST_CASE("backup: it begins again in a bucket that was emptied", "[standby][sim]")
+{
+    bool const is_idle = GENERATE(false, true);
+    stepped s;
+    s.bucket->hides_missing = GENERATE(false, true);
+    CAPTURE(is_idle, s.bucket->hides_missing);
+    begin_in_bucket(s);
+    for (int i = 0; i != 3; ++i) { // The log loses its beginning.
+        REQUIRE_FALSE(start_again(s));
+        s.work_with_snapshots(1);
+    }
+    s.bucket->objects.clear();
+    is_idle ? s.run_for(35s) : void(s.work(5));
+    CHECK(s.problems().empty());
+    CHECK_FALSE(s.reach());
+    CHECK(s.from_bucket() == s.state->applied());
+    CHECK(s.copy->status().first > 1);
+    s.kill(false);
+    CHECK_FALSE(start_again(s));
+    CHECK_FALSE(s.reach());
+}
+
+TEST_CASE("backup: the same directory takes its lock back at once, even after an outage",
           "[standby][sim]")
 {
     stepped s;
-    s.takes_over = false;
-    REQUIRE_FALSE(s.open());
-    REQUIRE_FALSE(s.back_up_to_bucket());
-    s.work(1);
-    s.bucket->fail_count = 1'000'000;
-    s.bucket->fail_at = 1; // The lock stays, as after a crash.
-    s.close();
-    s.bucket->fail_at = 0;
+    begin_in_bucket(s);
+    s.kill(false);
     s.copy_directory("state", "clone");
-    REQUIRE_FALSE(s.open("clone"));
-    CHECK(s.back_up_to_bucket() == errc::locked);
-    CHECK(s.problems() == "backup_failed");
-    s.copy.reset();
-    CHECK(s.problems().empty());
-    s.bucket->fail_at = 1;
-    CHECK(s.back_up_to_bucket() == boost::system::errc::timed_out);
-    s.bucket->fail_at = 0;
-    CHECK(s.reach() == errc::locked);
-    CHECK(s.state->problems().at(0).cause == errc::locked);
-
     REQUIRE_FALSE(s.open());
     s.bucket->fail_at = 1;
     CHECK(s.back_up_to_bucket() == boost::system::errc::timed_out);
@@ -1028,14 +1372,17 @@ TEST_CASE("backup: a quiet state sends snapshots by time, and an idle one none",
     stepped s;
     s.how.every = 1s;
     s.how.keep_for = 2min;
+    bool const keeps_whole_log = GENERATE(false, true);
+    s.options.snapshot_every_bytes = keeps_whole_log ? 0 : s.options.snapshot_every_bytes;
     REQUIRE_FALSE(s.open());
     REQUIRE_FALSE(s.back_up());
     for (int i = 0; i != 20; ++i) {
         s.work(1);
         s.run_for(20s);
-        CHECK(s.now_ms() - s.copy->status().first_unix_ms < 200'000);
+        CHECK((keeps_whole_log || s.now_ms() - s.copy->status().first_unix_ms < 200'000));
     }
     s.run_for(2min);
+    CHECK(names(s.stored, ".snap").empty() == keeps_whole_log);
     auto const files = s.disk().paths();
     s.run_for(3min);
     CHECK(s.disk().paths() == files);

@@ -238,7 +238,7 @@ class stepped {
 public:
     using state_type = basic_durable<journal, std::uint64_t, simulation::world>;
 
-    stepped()
+    explicit stepped(simulation::options const& machine = {}) : cluster_(1, machine)
     {
         cluster_.add("a", [](simulation::world const&) {});
         options.log.segment_bytes = 8192;
@@ -267,6 +267,19 @@ public:
         if (state)
             wait([&](auto done) { state->async_close(done); });
         state.reset();
+    }
+    /// Ends the process without releasing the lock in `bucket`.
+    void kill(bool with_reboot)
+    {
+        bucket->fail_count = 1'000'000;
+        bucket->fail_at = bucket->calls + 1;
+        close();
+        if (with_reboot) {
+            cluster_.crash("a");
+            cluster_.restart("a");
+        }
+        run_for(100ms);
+        bucket->fail_at = 0;
     }
     void execute(int count, std::uint64_t value)
     {
@@ -378,7 +391,7 @@ public:
     }
 
 private:
-    simulation::cluster cluster_{1};
+    simulation::cluster cluster_;
 
 public:
     std::uint64_t clock_ms = 1'000'000; ///< The wall clock at the start.

@@ -40,6 +40,8 @@ struct object_store {
     bool ignores_conditions = false;
     bool quotes_tags = false;      // As Ceph: only in its answers.
     bool is_self_contained = true; // Its clients may outlive their backup.
+    std::function<void()> after_call{};
+    bool hides_missing = false; // As S3, for a client that may not list.
 
     // A client repeats a request that gets no answer, and the first one may still arrive.
     void repeat_removals()
@@ -59,7 +61,9 @@ public:
         run(ec, [&] {
             auto const at = store_->objects.find(key);
             if (at == store_->objects.end()) {
-                ec = make_error_code(boost::system::errc::no_such_file_or_directory);
+                ec = make_error_code(store_->hides_missing
+                                         ? boost::system::errc::permission_denied
+                                         : boost::system::errc::no_such_file_or_directory);
                 return;
             }
             tag = tag_of(at->second.version);
@@ -133,6 +137,8 @@ private:
                            call_number < store_->fail_at + store_->fail_count;
         if (!fails || store_->after_effect)
             call();
+        if (store_->after_call)
+            store_->after_call();
         if (fails)
             ec = make_error_code(boost::system::errc::timed_out);
     }

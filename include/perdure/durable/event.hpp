@@ -44,6 +44,8 @@ enum class durable_event_kind : std::uint8_t {
     /// A group's member does not use a value in its options. `detail` names the option, and the
     /// right place for it. Each opening reports this once, and it is no problem for health.
     option_ignored,
+    /// A close could not send all commands to a backup. `at` is the first one that it may lack.
+    backup_incomplete,
 };
 
 /// In a few words, for people.
@@ -70,6 +72,8 @@ constexpr std::string_view to_string(durable_event_kind k) noexcept
         return "a snapshot was not loaded on trial";
     case durable_event_kind::option_ignored:
         return "an option is ignored";
+    case durable_event_kind::backup_incomplete:
+        return "the state closes with an incomplete backup";
     }
     return "unknown event";
 }

@@ -36,7 +36,7 @@ enum class problem_kind : std::uint8_t {
     /// A database has worked on one batch, query or sync for ten times wal_options::stall_after.
     database_stalled,
     keys_run_out, ///< The table of idempotency keys is full, or will fill at the present rate.
-    /// A backup has dropped history for lack of space, and has less than backup_options::keep_for.
+    /// A backup has lost history for lack of space, and has less than backup_options::keep_for.
     backup_shortened,
     /// A primary lacks the standbys that it waits for, so no command completes.
     standby_away,

@@ -130,6 +130,9 @@ public:
      *  The leader of a group hands over first. So the group continues without a pause, and counts
      *  this member as one that is down.
      *
+     *  A backup gets up to four seconds to send its last commands. If it cannot, the close still
+     *  succeeds, and reports the event `backup_incomplete`.
+     *
      *  @par Completion signature        void(error_code)
      *  @par Per-operation cancellation  none.
      */

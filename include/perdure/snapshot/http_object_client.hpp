@@ -20,6 +20,8 @@
 #include <cstdint>
 #include <functional>
 #include <initializer_list>
+#include <memory>
+#include <mutex>
 #include <span>
 #include <stdexcept>
 #include <string>
@@ -236,6 +238,20 @@ protected:
     /// For a server that has much to do before it says something.
     void wait_longer(clock::duration more) { patience_.step += more; }
 
+    /// Waits between two requests.
+    void pause_for(clock::duration time) const { connection_.pause(time); }
+
+    /// A client for another thread, with its own connection. The two never call the program concurrently.
+    basic_http_object_client sibling()
+    {
+        if (!callbacks_)
+            callbacks_ = std::make_shared<std::mutex>();
+        basic_http_object_client other(options_, protocol_);
+        other.callbacks_ = callbacks_;
+        other.connection_.cancellation = connection_.cancellation;
+        return other;
+    }
+
     /// Asks until there is an answer that is not "try again". An error for each status that is not expected.
     answered exchange(request const& asked, std::initializer_list<unsigned> expected,
                       error_code& ec)
@@ -251,7 +267,12 @@ protected:
             // A connection may have been closed meanwhile, or hold bytes that nobody wants; or something on the way has forgotten it.
             bool const kept = clock::now() - last_answer_ <= idle_max && connection_.is_idle();
             ec = {};
-            auto const unready = protocol_.prepare();
+            if (is_cancelled(ec))
+                return result;
+            auto const unready = [this] {
+                auto const lock = lock_callbacks();
+                return protocol_.prepare();
+            }();
             if (!unready.empty())
                 ec = make_error_code(boost::system::errc::permission_denied);
             else if (!kept)
@@ -259,6 +280,8 @@ protected:
             bool const sent = !ec;
             if (sent)
                 result.message = try_once(asked, ec);
+            if (ec && is_cancelled(ec))
+                return result;
             auto const status = ec ? 0 : protocol_.status_of(asked.method, result.message);
             result.status = status;
             if (std::find(expected.begin(), expected.end(), status) != expected.end()) {
@@ -288,7 +311,7 @@ protected:
                 tell(asked, said + "; asked again");
             if ((sent && lost) || status >= 500)
                 result.unsure = ec;
-            detail::blocking_http::pause(pause);
+            connection_.pause(pause);
         }
     }
 
@@ -298,6 +321,7 @@ protected:
         if (!options_.on_failure)
             return;
         auto const path = target(asked); // Without its query, which may hold a secret.
+        auto const lock = lock_callbacks();
         options_.on_failure(std::string(to_string(asked.method)) + ' ' +
                             std::string(protocol_.scheme) + "://" + authority() +
                             path.substr(0, path.find('?')) + ": " + what);
@@ -309,6 +333,24 @@ private:
                                   std::type_identity<basic_http_object_client>)
     {
         return std::is_same_v<Protocol, detail::plain_http> && !c.options_.on_failure;
+    }
+
+    // See object_storage::obey().
+    friend detail::call_cancellation& cancellation_of(basic_http_object_client& c)
+    {
+        return c.connection_.cancellation;
+    }
+
+    bool is_cancelled(error_code& ec) const
+    {
+        if (!connection_.cancellation.ends_calls())
+            return false;
+        ec = asio::error::operation_aborted;
+        return true;
+    }
+    std::unique_lock<std::mutex> lock_callbacks() const
+    {
+        return callbacks_ ? std::unique_lock(*callbacks_) : std::unique_lock<std::mutex>();
     }
 
     static constexpr int attempts_max = 5;
@@ -512,6 +554,7 @@ private:
     http_object_options options_;
     Protocol protocol_;
     detail::blocking_http connection_;
+    std::shared_ptr<std::mutex> callbacks_; // Null without a sibling.
     detail::http_patience patience_{}; // Of the call under way.
     clock::time_point last_answer_{};
     bool streams_ = false;   // The last answer's body goes straight to the caller,
@@ -530,6 +573,14 @@ public:
     explicit http_object_client(http_object_options options)
         : basic_http_object_client(std::move(options))
     {
+    }
+
+private:
+    // See object_storage::renewer().
+    friend basic_http_object_client<detail::plain_http>
+    sibling_of(http_object_client& c, std::type_identity<http_object_client>)
+    {
+        return c.sibling();
     }
 };
 

@@ -183,6 +183,7 @@ private:
         b.storage_->read(ec);
         if (!ec)
             return b.listed();
+        b.storage_->catalogue = {}; // Its owner may have changed.
         if (ec == boost::system::errc::no_such_file_or_directory) // An opening would make it.
             ec = {};
         return {};

@@ -51,6 +51,9 @@ struct object_catalogue {
     std::uint64_t next_id = 1;
     std::vector<entry> entries{};  ///< Sorted by name.
     std::vector<upload> pending{}; ///< Whose parts may be there and are not published.
+    /// The owner keeps changing the catalogue, and counts as dead after so many seconds without a
+    /// change. 0: its lock never expires.
+    std::uint32_t lease_seconds = 0;
 
     /// The entry of a name; null if there is none.
     entry* find(std::string_view name) noexcept
@@ -82,8 +85,8 @@ inline std::vector<std::byte> encode_object_catalogue(object_catalogue const& c)
     byte_writer w(bytes);
     w.bytes(std::as_bytes(std::span(object_catalogue_magic)));
     w.u16(1);
-    w.u16(0);
-    w.u32(0);
+    w.u16(c.lease_seconds != 0 ? 1 : 0);
+    w.u32(c.lease_seconds);
     w.u64(c.revision);
     w.u64(c.owner);
     w.u64(c.next_id);
@@ -124,8 +127,9 @@ inline object_catalogue decode_object_catalogue(std::span<std::byte const> bytes
     byte_reader r(body.subspan(8));
     if (r.u16() != 1)
         return fail(errc::unsupported_version);
-    r.u16();
-    r.u32();
+    auto const minor = r.u16();
+    if (auto const seconds = r.u32(); minor >= 1)
+        c.lease_seconds = seconds;
     c.revision = r.u64();
     c.owner = r.u64();
     c.next_id = r.u64();

@@ -294,6 +294,12 @@ private:
     {
         return !c.calls_program_;
     }
+    // See object_storage::renewer().
+    friend basic_http_object_client<detail::s3_protocol> sibling_of(s3_client& c,
+                                                                    std::type_identity<s3_client>)
+    {
+        return c.sibling();
+    }
     bool calls_program_ = false;
 
     static constexpr std::string_view mark_header = "x-amz-meta-perdure";
@@ -315,7 +321,7 @@ private:
             auto const waited = std::chrono::floor<std::chrono::seconds>(clock::now() - began);
             if (ec || there.result_int() < 300 || waited >= wait_max)
                 return there;
-            detail::blocking_http::pause(std::chrono::milliseconds(250));
+            pause_for(std::chrono::milliseconds(250));
         }
     }
 

@@ -29,25 +29,26 @@ namespace perdure {
  *      perdure::durable<counter, long> total(io, {.directory = "counter"});
  *      co_await total.async_open();
  *      perdure::backup copy(io, total, perdure::object_backend(perdure::s3_client(...), {.prefix = "counter/"}));
- *      co_await copy.async_open();
+ *      copy.async_open(boost::asio::detached); // total.problems() lists its errors.
  *
  *  On an empty machine restore_backup() makes a directory of it, in which the state can be opened.
  *  Commands do not wait for the backup, so those younger than status().age are lost with the
- *  machine. To lose nothing, use a standby.
+ *  machine. To lose nothing, use a standby. Closing the state sends the rest, and ends the backup.
  *
- *  The log keeps all records that the storage lacks, however long the storage is unreachable. The
+ *  The log keeps the records that the storage lacks, until its disk is short of space. Before the
+ *  backup has opened, it keeps at most backup_options::keep_bytes of them. The
  *  storage keeps the history of backup_options::keep_for, whatever the directory keeps. It holds the
  *  records as plain text, unless the state sets durable_options::encrypts_copies. If records are
- *  lost or damaged, the backup makes the state take a snapshot, and continues from that.
+ *  lost or damaged, or the object store is emptied, the backup continues from a snapshot.
  *
  *  @par Memory         twice backup_options::part_bytes, and up to 1 MiB for the times of commits.
  *  @par Thread safety  async_ functions: any thread. All others: on its executor, which is that
  *                      of the state.
  *
- *  Destroying it ends the backup, and the next one resumes from there. State, object and loop may
- *  be destroyed in any order. With an s3_client or http_object_client, another thread releases the
- *  lock. If that would run your code (`keys`, `on_failure`, your own client), the destructor of an
- *  idle backup does it, and waits for the storage.
+ *  Destroying it cancels its uploads, and the next backup resumes from there. State, object and
+ *  loop may be destroyed in any order. With an s3_client, another thread releases the lock. If that
+ *  could run your code (`keys`, `on_failure`, other clients), the destructor of an idle backup does
+ *  it. perdure's clients give up after three seconds; a call of your own client runs to its end.
  */
 template <class World>
 class basic_backup {
@@ -115,17 +116,21 @@ public:
     /** Reads the storage's contents, and resumes the backup from there. Call it once, when the
      *  state is open.
      *
-     *  After a crash, the same directory on the same host takes its lock back. Only wrong_log,
-     *  locked and closed are final, and they leave the storage unlocked. After other errors the
-     *  backup keeps trying until you destroy it, and the log keeps its records. Meanwhile the state
-     *  lists the error as a problem, and the loop may run out of work between two attempts.
+     *  Only wrong_log, locked and closed are final, and they leave the storage unlocked. After other
+     *  errors the backup keeps trying until you destroy it. Meanwhile the state lists the error as
+     *  a problem, and the loop may run out of work between two attempts.
+     *
+     *  After a crash, the same directory on the same running Linux kernel takes its lock back. Anywhere
+     *  else, the call succeeds, and the state lists a problem until the lock of an object store has
+     *  expired. If its holder renews it instead, this directory is a copy, and ends with `locked`.
      *
      *  @par Completion signature        void(error_code)
      *  @par Errors                      wrong_log: the storage has the backup of another directory
      *                                   (even the one that this was restored from), or records that
      *                                   this one has lost or replaced, or a newer history; see
      *                                   backup_options::history. closed: the state is not
-     *                                   open. locked: another writer has the storage; see `take_over`.
+     *                                   open. locked: another writer has the storage, or
+     *                                   has had it after this directory was copied.
      *                                   The storage's errors.
      *  @par Per-operation cancellation  terminal, partial, total: the wait ends.
      */

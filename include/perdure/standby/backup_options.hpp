@@ -37,11 +37,14 @@ struct backup_options {
     };
     /// The retention time: every moment of this time can be restored. A state that has changed
     /// takes a snapshot once the stored one is half as old, and at least a minute. With 0, the backup
-    /// asks for none, and keeps two snapshots and the records after the older one.
+    /// asks for none, and keeps two snapshots and the records after the older one. Neither does it ask
+    /// if durable_options::snapshot_every_bytes is 0, except for the copies of a database.
     std::chrono::seconds keep_for = std::chrono::hours(72);
     /** The most bytes in the storage, beside five snapshots. At this limit, or if the storage is full,
      *  further snapshots are dropped, and then the oldest history, which backup_status::shortened
      *  counts. The newest snapshot and the records after it always stay.
+     *
+     *  It also limits the log that a durable state keeps for a backup that has never opened.
      */
     std::uint64_t keep_bytes = std::uint64_t{16} << 30;
     /** The number of the history (timeline) that this backup writes, from 1.
@@ -63,7 +66,7 @@ struct backup_status {
     position first = 0;              ///< Every position from this one to `last` can be restored.
     /// So can every time from this one on, in milliseconds since 1970. 0 while `last` is 0.
     std::uint64_t first_unix_ms = 0;
-    std::uint64_t shortened = 0; ///< How often history was dropped early, for lack of space.
+    std::uint64_t shortened = 0; ///< How often history was lost, for lack of space.
 
     /// On one line.
     friend std::ostream& operator<<(std::ostream& out, backup_status const& s)

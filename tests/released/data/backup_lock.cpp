@@ -2,8 +2,8 @@
 // SPDX-License-Identifier: BSL-1.0
 
 // Since 0.6.0.
-// A backup has crashed with the lock of an object store. Only the same directory on the same host
-// takes that lock back, by the owner's number in its file `backup-locks`.
+// A backup has crashed with the lock of an object store. If that lock has no lease, or the reader
+// knows none, only the same path on the same host takes it back, by the file `backup-locks`.
 
 #include "data.hpp"
 #include "directory_client.hpp"
@@ -54,6 +54,19 @@ perdure::durable_options options(std::string const& directory)
     return {.directory = directory, .log = {.segment_bytes = 8192}};
 }
 
+/// A reader that knows leases would wait until this one expires, wherever it runs.
+template <class Catalogue = perdure::object_catalogue>
+void remove_lease(std::string const& file)
+{
+    if constexpr (requires(Catalogue c) { c.lease_seconds; }) {
+        perdure::error_code ec;
+        Catalogue catalogue = perdure::decode_object_catalogue(read_file(file), ec);
+        expect(!ec && catalogue.owner != 0, file + " is not locked");
+        catalogue.lease_seconds = 0;
+        write_file(file, perdure::encode_object_catalogue(catalogue));
+    }
+}
+
 enum class ending { crashes, is_refused, continues };
 
 asio::awaitable<void> back_up(asio::io_context& io, std::string directory, ending how)
@@ -101,6 +114,7 @@ void read(std::string const& directory)
         move_owner(file, stored, place(other_host, other_path), place(host, path));
         run([&](asio::io_context& io) { return back_up(io, root, how); });
     };
+    remove_lease(root + "/storage/catalogue");
     open_after(other_host, state, ending::is_refused);
     open_after(asio::ip::host_name(), other_path, ending::is_refused);
     open_after(asio::ip::host_name(), state, ending::continues);

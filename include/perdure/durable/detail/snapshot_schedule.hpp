@@ -61,10 +61,11 @@ public:
         return true;
     }
     /// The log stays until the second snapshot from now, so both must fit. So must the segments until then, and the next one.
-    void has_space(std::uint64_t bytes) noexcept
+    std::uint64_t space_needed() const noexcept
     {
-        is_short_of_space_ = bytes / 2 < next_bytes() + 2 * (std::max)(segment_bytes_, tight_bound());
+        return 2 * (next_bytes() + 2 * (std::max)(segment_bytes_, tight_bound()));
     }
+    void has_space(std::uint64_t bytes) noexcept { is_short_of_space_ = bytes < space_needed(); }
 
     /// The log has so many segments, and so many bytes in them.
     void opened(time_point now, failure_history history, bool after_failure, std::uint64_t segments, std::uint64_t log_bytes = 0)

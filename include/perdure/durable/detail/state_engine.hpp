@@ -9,6 +9,7 @@
 #include <perdure/detail/shared_function.hpp>
 #include <perdure/durable/detail/change_watch.hpp>
 #include <perdure/durable/detail/durable_types.hpp>
+#include <perdure/durable/event.hpp>
 #include <perdure/durable/options.hpp>
 #include <perdure/durable/record.hpp>
 #include <perdure/durable/report.hpp>
@@ -45,6 +46,23 @@ struct proven_snapshot {
     position at = 0;       ///< As in its header.
     position complete = 0; ///< It may hold effects of all records before this one. 0: it is exact.
     bool is_scheduled = false; ///< Nobody has asked for it.
+};
+
+/// Work that a state's close waits for, such as the last upload of a backup.
+class close_listener {
+public:
+    /// Gets the event for the program, if the work has failed.
+    using done_function = shared_function<void(std::optional<durable_event>)>;
+
+    /// No command is in flight any more. A member still takes part in its group. It must only
+    /// read the state.
+    virtual void closing() = 0;
+    /// The log stays open until `done`. Only a group's leader has handed over and closed its log
+    /// by now, so that the group does not wait.
+    virtual void finish_closing(done_function done) = 0;
+
+protected:
+    ~close_listener() = default;
 };
 
 /* The engine behind basic_durable and basic_replicated, whose functions have the same names and
@@ -152,6 +170,9 @@ public:
     virtual proven_snapshot newest_snapshot() const { return {}; }
     /// Calls `f` after each batch of commands, until it returns false. It must only read the state.
     virtual void after_batches(shared_function<bool()> const& /*f*/) {}
+    virtual void add_close_listener(std::weak_ptr<close_listener> const&) {}
+    /// The free bytes that its disk needs until its snapshots let the log shrink.
+    virtual std::uint64_t space_needed() const { return 0; }
     /// A stored snapshot is damaged, so the next one must not share its chunks.
     virtual void distrust_snapshots() {}
     /// Saves the state elsewhere than among its own snapshots. @param resume  see durable_image

@@ -15,6 +15,7 @@
 #include <perdure/durable/detail/command_callers.hpp>
 #include <perdure/durable/detail/commands/command_times.hpp>
 #include <perdure/durable/detail/log/command_log.hpp>
+#include <perdure/durable/detail/log/committed_log.hpp>
 #include <perdure/durable/detail/memory_storage.hpp>
 #include <perdure/durable/detail/problem_list.hpp>
 #include <perdure/durable/detail/state_core.hpp>
@@ -109,6 +110,12 @@ public:
     }
     proven_snapshot newest_snapshot() const override { return saver_.proven(); }
     void after_batches(shared_function<bool()> const& f) override { batch_listeners_.push_back(f); }
+    void add_close_listener(std::weak_ptr<close_listener> const& listener) override
+    {
+        std::erase_if(close_listeners_, [](auto const& other) { return other.expired(); });
+        close_listeners_.push_back(listener);
+    }
+    std::uint64_t space_needed() const override { return saver_.schedule().space_needed(); }
     bool follow(bool yes) override
     {
         return std::exchange(following_, yes) || opening_.has_moved();
@@ -438,6 +445,44 @@ private:
         });
     }
 
+    /// Nothing is in flight. See close_listener for the order.
+    void shut_down()
+    {
+        for (auto const& weak : close_listeners_)
+            if (auto const listener = weak.lock())
+                listener->closing();
+        auto const closed = [this](error_code ec) {
+            core_.life().closed();
+            tell_watchers();
+            closers_.complete_all(ec);
+        };
+        auto const* const of_group = log()->committed();
+        if (!of_group || !of_group->leads(world_.now_with_suspend()))
+            await_listeners([this, closed] { release(closed); });
+        else
+            release(
+                [this, closed](error_code ec) { await_listeners([closed, ec] { closed(ec); }); });
+    }
+    /// The listeners work concurrently, so their waits do not add up.
+    void await_listeners(shared_function<void()> const& then)
+    {
+        auto const listeners = std::exchange(close_listeners_, {});
+        close_listener::done_function const done =
+            [self = this->shared_from_this(), left = new_shared<std::size_t>(listeners.size() + 1),
+             then](std::optional<durable_event> failure) {
+                if (failure && !self->has_ended())
+                    self->tell(std::move(*failure));
+                if (--*left == 0 && !self->has_ended())
+                    then();
+            };
+        for (auto const& weak : listeners)
+            if (auto const listener = weak.lock())
+                listener->finish_closing(done);
+            else
+                done(std::nullopt);
+        done(std::nullopt);
+    }
+
     /// Closes all files, and then calls `done` with the log's result.
     void release(callback const& done)
     {
@@ -675,11 +720,7 @@ private:
                 self->run();
             });
         case kind::close:
-            return release([this](error_code ec) {
-                core_.life().closed();
-                tell_watchers();
-                closers_.complete_all(ec);
-            });
+            return shut_down();
         default:
             BOOST_ASSERT_MSG(false, "step() performs the other effects");
         }
@@ -708,6 +749,7 @@ private:
     state_opening<World> opening_{world_, parts_, *this};
     state_saver<state_runner, World> saver_{world_, parts_, core_};
     std::vector<shared_function<bool()>> batch_listeners_;
+    std::vector<std::weak_ptr<close_listener>> close_listeners_;
     command_times times_;
     bool asked_to_open_ = false; ///< By open(). Named states only join.
     bool following_ = false;

@@ -4,9 +4,12 @@
 #ifndef PERDURE_SNAPSHOT_DETAIL_OBJECT_STORAGE_HPP
 #define PERDURE_SNAPSHOT_DETAIL_OBJECT_STORAGE_HPP
 
+#include <perdure/detail/new_shared.hpp>
+#include <perdure/detail/shared_function.hpp>
 #include <perdure/snapshot/detail/leaving_owners.hpp>
 #include <perdure/snapshot/object_catalogue.hpp>
 #include <perdure/snapshot/object_client.hpp>
+#include <perdure/world/detail/call_cancellation.hpp>
 #include <perdure/world/detail/explained.hpp>
 #include <perdure/world/detail/system.hpp>
 
@@ -33,8 +36,8 @@ struct object_backend_options {
     std::size_t part_bytes = 4u << 20;
     /** Takes the storage from an owner that may still be alive; that one's next commit is refused.
      *
-     *  Nothing else frees it when its owner crashed: there are no clocks to trust. Only the backup
-     *  of a durable state takes its own lock back without this option.
+     *  Nothing else frees it when its owner crashed. Only the backup of a durable state needs no
+     *  such help, because its lock expires. With this option, a copy of its directory replaces it.
      */
     bool take_over = false;
     /// Only reads, even if the storage has an owner that may be alive. Changes fail with
@@ -99,8 +102,11 @@ public:
     bool batches = false;
     std::uint64_t reserved_id = 0;        // Pending, and given to no upload yet. 0: none.
     std::vector<std::uint64_t> uploading; // The ids of the uploads that may still commit.
-    std::uint64_t dead_owner = 0;         // An opening may replace this one.
+    std::uint64_t dead_owner = 0;         // An opening may replace this one,
+    std::uint64_t dead_revision = 0;      // but only in this revision, unless that is 0.
     bool ignores_conditions = false;      // The opening has found this out about the store.
+    std::uint32_t lease_seconds = 0;      // See object_catalogue. Set it before the opening.
+    bool was_emptied = false;             // See replace_missing(). Changes fail while it is set.
 
     // The owner's number in every attempt to open.
     std::uint64_t own_id(error_code& ec)
@@ -124,6 +130,42 @@ public:
         return may_leave;
     }
 
+    bool is_leaving(std::uint64_t id) const
+    {
+        return id != 0 && std::ranges::count(leaving_owners::of_process().all(), id) != 0;
+    }
+    // Lets the cancellation end the calls of perdure's own clients.
+    void obey([[maybe_unused]] call_cancellation const& cancellation)
+    {
+        if constexpr (requires { cancellation_of(client_); })
+            cancellation_of(client()) = cancellation;
+    }
+
+    // A function that renews the lease, and that another thread may call during a long call of
+    // this object. It shares nothing: the next change finds its tag stale, and reads the catalogue.
+    // Empty if the client has no sibling. The second argument of sibling_of() excludes derived clients.
+    shared_function<void()> renewer()
+    {
+        if constexpr (requires { sibling_of(client_, std::type_identity<Client>()); }) {
+            auto sibling = sibling_of(client(), std::type_identity<Client>());
+            return [other = new_shared<decltype(sibling)>(std::move(sibling)),
+                    key = catalogue_key(), own = owner, is_bare = wants_bare_tags_] {
+                error_code ec; // The owner's own calls report the store's faults.
+                std::string current;
+                auto const bytes = other->get(key, current, ec);
+                auto found = ec ? object_catalogue() : decode_object_catalogue(bytes, ec);
+                if (ec || found.owner != own)
+                    return;
+                ++found.revision;
+                if (is_bare)
+                    std::erase(current, '"');
+                other->put_if(key, current, encode_object_catalogue(found), ec);
+            };
+        } else {
+            return nullptr;
+        }
+    }
+
     std::string catalogue_key() const { return options.prefix + "catalogue"; }
     std::string part_key(std::uint64_t id, std::uint64_t n) const
     {
@@ -142,6 +184,8 @@ public:
         std::string current;
         auto const bytes = client().get(catalogue_key(), current, ec);
         auto found = ec ? object_catalogue() : decode_object_catalogue(bytes, ec);
+        if (batches && owner != 0 && is_missing(ec))
+            replace_missing(ec);
         // A cache has answered. Its catalogue lacks objects that this owner has published.
         if (!ec && owner != 0 && found.owner == owner && found.revision < catalogue.revision)
             ec = make_error_code(boost::system::errc::resource_unavailable_try_again);
@@ -184,6 +228,10 @@ public:
                 ec = errc::locked;
                 return;
             }
+            if (was_emptied) {
+                ec = make_error_code(boost::system::errc::no_such_file_or_directory);
+                return;
+            }
             auto next = catalogue;
             // This is another owner if the change takes the catalogue over.
             auto const before = catalogue.owner;
@@ -193,6 +241,7 @@ public:
                 return;
             forget_removed(next);
             next.owner = owner;
+            next.lease_seconds = lease_seconds;
             ++next.revision;
             auto const bytes = encode_object_catalogue(next);
             outcome_unknown_ = true;
@@ -322,10 +371,7 @@ public:
         if (ec)
             return;
         read(ec);
-        // Some stores report a missing object as "permission denied" to clients that may not list
-        // objects.
-        if (ec == boost::system::errc::no_such_file_or_directory ||
-            ec == boost::system::errc::permission_denied) {
+        if (is_missing(ec)) {
             catalogue = {};
             auto const put =
                 client().put_new(catalogue_key(), encode_object_catalogue(catalogue), ec);
@@ -344,7 +390,11 @@ public:
         checks_owner_ = false;
         std::string stale_tag;
         update(
-            [&](object_catalogue& c, error_code&) {
+            [&](object_catalogue& c, error_code& refused) {
+                if (dead_revision != 0 && c.revision != dead_revision && c.owner != owner) {
+                    refused = errc::locked; // The owner was alive after all.
+                    return;
+                }
                 leftovers_ = c.pending;
                 stale_tag = tag;
                 // The catalogue may be new or an old copy, so its next ids may have been used. A
@@ -357,6 +407,9 @@ public:
             return;
         }
         test_conditions(stale_tag);
+        // A late renewal would overwrite a new owner's catalogue there.
+        if (error_code later; ignores_conditions && std::exchange(lease_seconds, 0) != 0)
+            update([](object_catalogue&, error_code&) {}, later);
         error_code later; // The next removal repeats and reports it.
         remove_leftovers(later);
     }
@@ -367,13 +420,14 @@ public:
             return;
         try {
             error_code ec;
+            if constexpr (requires { cancellation_of(client_); })
+                cancellation_of(client()).begin_grace();
+            batches = false; // A missing catalogue stays missing now.
             if (tag.empty()) // The store did not return a tag.
                 read_own(ec);
-            // After a change whose answer was lost, the tag may be an old one.
-            if (!release(ec) && !ec && outcome_unknown_) {
+            // After a renewer(), or a change whose answer was lost, the tag may be an old one.
+            for (int reads = 0; !release(ec) && !ec && reads != 2; ++reads)
                 read_own(ec);
-                release(ec);
-            }
         } catch (...) {
             // It stays locked; `take_over` opens it.
         }
@@ -386,6 +440,28 @@ private:
     {
         if (int const failed = detail::fill_random(&n, sizeof n); failed != 0)
             ec = error_code(failed, boost::system::system_category());
+    }
+
+    // Some stores report a missing object as "permission denied" to clients that may not list objects.
+    static bool is_missing(error_code const& ec)
+    {
+        return ec == boost::system::errc::no_such_file_or_directory ||
+               ec == boost::system::errc::permission_denied;
+    }
+
+    // Somebody may have emptied the store. Only a conditional write proves that, and it keeps the lock.
+    void replace_missing(error_code const& why)
+    {
+        if (checks_owner_ && why != boost::system::errc::no_such_file_or_directory)
+            return;
+        auto empty = catalogue;
+        empty.entries.clear();
+        empty.owner = owner;
+        ++empty.revision;
+        error_code ec;
+        auto const put = client().put_new(catalogue_key(), encode_object_catalogue(empty), ec);
+        if (ec ? !is_missing(ec) : put.stored)
+            was_emptied = outcome_unknown_ = true;
     }
 
     // Sends two writes that the store must refuse. They repeat the catalogue, so they change nothing.
@@ -452,8 +528,7 @@ private:
         std::uint64_t n = 0;
         for (std::byte first{}; !ec; ++n)
             client().get_range(part_key(id, n), 0, {&first, 1}, ec);
-        if (ec == boost::system::errc::no_such_file_or_directory ||
-            ec == boost::system::errc::permission_denied)
+        if (is_missing(ec))
             ec = {};
         return n;
     }
@@ -483,6 +558,7 @@ private:
         auto free = catalogue;
         forget_removed(free);
         free.owner = 0;
+        free.lease_seconds = 0;
         ++free.revision;
         return replace(catalogue_key(), tag, encode_object_catalogue(free), ec).stored;
     }

@@ -10,6 +10,7 @@
 #include <perdure/durable/detail/state_engine.hpp>
 #include <perdure/standby/detail/backup_contents.hpp>
 #include <perdure/standby/detail/backup_core.hpp>
+#include <perdure/standby/detail/backup_lock.hpp>
 #include <perdure/standby/detail/backup_manifest.hpp>
 #include <perdure/standby/detail/backup_notes.hpp>
 #include <perdure/standby/detail/backup_owner.hpp>
@@ -58,6 +59,7 @@ public:
         bool is_database = false;  ///< It makes copies only on request.
         bool is_read_only = false; ///< Another process may write in its directory.
         std::string host{};
+        bool keeps_whole_log = false; ///< The program wants no regular snapshots.
     };
 
     /// The state at the beginning of a job.
@@ -72,8 +74,21 @@ public:
         position committed = 0;             ///< The last record that a new snapshot would have.
     };
 
-    backup_archive(std::shared_ptr<backup_storage> storage, source from, backup_options const& o)
+    struct claim_result {
+        enum class kind : std::uint8_t {
+            claimed,
+            changed, ///< The storage has changed before it was locked. A new archive must inspect it.
+            waits,   ///< The holder of its lock may be alive. A new archive must look again later.
+        };
+        kind what = kind::claimed;
+        bool has_lease = false;
+        shared_function<void()> renewer{}; ///< See backup_storage.
+    };
+
+    backup_archive(std::shared_ptr<backup_storage> storage, std::shared_ptr<backup_lock> lock,
+                   source from, backup_options const& o)
         : storage_(std::move(storage)),
+          lock_(std::move(lock)),
           source_(std::move(from)),
           part_bytes_(o.part_bytes),
           keep_for_(o.keep_for),
@@ -82,12 +97,14 @@ public:
     {
     }
 
-    /** Reads the storage, and changes nothing.
+    /** Reads the storage, and changes nothing there.
      *
      *  @param next  the log's next position
+     *  @returns nothing if the backup still waits for a lock, as after claim().
      *  @par Errors  wrong_log: the storage has another directory's backup, or another history.
      */
-    backup_end inspect(any_files& files, moment const& now, position next, error_code& ec)
+    std::optional<backup_end> inspect(any_files& files, moment const& now, position next,
+                                      error_code& ec)
     {
         auto const& state = *now.state;
         granted_ = notes(files).granted_history(ec);
@@ -95,6 +112,15 @@ public:
         if (!ec)
             list(ec);
         auto const objects = ec ? object_list() : find_history(files, listed_, state, ec);
+        bool const was_waiting = lock_->is_waiting();
+        if (ec)
+            lock_->on_failure();
+        else
+            judge_lock(files, now, ec);
+        if (was_waiting && verdict_ == verdict::refuse)
+            ec = backup_lock::refusal();
+        if (was_waiting && verdict_ == verdict::wait) // Such a look costs only one request.
+            return {};
         if (!ec)
             stored_ = backup_reading::sound_manifest(*storage_, objects, ec);
         if (!ec)
@@ -121,11 +147,13 @@ public:
     }
 
     /// Ends an opening that has passed all checks.
-    /// @returns false if the storage has changed before it was locked. A new archive must inspect it.
-    bool claim(any_files& files, moment const& now, error_code& ec)
+    claim_result claim(any_files& files, moment const& now, error_code& ec)
     {
-        if (!storage_->is_open() && (lock(files, ec) != listed_ || ec))
-            return false;
+        if (verdict_ == verdict::wait)
+            return {claim_result::kind::waits};
+        if (!storage_->is_open() && !take_lock(files, ec))
+            return {claim_result::kind::changed};
+        lock_->on_taken();
         listed_ = {};
         owner_.claim(files, source_.directory, *storage_, now.random | 1, ec);
         manifest_.owner = owner_.name();
@@ -133,7 +161,9 @@ public:
         if (older_.contains(1))
             fence_released_writers(older_.at(1), ec);
         adopt_older_histories(now.unix_ms);
-        return true;
+        if (ec || storage_->lock(ec).lease.count() == 0)
+            return {};
+        return {.has_lease = true, .renewer = storage_->renewer()};
     }
 
     /// Lets go of the storage and of the state's files.
@@ -151,6 +181,9 @@ public:
         salt_ = now.random;
         note_holder(files);
         watch_clock(now);
+        error_code unrenewed;
+        if (round.renews && !has_changed_storage())
+            storage_->renew(unrenewed);
         describe(files, *now.state, round.last, ec);
         if (!ec)
             store_manifest(ec);
@@ -171,8 +204,8 @@ public:
             r.more = retire(manifest_.clock.without_pauses(now.unix_ms, keep_for_), lacks_space) ||
                      r.more;
         r.more = r.more && !unsent && !unmerged;
-        for (auto const& fault :
-             {contents_.removals().error(), contents_.unreadable(), refusal_, unmerged, unsent})
+        for (auto const& fault : {contents_.removals().error(), contents_.unreadable(), refusal_,
+                                  unmerged, unsent, unrenewed})
             if (fault && r.trouble != errc::locked)
                 r.trouble = fault;
         PERDURE_COSTLY_ASSERT(contents_.check_invariants() == 0);
@@ -183,12 +216,17 @@ public:
             !upload_ && now.snapshot.id == judged_;
         r.distrusts = std::exchange(distrusts_, false);
         r.is_unfenced = storage_->is_unfenced();
+        r.was_emptied = storage_->was_emptied();
+        r.has_renewed = has_changed_storage();
+        if (error_code ignored; r.has_renewed)
+            seen_lock_ = storage_->lock(ignored);
         r.bytes = bytes_;
         r.shortened = contents_.shortened();
         return r;
     }
 
 private:
+    using verdict = backup_lock::verdict;
     using object_list = std::vector<stored_object>;
     using stored_part = backup_contents::parts_type::value_type;
 
@@ -216,7 +254,10 @@ private:
 
     // -- opening
 
-    backup_notes notes(any_files& files) const { return {files, source_.directory.root()}; }
+    backup_notes notes(any_files& files) const
+    {
+        return {files, source_.directory.root(), source_.host};
+    }
 
     void list(error_code& ec)
     {
@@ -225,28 +266,64 @@ private:
         if (is_unlocked && ec == boost::system::errc::permission_denied)
             ec = {}; // So may a new prefix answer.
         if (!ec)
-            holders_ = storage_->holders(ec);
+            seen_lock_ = storage_->lock(ec);
     }
 
-    /// Takes the lock, even from this directory's crashed process, or from a history that a restore
-    /// has ended.
-    object_list lock(any_files& files, error_code& ec)
+    /// Members must take the lock from each other anyway, so they have neither notes nor a lease.
+    bool keeps_notes() const
     {
-        if (holders_.present != 0 && !source_.is_read_only &&
-            (newest_ < granted_ || notes(files).has_holder(holders_.present, source_.host, ec)))
-            storage_->may_replace(holders_.present);
-        note_holder(files);
-        return ec ? object_list() : storage_->open(ec);
+        return seen_lock_.own != 0 && !source_.is_member && !source_.is_read_only;
     }
 
-    /// A full disk must not stop the backup, so each round repeats a failed attempt. Members need
-    /// no notes, because they must take the lock from each other anyway.
+    void judge_lock(any_files& files, moment const& now, error_code& ec)
+    {
+        if (storage_->is_open() || source_.is_read_only || seen_lock_.is_available)
+            return;
+        if (newest_ < granted_) // A restore has ended the holder's history.
+            verdict_ = verdict::replace;
+        else if (keeps_notes())
+            verdict_ =
+                lock_->judge(notes(files), seen_lock_, owner_.name(), now.steady, now.unix_ms, ec);
+    }
+
+    /// Returns whether the storage is locked now, and is still as it was inspected.
+    bool take_lock(any_files& files, error_code& ec)
+    {
+        if (verdict_ == verdict::refuse)
+            ec = backup_lock::refusal();
+        else if (keeps_notes())
+            backup_lock::before_taking(notes(files), owner_.name(), ec);
+        if (ec)
+            return false;
+        if (keeps_notes())
+            storage_->ask_for_lease(backup_lease::length);
+        storage_->may_replace(verdict_ == verdict::ask ? 0 : seen_lock_.holder,
+                              verdict_ == verdict::expired ? seen_lock_.revision : 0);
+        note_holder(files);
+        auto const objects = storage_->open(ec);
+        if (error_code ignored;
+            ec == errc::locked && keeps_notes() &&
+            (verdict_ == verdict::expired || storage_->lock(ignored).holder != seen_lock_.holder)) {
+            ec = {}; // The verdict was about another lock.
+            return false;
+        }
+        return !ec && objects == listed_;
+    }
+
+    /// Since the last round, or the inspection.
+    bool has_changed_storage() const
+    {
+        error_code ignored;
+        return storage_->lock(ignored).revision != seen_lock_.revision;
+    }
+
+    /// A full disk must not stop the backup, so each round repeats a failed attempt.
     void note_holder(any_files& files)
     {
-        if (is_noted_ || holders_.own == 0 || source_.is_member || source_.is_read_only)
+        if (is_noted_ || !keeps_notes())
             return;
         error_code ec;
-        notes(files).add_holder(holders_, source_.host, ec);
+        notes(files).add_holder(seen_lock_, ec);
         is_noted_ = !ec;
     }
 
@@ -560,7 +637,7 @@ private:
                 contents_.distrust_packs();
                 packs_read_at_ = now.steady;
             }
-            u->prepare(files, contents_, ec);
+            u->prepare(files, *storage_, contents_, ec);
             if (!ec)
                 upload_ = std::move(u);
         }
@@ -605,7 +682,8 @@ private:
     {
         // A snapshot at the start would make one that the program asks for fail as overloaded.
         constexpr std::chrono::seconds start(10), period_min(60);
-        if (keep_for_.count() == 0 || source_.is_read_only || now.steady - opened_at_ < start)
+        if (keep_for_.count() == 0 || source_.is_read_only || source_.keeps_whole_log ||
+            now.steady - opened_at_ < start)
             return false;
         auto const& all = contents_.snapshots();
         auto const since = all.empty() ? contents_.first_record_ms() : all.back().unix_ms;
@@ -678,6 +756,7 @@ private:
     static constexpr int attempts_max = 3;
 
     std::shared_ptr<backup_storage> storage_;
+    std::shared_ptr<backup_lock> lock_;
     source source_;
     std::size_t part_bytes_;
     std::chrono::seconds keep_for_;
@@ -685,7 +764,8 @@ private:
     std::uint32_t history_;
     std::uint32_t newest_ = 0;  ///< The storage's history at the opening.
     std::uint32_t granted_ = 0; ///< See backup_notes::granted_history.
-    lock_holders holders_;
+    lock_state seen_lock_;      ///< At the opening, and then after each round.
+    verdict verdict_ = verdict::ask;
     bool is_noted_ = false;                      ///< The directory has the own holder.
     object_list listed_;                         ///< During the opening.
     std::map<std::uint32_t, object_list> older_; ///< Other histories, during the opening.

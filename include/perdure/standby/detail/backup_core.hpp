@@ -13,6 +13,7 @@
 #include <perdure/standby/backup_options.hpp>
 #include <perdure/standby/detail/backup_part.hpp>
 #include <perdure/standby/detail/commit_times.hpp>
+#include <perdure/standby/detail/lease_watch.hpp>
 #include <perdure/standby/restore_options.hpp>
 #include <perdure/time.hpp>
 
@@ -71,7 +72,8 @@ struct outgoing_part {
 /// One visit to the storage: it stores a part, if there is one, and takes one step of other work.
 struct backup_round {
     std::shared_ptr<outgoing_part> part;
-    position last = 0; ///< The last record before that part, whether it was sent or skipped.
+    position last = 0;   ///< The last record before that part, whether it was sent or skipped.
+    bool renews = false; ///< The lease needs a change of the storage, even if there is no work.
 
     struct result {
         bool sent = false;             ///< The storage has the part.
@@ -80,6 +82,8 @@ struct backup_round {
         bool lacks_snapshot = false; ///< Only a new snapshot lets a restore reach the last record.
         bool distrusts = false;      ///< The next snapshot must share no chunks.
         bool is_unfenced = false;    ///< See backup_storage.
+        bool was_emptied = false;    ///< See backup_storage.
+        bool has_renewed = false;    ///< The storage has changed, which renews a lease.
         std::uint64_t bytes = 0, shortened = 0;
         error_code trouble{}; ///< A fault that has not stopped the records.
     };
@@ -94,7 +98,7 @@ struct backup_round {
  *   1. the storage has only records that were read;
  *   2. so have the pending parts;
  *   3. each part begins after those in the storage (checked in every build);
- *   4. one read and one job run at a time;
+ *   4. one read and one job run at a time, and beside them only renewals;
  *   5. the storage is claimed only after all checks, so a refused opening changes nothing.
  */
 class backup_core {
@@ -102,6 +106,7 @@ public:
     struct effects {
         bool read = false;  ///< Read the log's next records.
         bool claim = false; ///< The opening has passed all checks, so claim the storage.
+        bool renew = false; ///< A round takes long, so renew the lease beside it.
         std::optional<backup_round> round{};
         std::optional<time_point> wake_at{};
     };
@@ -143,8 +148,9 @@ public:
         wanted_ = last_;
     }
 
-    void on_claimed()
+    void on_claimed(bool has_lease)
     {
+        renew_at_ = has_lease ? (time_point::min)() : (time_point::max)();
         busy_ = false;
         found_ = {};
         life_.opened();
@@ -217,6 +223,10 @@ public:
         status_.last = r.restorable.last;
         status_.bytes = r.bytes;
         status_.shortened = r.shortened;
+        if (r.has_renewed && renew_at_ != (time_point::max)()) {
+            renew_at_ = after(round_began_, backup_lease::renewed_every);
+            must_renew_ = false;
+        }
         if (r.sent) {
             last_ = outgoing_->positions.last;
             spare_ = std::move(outgoing_->bytes);
@@ -244,8 +254,11 @@ public:
         }
         if (!opening) {
             tick(now, end);
+            e.renew = keep_lease(now);
             e.wake_at = next_tick();
             e.round = next_round();
+            if (e.round)
+                round_began_ = now;
         }
         // Large batches, instead of a read for each group, because the log writes on the same thread.
         e.read = !reading_ && !read_failed_ && pending_.size() < 2 && read_ < wanted_;
@@ -291,6 +304,17 @@ private:
         want(end);
     }
 
+    /// Returns whether the lease must be renewed beside the round. The caller steps every second.
+    bool keep_lease(time_point now)
+    {
+        constexpr std::chrono::seconds long_round(5), retry(10);
+        if (now < renew_at_ || (busy_ && now - round_began_ < long_round))
+            return false;
+        renew_at_ = after(now, retry);
+        must_renew_ = wants_round_ = true;
+        return busy_;
+    }
+
     std::optional<backup_round> next_round()
     {
         if (busy_ || !std::exchange(wants_round_, false))
@@ -308,7 +332,7 @@ private:
         else if (has_only_skipped())
             last_ = read_;
         busy_ = true;
-        return backup_round{outgoing_, last_};
+        return backup_round{outgoing_, last_, must_renew_};
     }
 
     std::chrono::nanoseconds every_;
@@ -322,6 +346,9 @@ private:
     std::vector<std::byte> spare_;
     commit_times::run run_; ///< Of the last record that was read.
     std::optional<time_point> ticked_;
+    time_point round_began_{};
+    time_point renew_at_ = (time_point::max)(); ///< It stays so without a lease.
+    bool must_renew_ = false;
     position last_ = 0;   ///< The last position that the storage has, or does not need.
     position read_ = 0;   ///< The last position that was read.
     position wanted_ = 0; ///< The last position to read.

@@ -5,19 +5,24 @@
 #define PERDURE_STANDBY_DETAIL_BACKUP_NOTES_HPP
 
 #include <perdure/bytes/codec.hpp>
+#include <perdure/detail/directory_identity.hpp>
 #include <perdure/error.hpp>
 #include <perdure/standby/detail/backup_storage.hpp>
+#include <perdure/standby/detail/lease_watch.hpp>
 #include <perdure/world/any_files.hpp>
 #include <perdure/world/detail/explained.hpp>
 #include <perdure/world/detail/small_file.hpp>
+#include <perdure/world/detail/system.hpp>
 
 #include <boost/system/errc.hpp>
 
+#include <algorithm>
 #include <charconv>
 #include <cstddef>
 #include <cstdint>
 #include <mutex>
 #include <string>
+#include <string_view>
 #include <utility>
 
 namespace perdure::detail {
@@ -26,8 +31,8 @@ namespace perdure::detail {
 /// docs/formats/backup.md. All functions block.
 class backup_notes {
 public:
-    backup_notes(any_files& files, std::string directory)
-        : files_(files), directory_(std::move(directory))
+    backup_notes(any_files& files, std::string directory, std::string host)
+        : files_(files), directory_(std::move(directory)), host_(std::move(host))
     {
     }
 
@@ -50,26 +55,65 @@ public:
         return history;
     }
 
-    /// Whether that holder ran in this very directory, so that the directory's lock proves its end.
-    bool has_holder(std::uint64_t holder, std::string const& host, error_code& ec)
+    /// What the directory knows about a holder of a lock.
+    struct known_holder {
+        bool is_listed = false; ///< It ran in this directory, or in the original of this copy.
+        bool is_same_directory = false; ///< So the directory's own lock proves its end.
+        bool has_host_and_path = false; ///< A copy may have the same ones.
+    };
+    known_holder find_holder(std::uint64_t holder, error_code& ec)
     {
-        return read(locks_file, ec).find(line(holder, host)) != std::string::npos;
+        auto const text = read(locks_file, ec);
+        auto const has = [&](std::string const& rest) {
+            return text.find(number_of(holder) + rest) != text.npos;
+        };
+        return {has({}), has(identity()), has(host_and_path())};
     }
     /// Notes the own number. The present holder stays too, because the opening may fail.
-    void add_holder(lock_holders const& holders, std::string const& host, error_code& ec)
+    void add_holder(lock_state const& lock, error_code& ec)
     {
         static std::mutex mutex; // Each backup of a state has its own thread.
-        std::lock_guard const lock(mutex);
-        auto text = read(locks_file, ec);
-        auto const present = line(holders.present, host), own = line(holders.own, host);
-        if (ec || text.ends_with(own))
+        std::lock_guard const guard(mutex);
+        auto const before = read(locks_file, ec);
+        auto const own = number_of(lock.own) + identity() + number_of(lock.own) + host_and_path();
+        if (ec || before.ends_with(own))
             return;
-        if (auto const at = text.find(present); at != text.npos)
-            text.erase(at, present.size()).append(present);
+        std::string text, present;
+        for (std::string_view rest = before; !rest.empty();) {
+            auto const line = rest.substr(0, (std::min)(rest.find('\n'), rest.size() - 1) + 1);
+            (line.starts_with(number_of(lock.holder)) ? present : text) += line;
+            rest.remove_prefix(line.size());
+        }
+        text += present;
         if (text.size() > locks_bytes_max)
             text.erase(0, text.find('\n', text.size() - locks_bytes_max) + 1);
         text += own;
         write_small_file(files_, directory_, locks_file, as_bytes(text), ec);
+    }
+
+    // The name of a storage's owner object identifies its watch. Without that name, none is stored.
+
+    lease_watch read_watch(std::string const& owner, error_code& ec)
+    {
+        auto const text = owner.empty() ? std::string() : read(watch_file(owner), ec);
+        auto const watch = lease_watch::decode(text);
+        if (!watch && !text.empty())
+            ec = explained(errc::malformed, directory_ + '/' + watch_file(owner) +
+                                                " must hold one line with `copy` or four numbers");
+        return watch.value_or(lease_watch());
+    }
+    void write_watch(std::string const& owner, lease_watch const& watch, error_code& ec)
+    {
+        if (auto const text = watch.encode(); !owner.empty())
+            write_small_file(files_, directory_, watch_file(owner), as_bytes(text), ec);
+    }
+    void remove_watch(std::string const& owner, error_code& ec)
+    {
+        if (owner.empty() || read(watch_file(owner), ec).empty())
+            return;
+        files_.remove(directory_ + '/' + watch_file(owner), ec);
+        if (!ec)
+            files_.sync_directory(directory_, ec);
     }
 
 private:
@@ -77,13 +121,30 @@ private:
     static constexpr char const* locks_file = "backup-locks";
     static constexpr std::size_t locks_bytes_max = 16 << 10;
 
-    std::string line(std::uint64_t holder, std::string const& host)
+    static std::string watch_file(std::string const& owner) { return "backup-watch-" + owner; }
+
+    // The beginning of a line in locks_file, and its two possible ends.
+
+    static std::string number_of(std::uint64_t holder)
     {
         auto const digits = std::to_string(holder);
-        return std::string(20 - digits.size(), '0') + digits + ' ' + host + ' ' +
-               files_.absolute(directory_) + '\n';
+        return std::string(20 - digits.size(), '0') + digits + ' ';
     }
-    std::string read(char const* name, error_code& ec)
+    std::string host_and_path() { return host_ + ' ' + files_.absolute(directory_) + '\n'; }
+    /// Where the system cannot tell, a process still knows its own earlier backups.
+    std::string identity()
+    {
+        if (auto const text = directory_identity::of(files_, directory_); !text.empty())
+            return "kernel:" + text + '\n';
+        static auto const process = [] {
+            std::uint64_t number = 0;
+            fill_random(&number, sizeof number); // The back end fails without randomness.
+            return number;
+        }();
+        return "process:" + std::to_string(process) + ':' + files_.absolute(directory_) + '\n';
+    }
+
+    std::string read(std::string const& name, error_code& ec)
     {
         std::string text(as_text(read_small_file(files_, directory_ + '/' + name, ec)));
         if (ec == boost::system::errc::no_such_file_or_directory)
@@ -92,7 +153,7 @@ private:
     }
 
     any_files& files_;
-    std::string directory_;
+    std::string directory_, host_;
 };
 
 } // namespace perdure::detail

@@ -56,7 +56,7 @@ public:
                            "restore with --continue-backup, or raise backup_options::history");
     }
 
-    /// Valid after claim().
+    /// Before claim(), it is empty if the storage is new.
     std::string const& name() const noexcept { return name_; }
 
     /// Writes the link if the storage is new. @param random  not 0

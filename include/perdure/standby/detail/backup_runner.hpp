@@ -13,21 +13,27 @@
 #include <perdure/durable/detail/log/committed_log.hpp>
 #include <perdure/durable/detail/thrown.hpp>
 #include <perdure/standby/detail/backup_archive.hpp>
+#include <perdure/standby/detail/backup_closing.hpp>
 #include <perdure/standby/detail/backup_core.hpp>
 #include <perdure/standby/detail/backup_engine.hpp>
+#include <perdure/standby/detail/backup_lock.hpp>
 #include <perdure/standby/detail/commit_times.hpp>
 #include <perdure/standby/detail/disk_feed.hpp>
+#include <perdure/standby/detail/lease_watch.hpp>
 #include <perdure/standby/detail/watch_backup.hpp>
 #include <perdure/world/detail/attached.hpp>
 #include <perdure/world/detail/background_alarm.hpp>
+#include <perdure/world/detail/call_cancellation.hpp>
 #include <perdure/world/detail/explained.hpp>
 #include <perdure/world/detail/runner.hpp>
 
 #include <boost/asio/error.hpp>
+#include <boost/system/errc.hpp>
 
 #include <algorithm>
 #include <chrono>
 #include <cstddef>
+#include <cstdint>
 #include <exception>
 #include <map>
 #include <memory>
@@ -43,10 +49,13 @@ namespace perdure::detail {
  * gives up, if another writer or another history has its storage.
  *
  * A former leader may take the lock before it notices that it was replaced. That does no harm,
- * because it too sends only committed entries, and the leader then begins a new term.
+ * because it too sends only committed entries, and the leader then begins a new term. For the same
+ * reason, a closing member may send its last entries after it has handed over.
  */
 template <class World>
-class backup_runner final : public backup_engine, public runner<backup_runner<World>, World> {
+class backup_runner final : public backup_engine,
+                            public close_listener,
+                            public runner<backup_runner<World>, World> {
     using base = runner<backup_runner, World>;
     using base::executor_, base::run, base::world_;
     using phase = life_cycle::phase;
@@ -64,6 +73,8 @@ public:
           connect_(std::move(connect)),
           options_(std::move(options))
     {
+        if (storage_)
+            storage_->obey(cancellation_);
     }
 
     asio::any_io_executor const& executor() const noexcept override { return executor_; }
@@ -104,8 +115,12 @@ public:
             if (!self || self->has_ended())
                 return false;
             self->note_commit(self->state_->applied());
+            // Commands may fill a disk between two steps.
+            if (self->has_hold() && self->disk_->needs_look(self->held_bytes_max()))
+                self->run_later();
             return true;
         });
+        state_->add_close_listener(this->weak_from_this());
         opening_ = std::move(who);
         watch_backup(*state_, this->weak_from_this(), options_.every);
         if (disk_)
@@ -117,7 +132,8 @@ public:
     void reach(position at, waiting<> who) override
     {
         if (auto const refused = life_.refusal())
-            return who->complete_all(refused);
+            return who->complete_all(closing_.is_complete() && at <= earlier_.last ? error_code()
+                                                                                   : refused);
         reaching_.emplace(at, std::move(who));
         if (is_sending())
             term_->core.want(at);
@@ -128,13 +144,41 @@ public:
     {
         life_.closed();
         is_abandoned_ = true;
-        if (storage_ && loop_ && loop_->get() && storage_->leave())
+        cancellation_.cancel();
+        bool const has_loop = loop_ && loop_->get();
+        if (!has_loop)
+            closing_.drop();
+        if (storage_ && has_loop && storage_->leave())
             release(std::move(storage_));
         term_ = nullptr;
         storage_ = nullptr;
         finish(asio::error::operation_aborted);
     }
 
+    void closing() override
+    {
+        // Without a leader, nobody else would send the commands that this member has.
+        if (is_abandoned_ || log() == nullptr || log()->follows(world_.now_with_suspend()))
+            return;
+        closing_.begin(log());
+        retry_at_ = (time_point::min)();
+        this->run_later();
+    }
+
+    void finish_closing(done_function done) override
+    {
+        if (is_abandoned_ || !closing_.log())
+            return done(std::nullopt);
+        closing_.wait(std::move(done), this->on_loop([this] {
+            conclude(explained(errc::timed_out, "the backup's storage is slow or silent"));
+        }));
+        if (has_ended()) // The opening was refused.
+            return conclude(earlier_.cause);
+        this->run_later();
+    }
+
+    bool waits_for_lock() const noexcept { return waits_for_lock_; }
+    bool has_gap() const noexcept { return has_gap_; }
     bool has_ended() const noexcept { return life_.is(phase::closed); }
     bool is_abandoned() const noexcept { return is_abandoned_; }
     bool is_unfenced() const noexcept { return term_ && term_->is_unfenced; }
@@ -148,6 +192,15 @@ public:
 
     bool step()
     {
+        step_close();
+        bool const wants_step = advance();
+        step_close();
+        return wants_step;
+    }
+
+private:
+    bool advance()
+    {
         state_->check_health();
         if (life_.failure())
             return false;
@@ -158,8 +211,12 @@ public:
         auto const now = world_.now();
         this->run_at(after(now, pause()));
         note_commit(committed());
-        if (!log()->leads(world_.now_with_suspend())) {
+        if (disk_)
+            limit_hold();
+        if (!closing_.log() && !log()->leads(world_.now_with_suspend())) {
             end_term({});
+            if (log()->follows(world_.now_with_suspend()))
+                outage_ = {};
             unknown_since_.reset();
             answer_all(explained(errc::unavailable,
                                  "the backup on a member that does not lead; ask the leader"));
@@ -171,7 +228,7 @@ public:
             if (term_ || disk_)
                 term_failed(refusal);
             answer_all(earlier_.cause = refusal);
-        } else if (!term_ && now >= retry_at_) {
+        } else if (!term_ && now >= retry_at_ && !(closing_.log() && has_sent_rest())) {
             begin_term();
         }
         bool const wants_step = term_ && step_term(now);
@@ -180,14 +237,15 @@ public:
         return wants_step;
     }
 
-private:
     struct term {
         explicit term(backup_options const& o) : core(o) {}
 
         backup_core core;
-        std::shared_ptr<backup_archive> archive; ///< Only jobs use it.
-        std::shared_ptr<manifest const> state;   ///< A copy for jobs, which run on another thread.
-        std::shared_ptr<committed_reader> reader;
+        std::shared_ptr<backup_archive> archive;  ///< Only jobs use it.
+        std::shared_ptr<manifest const> state;    ///< A copy for jobs, which run on another thread.
+        std::shared_ptr<committed_reader> reader; ///< Null after give_up_held().
+        shared_function<void()> renewer;          ///< See backup_storage.
+        position closes_at = 0;                   ///< The last record that a close has asked for.
         bool wants_read = false, lacks_snapshot = false, is_unfenced = false;
     };
 
@@ -196,12 +254,15 @@ private:
     {
         if (disk_)
             return disk_->has_log() ? disk_.get() : nullptr;
-        return state_->log() ? state_->log()->committed() : nullptr;
+        if (!state_->log())
+            return nullptr;
+        return closing_.log() ? closing_.log() : state_->log()->committed();
     }
     bool is_sending() const { return term_ && term_->core.life().is(phase::open); }
     std::chrono::nanoseconds pause() const
     {
-        return (std::min<std::chrono::nanoseconds>)(options_.every, std::chrono::seconds(1));
+        std::chrono::milliseconds const longest(closing_.log() ? 100 : 1000);
+        return (std::min<std::chrono::nanoseconds>)(options_.every, longest);
     }
 
     /// Replaces the alarm, so that a program can still end after its backup has failed to open.
@@ -308,11 +369,14 @@ private:
                                           !disk_,
                                           state_->types().database != nullptr,
                                           o.log.read_only,
-                                          host()};
+                                          host(),
+                                          o.snapshot_every_bytes == 0};
         try {
-            if (!storage_)
+            if (!storage_) {
                 storage_ = connect_();
-            term_->archive = std::make_shared<backup_archive>(storage_, from, options_);
+                storage_->obey(cancellation_);
+            }
+            term_->archive = std::make_shared<backup_archive>(storage_, lock_, from, options_);
         } catch (...) {
             return term_failed(code_of(std::current_exception(), errc::unavailable));
         }
@@ -321,17 +385,27 @@ private:
             refused = disk_->hold_all();
         if (refused)
             return term_failed(refused);
-        job([next =
-                 log()->entries().next](backup_archive& a, any_files& files, auto const& now,
-                                        error_code& ec) { return a.inspect(files, now, next, ec); },
-            [this](error_code ec, backup_end end) {
+        // The next leader may have sent more than a closing member has.
+        auto const next = closing_.log() && !disk_ ? ~position{0} : log()->entries().next;
+        job([next](backup_archive& a, any_files& files, auto const& now,
+                   error_code& ec) { return a.inspect(files, now, next, ec); },
+            [this](error_code ec, std::optional<backup_end> found) {
                 if (ec)
                     return term_failed(ec);
+                if (!found)
+                    return wait_for_lock();
+                auto& end = *found;
+                if (closing_.log() && !disk_ && end.next > last_needed()) {
+                    closing_.on_successor(end.next - 1);
+                    return end_term({});
+                }
                 // Undated records that the storage lacks count as being as old as its last part.
                 if (auto const ms = options_.unix_time_ms();
                     times_.is_undated(end.next) && end.unix_ms != 0 && end.unix_ms < ms)
                     unknown_since_ = undated_since_ =
                         world_.now() - std::chrono::milliseconds(ms - end.unix_ms);
+                if (end.next < log()->entries().first)
+                    note_gap();
                 term_->core.on_inspected(std::move(end), log()->entries());
                 follow();
             });
@@ -349,6 +423,8 @@ private:
         auto& core = term_->core;
         while (!reaching_.empty() && core.has(reaching_.begin()->first))
             reaching_.extract(reaching_.begin()).mapped()->complete_all({});
+        if (closing_.log() && is_sending() && term_->closes_at < last_needed())
+            core.want(term_->closes_at = last_needed());
         auto e = core.step(now, (std::max)(last_needed(), last_in_snapshot()));
         if (auto const ec = core.life().failure()) {
             term_failed(ec);
@@ -358,6 +434,8 @@ private:
             claim();
         if (e.round)
             send(std::move(*e.round));
+        if (e.renew)
+            renew_beside();
         if (e.wake_at)
             this->run_at(*e.wake_at);
         if (term_->lacks_snapshot && now >= snapshot_at_) {
@@ -372,17 +450,44 @@ private:
     {
         job([](backup_archive& a, any_files& files, auto const& now,
                error_code& ec) { return a.claim(files, now, ec); },
-            [this](error_code ec, bool is_claimed) {
+            [this](error_code ec, backup_archive::claim_result r) {
+                using kind = backup_archive::claim_result::kind;
                 if (ec)
                     return term_failed(ec);
-                if (!is_claimed)
+                if (r.what == kind::waits)
+                    return wait_for_lock();
+                if (r.what == kind::changed)
                     return begin_term();
-                term_->core.on_claimed();
+                has_claimed_ = true;
+                waits_for_lock_ = false;
+                outage_ = {};
+                term_->renewer = std::move(r.renewer);
+                term_->core.on_claimed(r.has_lease);
                 if (!reaching_.empty())
                     term_->core.want(reaching_.rbegin()->first);
                 if (opening_)
                     opened();
             });
+    }
+
+    /// The service must not wait for the lock, so the opening succeeds.
+    void wait_for_lock()
+    {
+        end_term(backup_lock::waiting());
+        waits_for_lock_ = true;
+        retry_at_ = after(world_.now(), backup_lease::watched_every);
+        if (opening_)
+            opened();
+    }
+
+    void renew_beside()
+    {
+        if (!term_->renewer || std::exchange(is_renewing_, true))
+            return;
+        if (!renewing_)
+            renewing_.emplace(world_.apart());
+        renewing_->file_job([renew = term_->renewer](any_files&, error_code&) { renew(); },
+                            this->on_loop([this](error_code) { is_renewing_ = false; }));
     }
 
     /// @param fault  of the first attempt. The backup runs all the same
@@ -395,6 +500,16 @@ private:
     /// Returns whether the read has ended.
     bool read()
     {
+        if (!term_->reader && term_->core.next_read() < log()->entries().first) {
+            note_gap();
+            term_->wants_read = false;
+            skip();
+            return true;
+        }
+        if (!term_->reader)
+            follow();
+        if (!term_->reader) // The log is closed.
+            return false;
         auto const count = term_->reader->read(
             options_.part_bytes, [this](position at, std::span<std::byte const> record) {
                 note_commit(at);
@@ -432,6 +547,9 @@ private:
                                                            backup_round::result const& r) {
                 if (ec == errc::locked || r.trouble == errc::locked)
                     return term_failed(errc::locked);
+                if (r.was_emptied)
+                    return begin_anew();
+                outage_ = ec;
                 auto& core = term_->core;
                 core.on_round(ec, r);
                 term_->is_unfenced = r.is_unfenced;
@@ -450,6 +568,15 @@ private:
                 if (r.distrusts)
                     state_->distrust_snapshots();
             });
+    }
+
+    /// The next term finds a new storage, as after a restart.
+    void begin_anew()
+    {
+        end_term(explained(make_error_code(boost::system::errc::no_such_file_or_directory),
+                           "the backup's storage was emptied, so the backup begins again"));
+        earlier_.first = earlier_.last = earlier_.first_unix_ms = 0;
+        outage_ = {};
     }
 
     /// A database has one frozen copy at a time. A backup that can restore all its records can wait.
@@ -485,6 +612,79 @@ private:
         run();
     }
 
+    // -- the hold on a durable state's log. A group limits its own: see older_entries.
+
+    /// A backup that has never opened may never do so.
+    std::uint64_t held_bytes_max() const
+    {
+        return has_claimed_ ? ~std::uint64_t{0} : options_.keep_bytes;
+    }
+    bool has_hold() const { return disk_ && !life_.failure() && log() != nullptr; }
+
+    void limit_hold()
+    {
+        if (disk_->must_give_up(held_bytes_max()))
+            return give_up_held();
+        // Not apart, because a silent storage blocks those jobs.
+        disk_->measure_space(world_, this->on_loop([this](error_code ec, std::uint64_t free) {
+            disk_->on_measured();
+            if (!ec && has_hold() && disk_->must_give_up(held_bytes_max(), free))
+                give_up_held();
+        }));
+    }
+
+    void give_up_held()
+    {
+        disk_->give_up_held();
+        has_given_up_ = true;
+        if (term_ && std::exchange(term_->reader, nullptr))
+            this->run_later(); // It may have been reading.
+    }
+    /// The log no longer has a record that the storage lacks.
+    void note_gap()
+    {
+        if (!std::exchange(has_given_up_, false))
+            return;
+        has_gap_ = true;
+        ++earlier_.shortened;
+    }
+
+    // -- the state's close
+
+    position last_stored() const
+    {
+        return is_sending() ? term_->core.status().last : earlier_.last;
+    }
+    bool has_sent_rest() const { return closing_.stored(last_stored()) >= last_needed(); }
+
+    /// Ends the backup once the close has nothing more to wait for.
+    void step_close()
+    {
+        if (!closing_.is_waiting() || closing_.has_concluded())
+            return;
+        if (log() == nullptr || has_sent_rest())
+            conclude({});
+        else if (auto const why = life_.failure() ? life_.failure() : outage_)
+            conclude(why);
+    }
+
+    void conclude(error_code const& why)
+    {
+        auto const s = status();
+        closing_.conclude(s.last, log() ? last_needed() : 0, why);
+        bool const awaits_release = !why && !s.cause && storage_;
+        cancellation_.cancel();
+        if (!life_.failure() && !has_ended()) {
+            while (!reaching_.empty() && reaching_.begin()->first <= s.last)
+                reaching_.extract(reaching_.begin()).mapped()->complete_all({});
+            fail(errc::closed);
+            earlier_.cause = why;
+            earlier_.failures = s.failures + (why ? 1 : 0);
+        }
+        if (!awaits_release)
+            closing_.resume();
+    }
+
     // -- endings
 
     void term_failed(error_code const& why)
@@ -502,6 +702,9 @@ private:
     void end_term(error_code const& why)
     {
         auto const s = status();
+        waits_for_lock_ = false;
+        if (why) // Members take the lock from each other, so that is worth another attempt.
+            outage_ = why == errc::locked ? error_code() : why;
         unknown_since_ = missing_since(world_.now());
         // Another member may change a group's storage from now on.
         earlier_ = disk_ ? s : backup_status{.bytes = s.bytes, .shortened = s.shortened};
@@ -527,7 +730,10 @@ private:
                 storage = nullptr;
             },
             [weak = this->weak_from_this(), why = life_.failure()](error_code) {
-                if (auto const self = weak.lock(); self && self->opening_) {
+                auto const self = weak.lock();
+                if (self && self->closing_.has_concluded() && why)
+                    self->closing_.resume();
+                if (self && self->opening_) {
                     self->life_.not_opened();
                     self->finish(why);
                 }
@@ -549,6 +755,8 @@ private:
     {
         this->cancel_alarm();
         next_attempt_.cancel();
+        if (closing_.is_waiting() && has_ended()) // It was refused or destroyed during the close.
+            conclude(why);
         connect_ = nullptr;
         if (disk_)
             disk_->release();
@@ -564,6 +772,9 @@ private:
     }
 
     World apart_;
+    std::optional<World> renewing_; ///< Its jobs do not wait for those of apart_.
+    call_cancellation cancellation_ = call_cancellation::make();
+    std::shared_ptr<backup_lock> lock_ = std::make_shared<backup_lock>(); ///< Only jobs use it.
     std::shared_ptr<state_engine> state_;
     std::unique_ptr<disk_feed<World>> disk_; ///< Null for a group.
     std::shared_ptr<backup_storage> storage_;
@@ -582,6 +793,12 @@ private:
     time_point undated_since_{}; ///< Stands in for the time of the records from before the opening.
     /// While this leader does not know the storage: commands may be missing from this time on.
     std::optional<time_point> unknown_since_;
+    error_code outage_; ///< Why the storage has failed in the last attempt.
+    bool has_claimed_ = false, waits_for_lock_ = false, is_renewing_ = false;
+
+    bool has_given_up_ = false; ///< Some held records, which the backup may need.
+    bool has_gap_ = false;      ///< It did need them.
+    backup_closing<World> closing_{world_};
     waiting<> opening_;
     std::multimap<position, waiting<>> reaching_;
 };

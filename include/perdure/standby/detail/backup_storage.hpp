@@ -4,14 +4,20 @@
 #ifndef PERDURE_STANDBY_DETAIL_BACKUP_STORAGE_HPP
 #define PERDURE_STANDBY_DETAIL_BACKUP_STORAGE_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/detail/shared_function.hpp>
 #include <perdure/snapshot/backend.hpp>
 #include <perdure/snapshot/directory_backend.hpp>
 #include <perdure/snapshot/object_client.hpp>
 #include <perdure/standby/detail/backup_names.hpp>
+#include <perdure/world/detail/call_cancellation.hpp>
 
+#include <boost/asio/error.hpp>
 #include <boost/system/errc.hpp>
 
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -35,10 +41,13 @@ struct backup_object {
     shared_function<std::size_t(std::uint64_t, std::span<std::byte>, error_code&)> read_at;
 };
 
-/// The numbers in a lock that outlasts a crash. Both are 0 for other locks.
-struct lock_holders {
-    std::uint64_t present = 0; ///< As of the last list. 0: the lock is free.
-    std::uint64_t own = 0;     ///< The holder after open().
+/// A lock that outlasts a crash, as this process has last seen it. All is 0 for other locks.
+struct lock_state {
+    std::uint64_t holder = 0;      ///< 0: the lock is free.
+    std::uint64_t own = 0;         ///< The holder after open().
+    std::uint64_t revision = 0;    ///< Each change of the storage raises it, and renews the lease.
+    std::chrono::seconds lease{0}; ///< 0: the lock does not expire.
+    bool is_available = false;     ///< open() takes it, although it may have a holder.
 };
 
 /// Any snapshot_backend. A file and one other object may be sent concurrently. All functions block.
@@ -63,12 +72,31 @@ public:
     virtual bool is_open() const = 0;
     /// Whether open() has found that the storage would not stop a replaced writer.
     virtual bool is_unfenced() = 0;
-    virtual lock_holders holders(error_code&) = 0;
-    /// Lets open() take it from this holder.
-    virtual void may_replace(std::uint64_t holder) = 0;
+    virtual lock_state lock(error_code&) = 0;
+    /// Lets open() take it from this holder. @param revision  0: any
+    virtual void may_replace(std::uint64_t holder, std::uint64_t revision) = 0;
+    /// Makes open() take a lock that expires, if the storage has such locks.
+    virtual void ask_for_lease(std::chrono::seconds) = 0;
+    virtual void renew(error_code&) = 0;
+    /// Renews the lease on another thread, concurrently with all these functions. May be empty.
+    virtual shared_function<void()> renewer() = 0;
+    /// Whether somebody has removed the objects since open(). Changes fail until the next open().
+    virtual bool was_emptied() = 0;
     /// Returns true if the destructor may run later, and other back ends of this process can
     /// open the storage before it has run. This one does not block, and any thread may call it.
     virtual bool leave() = 0;
+
+    // -- cancellation
+
+    /// After the cancellation, uploads and reads fail, but the destructor still releases the lock.
+    virtual void obey(call_cancellation const& c) { cancellation_ = c; }
+    bool is_cancelled(error_code& ec) const
+    {
+        if (!cancellation_.ends_calls())
+            return false;
+        ec = boost::asio::error::operation_aborted;
+        return true;
+    }
 
     // -- with the names in one history
 
@@ -90,6 +118,7 @@ public:
 
 private:
     std::uint32_t history_ = 1;
+    call_cancellation cancellation_;
 };
 
 /// A directory is not listed at one instant, so a list counts when the next one confirms it.
@@ -129,8 +158,12 @@ public:
 
     std::vector<stored_object> open(error_code& ec) override
     {
-        if constexpr (has_catalogue)
+        if (is_cancelled(ec))
+            return {};
+        if constexpr (has_catalogue) {
             storage_of(backend_).batches = true;
+            storage_of(backend_).was_emptied = false;
+        }
         file_.reset();
         backend_.open(ec);
         is_open_ = !ec;
@@ -146,6 +179,8 @@ public:
     }
     std::size_t remove(std::span<std::string const> names, error_code& ec) override
     {
+        if (is_cancelled(ec))
+            return 0;
         if constexpr (has_catalogue) {
             storage_of(backend_).remove(names, ec);
             // The storage repeats failed deletions at its next removal, so one name stays for that.
@@ -169,17 +204,55 @@ public:
         else
             return false;
     }
-    lock_holders holders([[maybe_unused]] error_code& ec) override
+    lock_state lock([[maybe_unused]] error_code& ec) override
     {
-        if constexpr (has_catalogue)
-            return {storage_of(backend_).catalogue.owner, storage_of(backend_).own_id(ec)};
-        else
+        if constexpr (has_catalogue) {
+            auto& s = storage_of(backend_);
+            auto const& c = s.catalogue;
+            auto const own = s.own_id(ec);
+            return {c.owner, own, c.revision, std::chrono::seconds(c.lease_seconds),
+                    s.options.take_over || c.owner == own || s.is_leaving(c.owner)};
+        } else {
             return {};
+        }
     }
-    void may_replace([[maybe_unused]] std::uint64_t holder) override
+    void may_replace([[maybe_unused]] std::uint64_t holder,
+                     [[maybe_unused]] std::uint64_t revision) override
+    {
+        if constexpr (has_catalogue) {
+            storage_of(backend_).dead_owner = holder;
+            storage_of(backend_).dead_revision = revision;
+        }
+    }
+    void ask_for_lease([[maybe_unused]] std::chrono::seconds length) override
     {
         if constexpr (has_catalogue)
-            storage_of(backend_).dead_owner = holder;
+            storage_of(backend_).lease_seconds = static_cast<std::uint32_t>(length.count());
+    }
+    void renew([[maybe_unused]] error_code& ec) override
+    {
+        if constexpr (has_catalogue)
+            storage_of(backend_).update([](auto&, error_code&) {}, ec);
+    }
+    shared_function<void()> renewer() override
+    {
+        if constexpr (has_catalogue)
+            return storage_of(backend_).renewer();
+        else
+            return nullptr;
+    }
+    bool was_emptied() override
+    {
+        if constexpr (has_catalogue)
+            return storage_of(backend_).was_emptied;
+        else
+            return false;
+    }
+    void obey(call_cancellation const& c) override
+    {
+        backup_storage::obey(c);
+        if constexpr (has_catalogue)
+            storage_of(backend_).obey(c);
     }
     bool leave() override
     {
@@ -190,6 +263,11 @@ public:
     }
     backup_object find(std::string const& name, error_code& ec) override
     {
+        if (is_cancelled(ec))
+            return {[why = ec](std::uint64_t, std::span<std::byte>, error_code& failed) {
+                failed = why;
+                return std::size_t{0};
+            }};
         return {[object = backend_.find(stored(name), ec)](
                     std::uint64_t offset, std::span<std::byte> to, error_code& failed) mutable {
             return object.read_at(offset, to, failed);
@@ -197,6 +275,8 @@ public:
     }
     void put(std::string const& name, std::span<std::byte const> bytes, error_code& ec) override
     {
+        if (is_cancelled(ec))
+            return;
         auto upload = backend_.create(stored(name), ec);
         if (!ec)
             upload.append(std::span(&bytes, 1), ec);
@@ -208,13 +288,16 @@ public:
     void begin_file(std::string const& name, error_code& ec) override
     {
         file_.reset();
+        if (is_cancelled(ec))
+            return;
         auto upload = backend_.create(stored(name), ec);
         if (!ec)
             file_.emplace(std::move(upload));
     }
     void append_to_file(std::span<std::byte const> bytes, error_code& ec) override
     {
-        file_->append(std::span(&bytes, 1), ec);
+        if (!is_cancelled(ec))
+            file_->append(std::span(&bytes, 1), ec);
         if (ec) // An unfinished upload takes space.
             file_.reset();
     }
@@ -233,5 +316,7 @@ private:
 };
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -46,13 +46,16 @@ public:
      *  @par Errors  wrong_log: the storage has other objects under these names, as it does if the
      *               directory went back.
      */
-    void prepare(any_files& files, backup_contents const& contents, error_code& ec)
+    void prepare(any_files& files, backup_storage const& storage, backup_contents const& contents,
+                 error_code& ec)
     {
         if (contents.is_taken(snapshot.name) ||
             std::ranges::any_of(snapshot.packs,
                                 [&](auto const& p) { return contents.is_taken(p); }))
             ec = errc::wrong_log;
         auto const local = [&](snapshot_chunk const& c) -> any_files::file* {
+            if (storage.is_cancelled(ec))
+                return nullptr;
             if (auto const found = files_.find(c.pack); found != files_.end())
                 return &found->second.file;
             auto const name = backup_reading::pack_of(snapshot.name, c.pack);

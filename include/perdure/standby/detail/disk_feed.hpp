@@ -9,14 +9,19 @@
 
 #include <perdure/detail/shared_function.hpp>
 #include <perdure/durable/detail/directory/manifest.hpp>
+#include <perdure/durable/detail/directory/state_directory.hpp>
 #include <perdure/durable/detail/log/committed_log.hpp>
 #include <perdure/durable/detail/log/disk_log.hpp>
 #include <perdure/durable/detail/state_engine.hpp>
+#include <perdure/wal/event.hpp>
 #include <perdure/wal/log_follower.hpp>
 
 #include <boost/asio/error.hpp>
+#include <boost/system/errc.hpp>
 
+#include <algorithm>
 #include <cstddef>
+#include <cstdint>
 #include <memory>
 #include <optional>
 #include <span>
@@ -55,11 +60,49 @@ public:
     error_code hold_all()
     {
         error_code closed;
-        hold_ = wal()->hold(wal()->first_position(), "backup", closed);
+        held_from_ = wal()->first_position();
+        hold_ = wal()->hold(held_from_, "backup", closed);
         return closed;
     }
-    void hold_from(position first) { hold_.move_to(first); }
+    void hold_from(position first)
+    {
+        hold_.move_to(first);
+        held_from_ = first;
+    }
     void release() { hold_.release(); }
+
+    // -- the limits of the hold
+
+    /// @param free  the disk's free bytes, if they are known
+    bool must_give_up(std::uint64_t bytes_max, std::uint64_t free = ~std::uint64_t{0})
+    {
+        return held_bytes() != 0 &&
+               (held_bytes() > bytes_max || free < state_.space_needed() || is_disk_full());
+    }
+    /// Whether must_give_up() may have a new answer. This one is cheap enough for each batch.
+    bool needs_look(std::uint64_t bytes_max)
+    {
+        return must_give_up(bytes_max) ||
+               (held_bytes() != 0 && wal()->counters().bytes >= look_at_);
+    }
+    /// Calls `done(ec, free)`, unless the hold costs no space or a measurement is in flight. `done`
+    /// must call on_measured().
+    template <class Done>
+    void measure_space(World const& world, Done done)
+    {
+        if (held_bytes() == 0 || std::exchange(is_measuring_, true))
+            return;
+        look_at_ = wal()->counters().bytes + state_.space_needed() / 32;
+        world.file_job(
+            [directory = state_directory(state_.directory())](any_files& files, error_code&) {
+                return (std::min)(files.free_space(directory.log()),
+                                  files.free_space(directory.snapshots()));
+            },
+            std::move(done));
+    }
+    void on_measured() noexcept { is_measuring_ = false; }
+    /// Lets the state delete the held segments. Destroy the reader too, because it has its own hold.
+    void give_up_held() { hold_from(wal()->trim_wanted()); }
 
 private:
     class reader final : public committed_reader, public std::enable_shared_from_this<reader> {
@@ -114,6 +157,27 @@ private:
         bool is_reading_ = false, has_records_ = false;
     };
 
+    /// The size of the segments that the state would have deleted without this hold.
+    std::uint64_t held_bytes()
+    {
+        position_range const held{(std::max)(held_from_, wal()->first_position()),
+                                  wal()->trim_wanted() - 1};
+        if (std::exchange(counted_, held) == held)
+            return held_bytes_;
+        held_bytes_ = 0;
+        if (!held.empty())
+            for (auto const& segment : state_.disk()->older_segments())
+                held_bytes_ += held.contains(segment.positions.last) ? segment.used_bytes : 0;
+        return held_bytes_;
+    }
+    /// A quota does not show in the free space.
+    bool is_disk_full() const
+    {
+        auto const trouble = state_.disk()->records().trouble();
+        return trouble && trouble->kind == wal_event_kind::no_space &&
+               trouble->cause == boost::system::errc::no_space_on_device;
+    }
+
     /// Null once the state is destroyed.
     basic_wal<World>* wal() const
     {
@@ -123,6 +187,11 @@ private:
 
     state_engine const& state_;
     basic_log_hold<World> hold_;
+    position held_from_ = 1;
+    position_range counted_; ///< The records that held_bytes_ is about.
+    std::uint64_t held_bytes_ = 0;
+    std::uint64_t look_at_ = 0; ///< The free space is due again when the log has written so much.
+    bool is_measuring_ = false;
     std::shared_ptr<error_code> ended_by_ = std::make_shared<error_code>();
 };
 

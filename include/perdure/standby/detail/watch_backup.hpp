@@ -21,7 +21,8 @@ inline char const* backup_remedy(error_code const& cause)
                "backup_options::history only to take over, because that stops the backup "
                "of any state that still writes there";
     if (cause == errc::locked)
-        return "another writer has its storage; if that one is gone, restart with take_over";
+        return "another writer has its storage, so give a copy its own prefix; to replace that "
+               "writer, stop it, and start once with take_over";
     return "check the backup's storage";
 }
 
@@ -36,12 +37,20 @@ void watch_backup(state_engine& state, std::weak_ptr<Runner> const& weak,
             return false;
         auto const s = backup->status();
         // A storage that hangs reports no error.
-        if (s.cause || (s.age > std::chrono::minutes(1) && s.age > 10 * every))
+        if (backup->waits_for_lock())
+            out.push_back(make_problem(problem_kind::backup_failed, "has a backup that is paused",
+                                       "wait; it continues if that process is dead", s.cause));
+        else if (s.cause || (s.age > std::chrono::minutes(1) && s.age > 10 * every))
             out.push_back(make_problem(problem_kind::backup_failed,
                                        s.cause ? "has a backup that fails"
                                                : "has a backup that lags far behind",
                                        backup_remedy(s.cause), s.cause));
-        if (backup->is_shortened(s))
+        if (backup->is_shortened(s) && backup->has_gap())
+            out.push_back(make_problem(problem_kind::backup_shortened,
+                                       "has a backup with a gap, because the log could not keep "
+                                       "the commands that it lacked",
+                                       "add disk space, or end the storage's outages sooner"));
+        else if (backup->is_shortened(s))
             out.push_back(
                 make_problem(problem_kind::backup_shortened,
                              "has a backup that has dropped history before its time",

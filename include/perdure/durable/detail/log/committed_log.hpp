@@ -56,7 +56,8 @@ public:
     virtual error_code take_error() { return {}; }
 };
 
-/// The committed entries of a log. They have the same positions on all members of a group.
+/// The committed entries of a log. They have the same positions on all members of a group. A member
+/// that has left its group still gives those in its memory, until its state is destroyed.
 class committed_log {
 public:
     /// Names the group or the log in its backups.
@@ -66,6 +67,8 @@ public:
     virtual position last_change() const { return entries().next - 1; }
     /// Whether this member leads, and has all entries of earlier leaders.
     virtual bool leads(time_point now) const = 0;
+    /// Whether another member leads, as far as this one knows.
+    virtual bool follows(time_point /*now*/) const { return false; }
     /// Why this member's state must not be backed up. No error if it may.
     virtual error_code refusal() const = 0;
     /// Whether another member fetches the state from here. A new copy of a database would end that.

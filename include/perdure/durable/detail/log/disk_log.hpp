@@ -99,6 +99,14 @@ public:
         log_view<any_world> const view{*log_access::engine(*wal())};
         return view.world();
     }
+    /// All segments of wal() but the one in use, which no trim deletes.
+    std::vector<chain_segment> older_segments()
+    {
+        auto all = log_view<any_world>{*log_access::engine(*wal())}.chain();
+        if (!all.empty())
+            all.pop_back();
+        return all;
+    }
     disk_log<any_world>* disk() noexcept override { return this; }
     wal_format::log_id id() const override { return records_->id(); }
     wal_counters counters() const override { return records_->counters(); }

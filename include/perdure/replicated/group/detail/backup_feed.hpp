@@ -52,6 +52,11 @@ public:
     {
         return replica_->lead().settled(replica_->log()) && replica_->leader(now) != 0;
     }
+    bool follows(time_point now) const override
+    {
+        auto const leader = replica_->leader(now);
+        return leader != 0 && leader != replica_->options().self;
+    }
     bool sends_state() const override { return is_sending_(); }
     error_code refusal() const override
     {
@@ -78,7 +83,7 @@ public:
     }
 
 private:
-    /// A backup calls it only while the member takes part, and so while the feed exists.
+    /// A backup calls it only while the state, and so the feed, exists.
     class reader final : public committed_reader {
     public:
         reader(backup_feed& feed, std::shared_ptr<entry_stream> stream)
