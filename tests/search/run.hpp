@@ -25,6 +25,11 @@
 #else
 #define PERDURE_SEARCH_AFTER_0_4 0
 #endif
+#if __has_include(<perdure/standby/detail/backup_closing.hpp>)
+#define PERDURE_SEARCH_AFTER_0_6 1
+#else
+#define PERDURE_SEARCH_AFTER_0_6 0
+#endif
 
 namespace search {
 

@@ -198,11 +198,17 @@ public:
     }
     void close_and_reopen()
     {
+        auto const backup = backs_up_ ? backup_generation_ : 0;
+        auto const applied = backs_up_ ? state()->applied() : 0;
         is_open_ = leads_ = backs_up_ = false;
-        auto closed = host.handler<>("close", [this, of = ++generation_](error_code) {
-            if (of == generation_)
+        auto closed =
+            host.handler<>("close", [this, of = ++generation_, backup, applied](error_code) {
+                if (of != generation_)
+                    return;
+                if (backup_ && backup == backup_generation_)
+                    check_closed_backup(applied);
                 reopen();
-        });
+            });
         if (copy_)
             copy_->async_close(std::move(closed));
         else if (own_)
@@ -231,6 +237,18 @@ public:
 
 private:
     static constexpr char const* listen_address = "0.0.0.0:7000";
+
+    /// A close sends the rest, or says why it could not.
+    void check_closed_backup([[maybe_unused]] perdure::position applied)
+    {
+#if PERDURE_SEARCH_AFTER_0_6
+        auto const s = backup_->status();
+        require(s.cause || s.last >= applied, "a close leaves the backup behind; ", s);
+        backup_store_->last = std::max(backup_store_->last, s.last);
+        if (!s.cause)
+            reached("backups that a close has completed");
+#endif
+    }
 
     void destroy()
     {
