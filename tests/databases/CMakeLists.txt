@@ -4,6 +4,7 @@ if(NOT durable_sqlite IN_LIST PERDURE_OPTIONAL_PARTS OR NOT durable_rocksdb IN_L
 endif()
 
 perdure_test(sqlite.cpp PARTS durable_sqlite LABELS core extended)
+perdure_test(connections.cpp PARTS durable_sqlite LABELS core extended)
 perdure_test(equal_rows.cpp PARTS durable_sqlite LABELS core extended)
 perdure_test(rocksdb.cpp PARTS durable_rocksdb LABELS core extended)
 perdure_test(operation.cpp PARTS replicated standby durable_sqlite durable_rocksdb wal_aes_gcm LABELS system)

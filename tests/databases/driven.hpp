@@ -50,7 +50,7 @@ struct driven : temporary_directory, State {
         } catch (std::exception const& e) {
             result = e.what();
         }
-        has_kept_batch = base.end_command(result == "ok");
+        has_kept_batch = base.end_command(result == "ok" && !base.is_command_rolled_back());
         return result;
     }
 

@@ -56,10 +56,14 @@ struct text {
                 sql.db(), 1, [](void*) { return 1; }, nullptr);
         if (is_in_sqlite && more.starts_with("token"))
             sql.execute("UPDATE t SET v = v || hex(randomblob(8)) || strftime('%Y%f')");
+        else if (more.starts_with("SQL "))
+            sql.execute_script(more.substr(4));
         else if (is_in_sqlite)
             sql.execute("UPDATE t SET v = v || ?", more);
         else
             keys.batch().Put("v", read() + more);
+        if (more.starts_with("undone"))
+            sql.roll_back_command();
         if (more == "bad")
             throw std::runtime_error("refused");
         return read();
@@ -237,6 +241,75 @@ TEST_CASE("After an upgrade, a replay refuses the same SQL and draws the same va
 
     fs::remove_all(s.work / "new/database");
     CHECK(append(s.open<single>(s.in("new")), "c") == drawn + 'c');
+}
+
+TEST_CASE("A command that rolls back keeps its result, and leaves the rest of its batch")
+{
+    service s(true);
+    auto const run_batch = [&] {
+        auto& state = s.open<single>(s.in("new"));
+        std::vector<std::future<std::string>> batch; // Only the first rollback lacks a savepoint.
+        boost::asio::post(s.loop.get_executor(), use_future([&] {
+                              for (std::string const more : {"b", "undone1", "c", "undone2", "d"})
+                                  batch.push_back(state.async_execute_once(more, more, use_future));
+                          }))
+            .get();
+        std::string results;
+        for (auto& result : batch)
+            results += result.get() + ' ';
+        results += state.async_query(&text::read, use_future).get();
+        state.async_close(use_future).get();
+        return results;
+    };
+    auto const* const expected = "ab abundone1 abc abcundone2 abcd abcd";
+    CHECK(run_batch() == expected);
+    CHECK(run_batch() == expected); // From the notes.
+    fs::remove_all(s.work / "new/database");
+    CHECK(run_batch() == expected); // From the log.
+}
+
+TEST_CASE("New records plan with the statistics of a dump, without a restart")
+{
+    service s(true);
+    auto& state = s.open<single>(s.in("new"));
+    auto const run = [&](std::string const& sql) {
+        return state.async_execute("SQL " + sql, use_future).get();
+    };
+    std::string const first_row = "UPDATE t SET v = (SELECT c FROM u WHERE a > 0 AND b > 0)";
+    run("CREATE TABLE u (a, b, c); INSERT INTO u VALUES (1, 2, 'by a'), (2, 1, 'by b');"
+        "CREATE INDEX ia ON u (a); CREATE INDEX ib ON u (b); ANALYZE sqlite_schema");
+    for (std::string const index : {"a", "b"}) {
+        run("DELETE FROM sqlite_stat1; INSERT INTO sqlite_stat1 SELECT 'u', name, '9000 1' || "
+            "iif(name = 'i" +
+            index + "', '', ' unordered') FROM pragma_index_list('u')");
+        CHECK(run(first_row) == "by " + index);
+    }
+}
+
+TEST_CASE("A migration whose index makes a default fail succeeds, and a problem names both")
+{
+    std::atomic<int> problems = 0;
+    std::string listed;
+    service s(true);
+    auto o = s.in("new");
+    o.on_health = [&](perdure::health_event const& e) {
+        if (to_string(e.problem.kind) != "sql_refused")
+            return;
+        listed = e.problem.text;
+        problems += e.kind == perdure::health_event_kind::problem ? 1 : -1;
+    };
+    auto& first = s.open<single>(o);
+    append(first, "SQL CREATE TABLE d (v DEFAULT (strftime('%s', 'now')));"
+                  "CREATE INDEX months ON d (strftime('%m', v, 'unixepoch'))");
+    REQUIRE(soon([&] { return problems == 1; }));
+    CHECK_THAT(listed, Catch::Contains("the table d") && Catch::Contains("the index months"));
+    first.async_close(use_future).get();
+
+    problems = 0;
+    auto& again = s.open<single>(o);
+    REQUIRE(soon([&] { return problems == 1; }));
+    append(again, "SQL DROP INDEX months; INSERT INTO d DEFAULT VALUES");
+    CHECK(soon([&] { return problems == 0; }));
 }
 
 TEST_CASE("Random values are unpredictable even in a World without entropy")

@@ -342,11 +342,9 @@ TEST_CASE("SQLite: a command sees nothing of the one before it, which may leave 
 {
     tables s;
     s.create_and_begin();
-    CHECK(s.command([&] {
-        sqlite3_stmt* left = nullptr;
-        sqlite3_prepare_v2(s.db(), "INSERT INTO t VALUES (7, 0) RETURNING id", -1, &left, nullptr);
-        sqlite3_step(left);
-    }) == "ok");
+    auto const left =
+        perdure::detail::sqlite::prepare(s.db(), "INSERT INTO t VALUES (7, 0) RETURNING id");
+    CHECK(s.command([&] { sqlite3_step(left.get()); }) == "ok");
     s.raw_command("CREATE VIRTUAL TABLE words USING fts4 (v); INSERT INTO words VALUES ('late')");
     s.raw_command("INSERT INTO t VALUES (changes() + last_insert_rowid(), 0)");
     s.base.commit();
@@ -728,6 +726,36 @@ TEST_CASE("SQLite: a mistake undoes the whole migration, with its commits and pr
         CHECK(s.all("id").empty());
         CHECK_THAT(s.run("INSERT INTO child VALUES (9); DELETE FROM child"),
                    Contains("FOREIGN KEY"));
+    }
+}
+
+TEST_CASE("SQLite: a default or a trigger is named exactly if an index makes it fail")
+{
+    bool const is_trigger = GENERATE(false, true);
+    for (auto const& row :
+         std::vector<std::pair<std::string, bool>>{{"strftime('%s', 'now')", true},
+                                                   {"CAST(strftime('%s') AS INTEGER)", true},
+                                                   {"strftime('%s', CURRENT_TIMESTAMP)", false},
+                                                   {"strftime('%s', datetime('now'))", false},
+                                                   {"date()", false}}) {
+        auto const& value = row.first;
+        bool const fails = row.second;
+        CAPTURE(value);
+        shop s;
+        CHECK(s.run(is_trigger ? "CREATE TABLE d (v); CREATE TRIGGER g AFTER INSERT ON d BEGIN "
+                                 "UPDATE d SET v = " +
+                                     value + "; END"
+                               : "CREATE TABLE d (v DEFAULT (" + value + "))") == "ok");
+        CHECK(s.run("CREATE INDEX months ON t (strftime('%Y-%m', v));"
+                    "CREATE VIEW today AS SELECT strftime('%d', 'now')") == "ok");
+        CHECK((s.run("INSERT INTO d DEFAULT VALUES") != "ok") == fails);
+        s.base.commit();
+        if (fails)
+            CHECK_THAT(s.stamps.refused_sql(),
+                       Contains(is_trigger ? "the trigger g" : "the table d") &&
+                           Contains("the index months"));
+        else
+            CHECK(s.stamps.refused_sql().empty());
     }
 }
 

@@ -157,7 +157,7 @@ private:
                 (p.kind == member_differs && r.status.self == group_.self);
             // The group and its backup still work, so scripts that wait for health must continue.
             bool const is_note = p.kind == backup_shortened || p.kind == backup_unfenced ||
-                                 p.kind == participant_away;
+                                 p.kind == participant_away || p.kind == sql_refused;
             if (!is_shown)
                 (is_note ? notes_ : problems_)
                     .push_back(member_name(r.status.self) + ' ' + perdure::detail::problem_line(p));

@@ -116,6 +116,10 @@ public:
     /// A function of a transaction has thrown. If that was only an interruption, removes its cause,
     /// undoes any open transaction, and returns true. perdure then repeats the uncommitted commands.
     virtual bool recover_from_interruption() { return false; }
+
+    /// Whether `apply` has asked to undo its command, although it has returned a result. perdure asks
+    /// after check_command(). It then calls `end_command(false)`, and gives the caller that result.
+    virtual bool is_command_rolled_back() const noexcept { return false; }
 };
 
 } // namespace perdure

@@ -48,6 +48,8 @@ enum class problem_kind : std::uint8_t {
     backup_unfenced,
     /// A coordinator of transactions gets errors or no answer from a participant.
     participant_away,
+    /// A default or a trigger in a SQLite state's schema fails each command that runs it.
+    sql_refused,
 };
 
 /// The enumerator's name, which is also its label in metrics. Empty for any other value.
@@ -96,6 +98,8 @@ constexpr std::string_view to_string(problem_kind k) noexcept
         return "backup_unfenced";
     case problem_kind::participant_away:
         return "participant_away";
+    case problem_kind::sql_refused:
+        return "sql_refused";
     }
     return {};
 }

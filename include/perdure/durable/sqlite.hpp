@@ -74,6 +74,7 @@ public:
     /// The connection, for SQLite's own functions. It changes when a member installs a copy. Leave
     /// its authorizer and its commit, update and WAL hooks alone, and close your blob handles.
     /// perdure also takes the trace hook once a command uses `BEGIN`, a savepoint or a key pragma.
+    /// `sqlite3_get_autocommit()` is 0 in a command, because perdure's own transaction is open.
     sqlite3* db() const { return database_.handle(); }
 
     /// Runs a statement. For INSERT, UPDATE and DELETE, it returns the number of changed rows.
@@ -87,6 +88,18 @@ public:
     /// Runs all statements of a text, such as a migration file, and throws at the first error. It
     /// ignores their rows, and skips `VACUUM`, which cannot run in a transaction.
     void execute_script(std::string const& sql) { database_.run_script(sql); }
+
+    /** Rolls back the running command when `apply` returns, and still gives the caller its result.
+     *
+     *  All changes of the command are undone, even those after this call, and an open `BEGIN` ends.
+     *  Until `apply` returns, its SQL still sees the changes. An idempotency key keeps the result.
+     *
+     *  The caller still gets an error if the command has run refused SQL, or has met `OR ROLLBACK` or
+     *  `RAISE(ROLLBACK)`. Those undo other commands too, so a later read could differ between members.
+     *
+     *  @throws boost::system::system_error  with `SQLITE_MISUSE` outside `apply`.
+     */
+    void roll_back_command() { database_.roll_back_command(); }
 
     /// The only column of the first row. Empty if that is NULL, or there is no row.
     template <class T, class... Arguments>

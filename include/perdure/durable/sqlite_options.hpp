@@ -25,9 +25,11 @@ struct sqlite_options {
     bool foreign_keys = false;
     /// Called for each new connection, to add deterministic functions and collations, and to set
     /// pragmas such as `cache_size`, which is 32 MiB. It must not write, or lower `max_page_count`.
+    /// A new database has no tables yet, so prepare your statements at their first use.
     std::function<void(sqlite3*)> on_open{};
-    /// Called before that connection closes, to finalize the statements that you have kept. They
-    /// are invalid afterwards in any case. It must not throw.
+    /// Called before that connection closes, to finalize the statements that you have kept. It must
+    /// not throw. You may also finalize them later, but they fail from then on. If a command runs
+    /// one, the state stops, because other members could get another result.
     std::function<void()> on_close{};
     /// The newest format of commands to write: 1 or 2. Only format 2 allows the clock, random values,
     /// `BEGIN` and temporary tables. It begins once all members or standbys read it. perdure 0.5

@@ -357,8 +357,7 @@ private:
                                        "remove the cause, and restart", core_.halted()));
         if (auto const ec = saver_.error(); ec && ec != asio::error::operation_aborted)
             all.push_back(snapshot_problem(ec));
-        if (auto stall = parts_.storage->stall())
-            all.push_back(std::move(*stall));
+        parts_.storage->add_problems(all);
         auto const keys = parts_.storage->keys();
         checked_keys_ = keys.size;
         if (keys.size != 0) {

@@ -15,7 +15,6 @@
 #include <cstddef>
 #include <exception>
 #include <memory>
-#include <optional>
 #include <span>
 #include <vector>
 
@@ -73,8 +72,8 @@ public:
 
     /// Whether so many commands wait that no more should come.
     virtual bool is_overloaded() const { return false; }
-    /// Empty unless the present work has taken too long.
-    virtual std::optional<health_problem> stall() const { return std::nullopt; }
+    /// Appends those that only the storage knows, such as work that has taken too long.
+    virtual void add_problems(std::vector<health_problem>&) const {}
     /// May add a command_stamp to a new record.
     virtual void stamp(std::vector<std::byte>& /*record*/) {}
     /// The log has accepted this record.

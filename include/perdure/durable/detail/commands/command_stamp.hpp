@@ -24,10 +24,23 @@ using random_seed = std::array<std::byte, 16>;
 struct command_stamp {
     static constexpr std::uint8_t kind = 15;
     static constexpr std::size_t size = 28;
+    /// It ends the seed. perdure 0.6 refuses unknown flags, and must still read these records.
+    static constexpr std::array statistics_mark{std::byte{'P'}, std::byte{'L'}, std::byte{'A'},
+                                                std::byte{'N'}};
 
     std::uint64_t time = 0; ///< In milliseconds since 1970.
     random_seed seed{};
     bool is_in_group = false;
+
+    /// Whether the database's statistics are loaded before the command, so that they decide its plans.
+    bool has_fresh_statistics() const noexcept
+    {
+        return std::ranges::equal(std::span(seed).last<statistics_mark.size()>(), statistics_mark);
+    }
+    void ask_for_fresh_statistics() noexcept
+    {
+        std::ranges::copy(statistics_mark, std::span(seed).last<statistics_mark.size()>().begin());
+    }
 
     void prepend_to(std::vector<std::byte>& record) const
     {
@@ -65,6 +78,8 @@ public:
     virtual bool must_commit() const noexcept = 0;
     /// See durable_report::warnings. It follows open().
     virtual std::vector<std::string> warnings() const = 0;
+    /// SQL in the committed schema that fails each command that runs it, and why. Empty: none.
+    virtual std::string const& refused_sql() const noexcept = 0;
 
 protected:
     ~stamped_database() = default;

@@ -109,6 +109,7 @@ public:
             throw boost::system::system_error(errors_.decode(noted_.bytes));
         if (!command_)
             return;
+        at_ = info.at;
         std::exception_ptr rejected;
         try {
             despite_interruptions([&](bool is_repeated) {
@@ -134,8 +135,7 @@ public:
         write(encoded.bytes(), sink);
         try {
             if (!encoded.bytes().empty())
-                noted_result{false, as_text(encoded.bytes())}.append_to(results_,
-                                                                        kept_.back().info.at);
+                noted_result{false, as_text(encoded.bytes())}.append_to(results_, at_);
         } catch (...) {
             fault_ = std::current_exception();
         }
@@ -183,7 +183,7 @@ private:
         } catch (...) {
             rejected = std::current_exception();
         }
-        if (!rejected) {
+        if (!rejected && !database_.is_command_rolled_back()) {
             keep();
             kept_.push_back({info, version_, kept_bytes_.size(), bytes_.size(), stamp_});
             kept_bytes_.insert(kept_bytes_.end(), bytes_.begin(), bytes_.end());
@@ -191,6 +191,8 @@ private:
         }
         if (!database_.end_command(false))
             repeat_transaction(value);
+        if (!rejected)
+            return nullptr;
         auto const error = errors_.encode(code_of(rejected, errc::apply_threw));
         noted_result{true, error}.append_to(results_, info.at);
         return rejected;
@@ -205,6 +207,8 @@ private:
 
     void keep()
     {
+        if (database_.is_command_rolled_back())
+            throw std::logic_error("a command has rolled back only when it was repeated");
         if (!database_.end_command(true))
             throw std::logic_error("a command has ended the transaction, but was not rejected");
     }
@@ -227,6 +231,7 @@ private:
     std::optional<command_stamp> stamp_;
     std::span<std::byte const> bytes_;
     std::uint16_t version_ = 0;
+    position at_ = 0;
 
     mutable std::vector<std::byte> results_;
     std::vector<kept_command> kept_;

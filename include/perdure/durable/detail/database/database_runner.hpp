@@ -181,12 +181,18 @@ public:
     void opened() override
     {
         report_ = nullptr;
-        add({.work = [this] { // Its job commits the replay.
-            // A fetched checkpoint may name commands that only its own files have synced.
-            if (loading_->files->has_incoming())
-                database_.sync();
-            remove_unused_copies();
-        }});
+        add({.work =
+                 [this] { // Its job commits the replay.
+                     // A fetched checkpoint may name commands that only its own files have synced.
+                     if (loading_->files->has_incoming())
+                         database_.sync();
+                     remove_unused_copies();
+                 },
+             .done =
+                 [this](error_code ec) {
+                     if (!ec && !refused_sql_.empty()) // The opening has found it.
+                         check_health();
+                 }});
     }
 
     // -- commands and queries
@@ -206,6 +212,7 @@ public:
         command_stamp made{.time = parts().stamped({}, false).time,
                            .is_in_group = !parts().has_own_disk};
         seeds_->fill(made.seed);
+        made.ask_for_fresh_statistics();
         made.prepend_to(record);
     }
 
@@ -362,15 +369,17 @@ public:
 
     // -- health
 
-    std::optional<health_problem> stall() const override
+    void add_problems(std::vector<health_problem>& all) const override
     {
-        auto const now = world_.now();
-        if (now < stalls_at_)
-            return std::nullopt;
-        return health_problem{.kind = problem_kind::database_stalled,
-                              .text = "has a database that does not finish its work",
-                              .remedy = "check its disk, and look for a slow command or query",
-                              .lasted = now - stalls_at_};
+        if (auto const now = world_.now(); now >= stalls_at_)
+            all.push_back({.kind = problem_kind::database_stalled,
+                           .text = "has a database that does not finish its work",
+                           .remedy = "check its disk, and look for a slow command or query",
+                           .lasted = now - stalls_at_});
+        if (!refused_sql_.empty())
+            all.push_back({.kind = problem_kind::sql_refused,
+                           .text = "refuses commands that run " + refused_sql_,
+                           .remedy = "write CURRENT_TIMESTAMP for 'now' there"});
     }
 
     // -- after a restart
@@ -661,6 +670,15 @@ private:
             host.owner->update_health(parts().log->health());
     }
 
+    /// Call it between jobs, when the loop may read the database.
+    void note_refused_sql()
+    {
+        if (auto const* const d = database_.stamped(); d && d->refused_sql() != refused_sql_) {
+            refused_sql_ = d->refused_sql();
+            check_health();
+        }
+    }
+
     void end_job(error_code ec)
     {
         auto const alive = host.lifetime.lock();
@@ -672,6 +690,7 @@ private:
         if (!ec)
             for (auto const& h : database_.take_hashes())
                 parts().log->hashed(h.at, h.hash, h.is_first);
+        note_refused_sql();
         if (auto const fault = std::exchange(fault_, nullptr); fault && report_)
             ec = refuse(fault);
         else if (fault)
@@ -788,6 +807,7 @@ private:
     std::size_t clients_ = 0;
     refused_clients refused_;
     key_usage keys_;
+    std::string refused_sql_;
     position last_decided_ = 0;
     command_chain found_;   ///< The commands that the database had at the opening.
     command_chain decided_; ///< It grows only while it is behind `found_`.

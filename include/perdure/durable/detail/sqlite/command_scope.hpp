@@ -6,6 +6,7 @@
 
 #include <perdure/durable/detail/sqlite/errors.hpp>
 #include <perdure/durable/detail/sqlite/guard.hpp>
+#include <perdure/durable/detail/sqlite/optional_calls.hpp>
 #include <perdure/durable/detail/sqlite/statements.hpp>
 #include <perdure/durable/detail/sqlite/words.hpp>
 
@@ -51,7 +52,7 @@ public:
     /// If it comes back, `apply` sets it. Then each statement of a command removes it.
     void remove_progress_handler() noexcept
     {
-        sqlite3_progress_handler(db_, 0, nullptr, nullptr);
+        clear_progress_handler(db_);
         if (++removed_handlers_ > 1)
             sqlite3_trace_v2(db_, SQLITE_TRACE_STMT, &on_statement, this);
     }
@@ -105,7 +106,7 @@ private:
     {
         auto& self = *static_cast<command_scope*>(scope);
         if (self.removed_handlers_ > 1 && self.guard_.running != author::query)
-            sqlite3_progress_handler(self.db_, 0, nullptr, nullptr);
+            clear_progress_handler(self.db_);
         auto const* const sql = sqlite3_sql(static_cast<sqlite3_stmt*>(running));
         if (self.guard_.running != author::command || self.error_ || !sql ||
             sqlite3_get_autocommit(self.db_) != 0)

@@ -11,6 +11,8 @@
 #include <perdure/durable/detail/sqlite/errors.hpp>
 #include <perdure/durable/detail/sqlite/file_check.hpp>
 #include <perdure/durable/detail/sqlite/guard.hpp>
+#include <perdure/durable/detail/sqlite/planner_statistics.hpp>
+#include <perdure/durable/detail/sqlite/retired_connections.hpp>
 #include <perdure/durable/detail/sqlite/row_hash.hpp>
 #include <perdure/durable/detail/sqlite/schema_text.hpp>
 #include <perdure/durable/detail/sqlite/statements.hpp>
@@ -56,7 +58,12 @@ public:
     }
     database(database const&) = delete;
     database& operator=(database const&) = delete;
-    ~database() override { release(); } // The state that on_close refers to is gone.
+    ~database() override
+    {
+        release();             // The state that on_close refers to is gone.
+        if (!retired_.empty()) // Its connection needs the VFS until the last statement ends.
+            std::ignore = disk_.release();
+    }
 
     sqlite3* handle() const
     {
@@ -104,6 +111,14 @@ public:
         }
     }
 
+    void roll_back_command()
+    {
+        if (guard_.running != author::command)
+            fail(SQLITE_MISUSE, "roll_back_command() works only in apply");
+        is_rolled_back_ = true;
+    }
+    bool is_command_rolled_back() const noexcept override { return is_rolled_back_; }
+
     bool wants_stamps() const noexcept override { return options_.format != 1; }
     void set_stamp(std::optional<command_stamp> const& stamp) override
     {
@@ -113,6 +128,7 @@ public:
     bool has_stamps() const noexcept override { return has_stamps_; }
     bool must_commit() const noexcept override { return must_commit_; }
     std::vector<std::string> warnings() const override { return warnings_; }
+    std::string const& refused_sql() const noexcept override { return refused_sql_; }
 
     void open(any_files const&, std::string const& directory, bool is_new) override
     {
@@ -126,7 +142,8 @@ public:
         if (!is_new && !std::filesystem::exists(path_))
             fail(SQLITE_NOTADB, directory + " has files, but no " + file_name);
         if (!disk_)
-            disk_.emplace();
+            disk_ = std::make_unique<disk_watch>();
+        retired_.reserve();
         db_ = open_connection(path_, SQLITE_OPEN_READWRITE | (is_new ? SQLITE_OPEN_CREATE : 0),
                               disk_->name());
         running_as const library(guard_, author::library);
@@ -145,6 +162,7 @@ public:
         refuse_page_limit();
         list_attached_shadows();
         scope_.open(db_.get());
+        statistics_.open(db_.get());
         if (options_.hash)
             guard_.hash = &hash_.emplace(db_.get(), *options_.hash);
         read_own_notes();
@@ -153,6 +171,7 @@ public:
         guard_.may_have_virtual_tables =
             !own<int>("SELECT 1 FROM sqlite_schema WHERE type = 'table' AND rootpage = 0").empty();
         guard_.may_have_sequences = has_sequences();
+        find_refused_sql();
         if (has_notes())
             return refuse_other_settings();
         refuse_damage();
@@ -188,6 +207,7 @@ public:
         disk_->forget();
         must_commit_ = false;
         own("BEGIN IMMEDIATE");
+        statistics_.on_begin();
         with_hash(&row_hash::on_begin);
     }
 
@@ -202,6 +222,9 @@ public:
             run_kept(no_change_, "DELETE FROM perdure_notes WHERE 0");
         thread_errors::first_local = SQLITE_OK;
         thread_errors::suspects_index = false;
+        is_rolled_back_ = false;
+        if (stamp_ && stamp_->has_fresh_statistics())
+            statistics_.refresh();
         with_hash(&row_hash::on_command);
         guard_.begin_command(!stamp_               ? rules::unstamped
                              : stamp_->is_in_group ? rules::group
@@ -218,6 +241,8 @@ public:
             fail(SQLITE_CORRUPT_VTAB, "a full-text index differs from its content; rebuild it");
         if (!is_in_transaction())
             fail(SQLITE_ABORT_ROLLBACK, "the command has met OR ROLLBACK or RAISE(ROLLBACK)");
+        if (is_rolled_back_) // The other checks concern changes that will not stay.
+            return;
         scope_.finish();
         if (scope_.has_changed_keys())
             refuse_orphans();
@@ -236,6 +261,10 @@ public:
         finish_command();
         if (has_missed_id() && is_far_from_page_limit())
             thread_errors::first_local = SQLITE_OK;
+        // Members that have installed no copy get another result, so this one must stop.
+        if (thread_errors::first_local == retired_connections::stale && !retired_.empty())
+            fail(SQLITE_MISUSE, "a command has used a statement of an earlier connection; finalize "
+                                "kept statements in sqlite_options::on_close");
         if (thread_errors::first_local != SQLITE_OK)
             fail_locally(thread_errors::first_local);
         savepoints_left_ = keep ? (std::max)(savepoints_left_ - 1, 0) : savepoints_after_failure;
@@ -272,8 +301,10 @@ public:
             own(has_noted_stamps_ ? "REPLACE INTO perdure_notes VALUES (-2, '')"
                                   : "DELETE FROM perdure_notes WHERE key = -2");
         }
+        find_refused_sql();
         with_hash(&row_hash::store);
         own("COMMIT");
+        statistics_.on_commit();
         if (wal_pages_ >= wal_pages_max && copy_.expired())
             sync();
     }
@@ -311,6 +342,7 @@ public:
         thread_errors::first_local = SQLITE_OK;
         scope_.end();
         stored_calls_version_.reset();
+        refused_sql_version_.reset();
         if (is_in_transaction())
             own("ROLLBACK");
         read_own_notes();
@@ -476,10 +508,9 @@ private:
                                      "; repair it with REINDEX or .recover");
     }
 
-    /// Each object of the schema, as in "the index by_day".
-    std::vector<std::pair<std::string, schema_calls>> calls_in_schema()
+    calls_by_object calls_in_schema()
     {
-        std::vector<std::pair<std::string, schema_calls>> all;
+        calls_by_object all;
         for (auto const& [type, name, sql] : own<std::string, std::string, std::string>(
                  "SELECT type, name, sql FROM sqlite_schema WHERE sql IS NOT NULL"))
             all.emplace_back("the " + type + ' ' + name, schema_calls(type, sql));
@@ -522,6 +553,16 @@ private:
         for (auto const& [name, object] : stored_calls_)
             if (guard_.clock_readers.contains(name))
                 fail(SQLITE_AUTH, stored_clock_refusal(object, name));
+    }
+
+    /// Finds a default or a trigger that refuse_stored_clock() fails whenever it runs.
+    void find_refused_sql()
+    {
+        auto const version = number("PRAGMA schema_version");
+        if (refused_sql_version_ == version)
+            return;
+        refused_sql_ = first_clock_conflict(calls_in_schema());
+        refused_sql_version_ = version;
     }
 
     /// The guard sees only the rows that commands write.
@@ -679,6 +720,8 @@ private:
         users_.clear();
         own_.clear();
         scope_.close();
+        statistics_.close();
+        refused_sql_version_.reset();
         stamp_.reset();
         stored_calls_version_.reset();
         warnings_.clear();
@@ -687,13 +730,7 @@ private:
         release_.reset();
         is_adopted_ = false;
         guard_.running = author::query;
-        auto* const db = db_.release();
-        if (sqlite3_close(db) != SQLITE_BUSY)
-            return;
-        // Virtual tables have now finalized their statements. The user's would keep the lock.
-        while (auto* const s = sqlite3_next_stmt(db, nullptr))
-            sqlite3_finalize(s);
-        sqlite3_close_v2(db);
+        retired_.close(std::move(db_));
     }
 
     static int on_wal(void* wal_pages, sqlite3*, char const*, int pages) noexcept
@@ -730,11 +767,13 @@ private:
     sqlite_options options_;
     std::string path_;
     guard guard_;
-    std::optional<disk_watch> disk_; ///< From the first opening on.
+    std::unique_ptr<disk_watch> disk_; ///< From the first opening on.
+    retired_connections retired_;
     connection db_;
     statement_cache users_;
     statement_cache own_; ///< Apart, because the guard checks a statement only when it is prepared.
     command_scope scope_{guard_};
+    planner_statistics statistics_{guard_};
     std::optional<row_hash> hash_;
     bool is_query_interrupted_ = false;
     std::optional<command_stamp> stamp_;
@@ -744,12 +783,15 @@ private:
     std::map<std::string, std::string>
         stored_calls_; ///< For each function, an object that stores it.
     std::optional<std::int64_t> stored_calls_version_;
+    std::string refused_sql_;
+    std::optional<std::int64_t> refused_sql_version_;
     std::vector<std::string> warnings_;
     statement savepoint_, no_change_, release_;
     std::weak_ptr<sqlite3> copy_;
     int wal_pages_ = 0;
     int savepoints_left_ = 0;
     bool has_savepoint_ = false;
+    bool is_rolled_back_ = false;
     bool has_opened_ = false;
     bool is_adopted_ = false;
 };

@@ -51,6 +51,7 @@ public:
     bool may_have_virtual_tables = false;
     bool may_have_sequences = false; ///< A table may use AUTOINCREMENT.
     bool may_have_temporaries = false;
+    bool may_have_other_statistics = false;                 ///< See planner_statistics.
     std::set<std::string, std::less<>> lasting_temporaries; ///< Those of sqlite_options::on_open.
     std::set<std::string, std::less<>> attached_shadows; ///< Tables with rowids under virtual ones.
     std::set<std::string_view> clock_readers; ///< The date functions that got 'now' since forget().
@@ -178,6 +179,9 @@ private:
             g.creates_virtual_table = g.may_have_virtual_tables = true;
         if (action == SQLITE_CREATE_TABLE && is_among(first, {"sqlite_sequence"}))
             g.may_have_sequences = true;
+        if (action == SQLITE_ANALYZE ||
+            (action != SQLITE_READ && is_among(first, {"sqlite_stat1", "sqlite_stat4"})))
+            g.may_have_other_statistics = true;
         if (action == SQLITE_TRANSACTION || action == SQLITE_SAVEPOINT)
             return g.leave_to_scope("", action == SQLITE_SAVEPOINT ? "SAVEPOINT" : first);
         if (action == SQLITE_ATTACH)
