@@ -68,6 +68,13 @@ if(durable_sqlite IN_LIST PERDURE_OPTIONAL_PARTS)
   add_test(NAME example/2_patterns/sqlite_bank
     COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/sqlite_bank.sh $<TARGET_FILE:example_2_patterns_sqlite_bank> $<TARGET_FILE:perdure-ctl>)
   set_tests_properties(example/2_patterns/sqlite_bank PROPERTIES LABELS example TIMEOUT 300)
+  perdure_example(sqlite_existing_code.cpp PARTS durable_sqlite
+                  EXPECT "^300: paid.5000: ann has too little.200: paid.bob has 1500.300: paid.5000: ann has too little.200: paid.bob has 1500")
+  if(CMAKE_SYSTEM_NAME STREQUAL "Linux") # A SQLite may lack these functions, so their references must be weak.
+    add_test(NAME example/2_patterns/sqlite_optional_calls COMMAND ${CMAKE_NM} -u $<TARGET_FILE:example_2_patterns_sqlite_existing_code>)
+    set_tests_properties(example/2_patterns/sqlite_optional_calls PROPERTIES LABELS example
+      PASS_REGULAR_EXPRESSION "w sqlite3_deserialize.*w sqlite3_progress_handler")
+  endif()
 endif()
 
 perdure_example(standby_backup.cpp PARTS standby EXPECT "backed up to position 1000.*the new machine: 1001")
