@@ -50,6 +50,10 @@ enum class problem_kind : std::uint8_t {
     participant_away,
     /// A default or a trigger in a SQLite state's schema fails each command that runs it.
     sql_refused,
+    /// This member or its clients have commands that time out, although the group has a leader.
+    calls_time_out,
+    /// This process has not run for a while. The problem stands in for those that the pause explains.
+    process_paused,
 };
 
 /// The enumerator's name, which is also its label in metrics. Empty for any other value.
@@ -100,6 +104,10 @@ constexpr std::string_view to_string(problem_kind k) noexcept
         return "participant_away";
     case problem_kind::sql_refused:
         return "sql_refused";
+    case problem_kind::calls_time_out:
+        return "calls_time_out";
+    case problem_kind::process_paused:
+        return "process_paused";
     }
     return {};
 }
