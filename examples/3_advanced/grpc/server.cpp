@@ -20,7 +20,6 @@
 #include <boost/asio/use_future.hpp>
 
 #include <charconv>
-#include <chrono>
 #include <csignal>
 #include <cstdint>
 #include <exception>
@@ -97,14 +96,6 @@ private:
     shared_shelves& state_;
 };
 
-/// If all members stop, no later leader sends the last commands. On a follower, it ends at once.
-void finish_backup(shared_shelves& state, perdure::backup& copy)
-{
-    auto const applied = [&state] { return state.status().applied; };
-    auto const last = boost::asio::post(state.get_executor(), use_future(applied)).get();
-    copy.async_reach(last, use_future).wait_for(std::chrono::seconds(10));
-}
-
 void serve(shared_shelves& state, perdure::backup& copy, std::string const& address,
            sigset_t const& stop_signals)
 {
@@ -119,8 +110,7 @@ void serve(shared_shelves& state, perdure::backup& copy, std::string const& addr
     int received = 0;
     sigwait(&stop_signals, &received);
     server->Shutdown(); // It waits for the running calls, which still need the state.
-    finish_backup(state, copy);
-    state.async_close(use_future).get();
+    state.async_close(use_future).get(); // It sends the last commands to the backup.
 }
 
 /// 0 unless the text is a number.

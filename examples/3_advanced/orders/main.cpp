@@ -313,14 +313,6 @@ private:
         addresses_ = std::move(now);
     }
 
-    /// If all members stop, no later leader sends the last commands.
-    asio::awaitable<void> finish_backup()
-    {
-        auto const group = shop_.status();
-        if (backup_ && group.leader == group.self)
-            co_await backup_->async_reach(group.applied);
-    }
-
     //[ graceful_stop
     asio::awaitable<void> stop()
     {
@@ -333,7 +325,6 @@ private:
             .then("telling the peers", [this] { nodes_.leave(); })
             .then("finishing requests", asio::co_spawn(io_, http_.drain(), asio::deferred), 3s)
             .then("stopping the workflows", flows_.async_close(), 5s)
-            .then("finishing the backup", asio::co_spawn(io_, finish_backup(), asio::deferred), 3s)
             .then("handing over, and closing the log", shop_.async_close());
         std::cout << co_await perdure::async_shutdown(io_, std::move(steps), 20s,
                                                       asio::use_awaitable)
