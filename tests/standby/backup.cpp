@@ -17,6 +17,7 @@
 #include <perdure/standby/detail/backup_manifest.hpp>
 #include <perdure/standby/detail/commit_times.hpp>
 #include <perdure/standby/detail/lease_watch.hpp>
+#include <perdure/world/detail/small_file.hpp>
 
 #include <boost/asio/executor_work_guard.hpp>
 #include <boost/asio/io_context.hpp>
@@ -933,7 +934,8 @@ TEST_CASE("backup: after a reboot or a move, the owner waits until its lease exp
     s.copy_directory("state", "moved");
     auto const dead = catalogue_of(s);
     auto const began = s.now_ms();
-    REQUIRE_FALSE(start_again(s, directory));
+    auto const opened = directory == "moved" ? errc::locked : error_code(); // As in 0.6.0.
+    REQUIRE(start_again(s, directory) == opened);
     s.execute(1, 2);
     CHECK_THAT(text_of_problem(s), Catch::Contains("waits until the lock"));
     for (auto started = began; catalogue_of(s) == dead && s.now_ms() - began < 120'000;) {
@@ -941,7 +943,8 @@ TEST_CASE("backup: after a reboot or a move, the owner waits until its lease exp
             s.close();
             s.run_for(4s);
             started = s.now_ms();
-            REQUIRE_FALSE(start_again(s, directory));
+            auto const ec = start_again(s, directory);
+            REQUIRE(ec == (catalogue_of(s) == dead ? opened : error_code()));
         }
         s.run_for(200ms);
     }
@@ -956,6 +959,50 @@ TEST_CASE("backup: after a reboot or a move, the owner waits until its lease exp
     CHECK_FALSE(s.reach());
 }
 
+TEST_CASE("backup: a close does not wait for a lock", "[standby][sim]")
+{
+    stepped s;
+    begin_in_bucket(s);
+    s.kill(true);
+    s.copy_directory("state", "moved");
+    start_again(s, GENERATE("state", "moved"));
+    bool is_closed = false;
+    s.state->async_close([&](error_code ec) { is_closed = !ec; });
+    s.run_for(300ms);
+    CHECK(is_closed);
+}
+
+TEST_CASE("backup: a rollback to 0.6 during the wait does not make the owner a copy",
+          "[standby][sim]")
+{
+    bool const ran_here = GENERATE(true, false), has_stopped = GENERATE(true, false);
+    CAPTURE(ran_here, has_stopped);
+    stepped s;
+    begin_in_bucket(s);
+    s.kill(true);
+    REQUIRE_FALSE(start_again(s));
+    s.close();
+
+    // 0.6 notes only its host name and path, and takes the lock without a lease.
+    simulation::disk_files files(s.disk());
+    error_code ec;
+    std::string notes(as_text(detail::read_small_file(files, "state/backup-locks", ec)));
+    auto const place = notes.substr(notes.rfind('\n', notes.size() - 2) + 21);
+    notes += ran_here ? "00000000000000000007" + place : "";
+    detail::write_small_file(files, "state", "backup-locks", as_bytes(notes), ec);
+    REQUIRE_FALSE(ec);
+    auto lock = catalogue_of(s);
+    lock.owner = has_stopped ? 0 : 7;
+    lock.lease_seconds = 0;
+    ++lock.revision;
+    s.bucket->objects.at("catalogue").bytes = encode_object_catalogue(lock);
+
+    REQUIRE(start_again(s) == (ran_here ? error_code() : errc::locked));
+    s.execute(1, 2);
+    s.run_for(2s);
+    CHECK(s.from_bucket() == (ran_here ? 2 : 1));
+}
+
 TEST_CASE("backup: a copy never writes while its original lives, nor afterwards", "[standby][sim]")
 {
     auto const sign = GENERATE(as<std::string>(), "renewal", "command", "stop", "earlier restart",
@@ -967,7 +1014,7 @@ TEST_CASE("backup: a copy never writes while its original lives, nor afterwards"
     if (sign == "earlier restart")
         REQUIRE_FALSE(s.back_up_to_bucket());
     std::optional<staging> clone(s);
-    CHECK(clone->opened == (sign == "earlier restart" ? errc::locked : error_code()));
+    CHECK(clone->opened == errc::locked);
     REQUIRE_FALSE(s.wait([&](auto done) { clone->state.async_execute(std::uint64_t{7}, done); }));
     if (sign == "command")
         s.execute(1, 1);
@@ -980,7 +1027,7 @@ TEST_CASE("backup: a copy never writes while its original lives, nor afterwards"
         s.bucket->fail_at = 0;
     }
     s.run_for(36s);
-    CHECK(clone->copy.status().cause == errc::locked);
+    CHECK_THAT(clone->copy.status().cause.what(), Catch::Contains("another copy"));
     CHECK(kinds_of(clone->state.problems()) == "backup_failed");
 
     s.close();
@@ -1220,13 +1267,30 @@ TEST_CASE("backup: it begins again in a bucket that was emptied", "[standby][sim
     CHECK_FALSE(s.reach());
 }
 
-TEST_CASE("backup: the same directory takes its lock back at once, even after an outage",
+TEST_CASE("backup: only the same directory takes its lock back at once, even after an outage",
           "[standby][sim]")
 {
     stepped s;
-    begin_in_bucket(s);
-    s.kill(false);
+    s.takes_over = false;
+    REQUIRE_FALSE(s.open());
+    REQUIRE_FALSE(s.back_up_to_bucket());
+    s.work(1);
+    s.bucket->fail_count = 1'000'000;
+    s.bucket->fail_at = 1; // The lock stays, as after a crash.
+    s.close();
+    s.bucket->fail_at = 0;
     s.copy_directory("state", "clone");
+    REQUIRE_FALSE(s.open("clone"));
+    CHECK(s.back_up_to_bucket() == errc::locked);
+    CHECK(s.problems() == "backup_failed");
+    s.copy.reset();
+    CHECK(s.problems().empty());
+    s.bucket->fail_at = 1;
+    CHECK(s.back_up_to_bucket() == boost::system::errc::timed_out);
+    s.bucket->fail_at = 0;
+    CHECK(s.reach() == errc::locked);
+    CHECK(s.state->problems().at(0).cause == errc::locked);
+
     REQUIRE_FALSE(s.open());
     s.bucket->fail_at = 1;
     CHECK(s.back_up_to_bucket() == boost::system::errc::timed_out);

@@ -121,8 +121,9 @@ public:
      *  a problem, and the loop may run out of work between two attempts.
      *
      *  After a crash, the same directory on the same running Linux kernel takes its lock back. Anywhere
-     *  else, the call succeeds, and the state lists a problem until the lock of an object store has
-     *  expired. If its holder renews it instead, this directory is a copy, and ends with `locked`.
+     *  else, the state lists a problem until the lock of an object store has expired. The call then
+     *  succeeds under the same host name and path, and otherwise fails with a `locked` that is not
+     *  final. If the holder renews its lock, this directory is a copy, and ends with `locked`.
      *
      *  @par Completion signature        void(error_code)
      *  @par Errors                      wrong_log: the storage has the backup of another directory

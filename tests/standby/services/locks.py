@@ -169,7 +169,9 @@ def owner_continues(c: Case, volume: str, host: str, boot: str, life: float = 10
     began = started = time.monotonic()
     service = c.start(volume, host=host, boot=boot)
     service.ask("add 2")
-    seconds_until("it lists a problem", 20, lambda: service.ask().problems == ["backup_failed"])
+    is_refused = host != "shop-0"  # Its async_open fails, but it still continues.
+    problem = "backup_failed:locked" if is_refused else "backup_failed"
+    seconds_until("it lists a problem", 20, lambda: service.ask().problems == [problem])
     while service.ask().backed_up != 2:
         assert time.monotonic() - began < 120, "it does not continue within two minutes"
         if time.monotonic() - started > life:
@@ -177,7 +179,8 @@ def owner_continues(c: Case, volume: str, host: str, boot: str, life: float = 10
             service, started = c.start(volume, host=host, boot=boot), time.monotonic()
         time.sleep(0.5)
     took = time.monotonic() - began
-    assert took >= 90 and not service.ask().problems and c.restored() == 3 and "the backup:" not in c.log.read_text()
+    assert took >= 90 and not service.ask().problems and c.restored() == 3
+    assert ("the backup:" in c.log.read_text()) == is_refused
     return f"continues after {took:.0f} s"
 
 

@@ -74,13 +74,16 @@ public:
         position committed = 0;             ///< The last record that a new snapshot would have.
     };
 
+    struct inspection {
+        backup_end end{};
+        error_code waits{}; ///< As in claim_result. `end` is unknown then.
+    };
+
     struct claim_result {
-        enum class kind : std::uint8_t {
-            claimed,
-            changed, ///< The storage has changed before it was locked. A new archive must inspect it.
-            waits,   ///< The holder of its lock may be alive. A new archive must look again later.
-        };
-        kind what = kind::claimed;
+        /// The holder of the lock may be alive. A new archive must look again later.
+        error_code waits{};
+        /// The storage has changed before it was locked. A new archive must inspect it.
+        bool has_changed = false;
         bool has_lease = false;
         shared_function<void()> renewer{}; ///< See backup_storage.
     };
@@ -100,11 +103,9 @@ public:
     /** Reads the storage, and changes nothing there.
      *
      *  @param next  the log's next position
-     *  @returns nothing if the backup still waits for a lock, as after claim().
      *  @par Errors  wrong_log: the storage has another directory's backup, or another history.
      */
-    std::optional<backup_end> inspect(any_files& files, moment const& now, position next,
-                                      error_code& ec)
+    inspection inspect(any_files& files, moment const& now, position next, error_code& ec)
     {
         auto const& state = *now.state;
         granted_ = notes(files).granted_history(ec);
@@ -120,7 +121,7 @@ public:
         if (was_waiting && verdict_ == verdict::refuse)
             ec = backup_lock::refusal();
         if (was_waiting && verdict_ == verdict::wait) // Such a look costs only one request.
-            return {};
+            return {.waits = lock_->waiting()};
         if (!ec)
             stored_ = backup_reading::sound_manifest(*storage_, objects, ec);
         if (!ec)
@@ -143,16 +144,16 @@ public:
         auto end = read_end(state.log, ours == 0 || ours != theirs, ec);
         opened_at_ = seen_at_ = now.steady;
         seen_ms_ = time_of_end(end, now.unix_ms);
-        return end;
+        return {.end = std::move(end)};
     }
 
     /// Ends an opening that has passed all checks.
     claim_result claim(any_files& files, moment const& now, error_code& ec)
     {
         if (verdict_ == verdict::wait)
-            return {claim_result::kind::waits};
+            return {.waits = lock_->waiting()};
         if (!storage_->is_open() && !take_lock(files, ec))
-            return {claim_result::kind::changed};
+            return {.has_changed = true};
         lock_->on_taken();
         listed_ = {};
         owner_.claim(files, source_.directory, *storage_, now.random | 1, ec);

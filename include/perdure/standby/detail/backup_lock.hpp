@@ -29,10 +29,12 @@ public:
         refuse,  ///< Another directory continues this backup.
     };
 
-    static error_code waiting()
+    /// The reason for verdict::wait. Programs rely on `locked` to notice a second instance.
+    error_code waiting() const
     {
-        return explained(errc::unavailable, "the backup waits until the lock of an earlier process "
-                                            "expires, which takes about 90 seconds");
+        return explained(is_holder_elsewhere_ ? errc::locked : errc::unavailable,
+                         "the backup waits until the lock of an earlier process expires, which "
+                         "takes about 90 seconds");
     }
     static error_code refusal()
     {
@@ -60,12 +62,19 @@ public:
         }
         if (watch_.is_alive())
             return verdict::refuse;
+        auto const known = notes.find_holder(lock.holder, ec);
+        // After a rollback, the change of the lock may be this directory's own.
+        if (!ec && watch_.has_begun() && lock.lease.count() == 0 &&
+            notes.has_older_release_after(watch_.holder(), ec))
+            watch_ = {};
+        if (ec)
+            return verdict::ask;
+        is_holder_elsewhere_ = !known.has_host_and_path;
         if (!watch_.has_begun()) {
             if (lock.holder == 0)
                 return verdict::ask;
-            auto const known = notes.find_holder(lock.holder, ec);
             // A holder without a lease cannot show that it lives, so only a guess is left.
-            if (ec || lock.lease.count() == 0)
+            if (lock.lease.count() == 0)
                 return known.has_host_and_path ? verdict::replace : verdict::ask;
             if (known.is_same_directory)
                 return verdict::replace;
@@ -90,6 +99,7 @@ public:
 private:
     std::string owner_; ///< Of the storage that watch_ is about.
     lease_watch watch_;
+    bool is_holder_elsewhere_ = false; ///< It has another host name or path.
 };
 
 } // namespace perdure::detail

@@ -389,12 +389,12 @@ private:
         auto const next = closing_.log() && !disk_ ? ~position{0} : log()->entries().next;
         job([next](backup_archive& a, any_files& files, auto const& now,
                    error_code& ec) { return a.inspect(files, now, next, ec); },
-            [this](error_code ec, std::optional<backup_end> found) {
+            [this](error_code ec, backup_archive::inspection found) {
                 if (ec)
                     return term_failed(ec);
-                if (!found)
-                    return wait_for_lock();
-                auto& end = *found;
+                if (found.waits)
+                    return wait_for_lock(found.waits);
+                auto& end = found.end;
                 if (closing_.log() && !disk_ && end.next > last_needed()) {
                     closing_.on_successor(end.next - 1);
                     return end_term({});
@@ -451,12 +451,11 @@ private:
         job([](backup_archive& a, any_files& files, auto const& now,
                error_code& ec) { return a.claim(files, now, ec); },
             [this](error_code ec, backup_archive::claim_result r) {
-                using kind = backup_archive::claim_result::kind;
                 if (ec)
                     return term_failed(ec);
-                if (r.what == kind::waits)
-                    return wait_for_lock();
-                if (r.what == kind::changed)
+                if (r.waits)
+                    return wait_for_lock(r.waits);
+                if (r.has_changed)
                     return begin_term();
                 has_claimed_ = true;
                 waits_for_lock_ = false;
@@ -470,14 +469,18 @@ private:
             });
     }
 
-    /// The service must not wait for the lock, so the opening succeeds.
-    void wait_for_lock()
+    /// The service must not wait for the lock, so the opening completes. Callers hear only of `locked`.
+    void wait_for_lock(error_code const& why)
     {
-        end_term(backup_lock::waiting());
+        end_term(why);
+        outage_ = why; // A close must not wait either.
         waits_for_lock_ = true;
         retry_at_ = after(world_.now(), backup_lease::watched_every);
+        auto const refusal = why == errc::locked ? why : error_code();
         if (opening_)
-            opened();
+            opened(refusal);
+        if (refusal)
+            answer_all(refusal);
     }
 
     void renew_beside()
