@@ -155,11 +155,11 @@ private:
                 (p.kind == no_progress && r.status.self != group_.self) ||
                 (p.kind == member_unreachable && (other == nullptr || !other->reachable)) ||
                 (p.kind == member_differs && r.status.self == group_.self);
-            // A forecast, or a fault that the group and its backup work despite. Scripts that wait
+            // The group and its backup still work, or this is a forecast. Scripts that wait
             // for health must continue.
             bool const is_note = p.kind == backup_shortened || p.kind == backup_unfenced ||
                                  p.kind == participant_away || p.kind == keys_run_out ||
-                                 p.kind == process_paused;
+                                 p.kind == process_paused || p.kind == sql_refused;
             if (!is_shown)
                 (is_note ? notes_ : problems_)
                     .push_back(member_name(r.status.self) + ' ' + perdure::detail::problem_line(p));

@@ -36,7 +36,7 @@ enum class problem_kind : std::uint8_t {
     /// A database has worked on one batch, query or sync for ten times wal_options::stall_after.
     database_stalled,
     keys_run_out, ///< The table of idempotency keys is full, or will fill at the present rate.
-    /// A backup has dropped history for lack of space, and has less than backup_options::keep_for.
+    /// A backup has lost history for lack of space, and has less than backup_options::keep_for.
     backup_shortened,
     /// A primary lacks the standbys that it waits for, so no command completes.
     standby_away,
@@ -48,6 +48,8 @@ enum class problem_kind : std::uint8_t {
     backup_unfenced,
     /// A coordinator of transactions gets errors or no answer from a participant.
     participant_away,
+    /// A default or a trigger in a SQLite state's schema fails each command that runs it.
+    sql_refused,
     /// This member or its clients have commands that time out, although the group has a leader.
     calls_time_out,
     /// This process has not run for a while. The problem stands in for those that the pause explains.
@@ -100,6 +102,8 @@ constexpr std::string_view to_string(problem_kind k) noexcept
         return "backup_unfenced";
     case problem_kind::participant_away:
         return "participant_away";
+    case problem_kind::sql_refused:
+        return "sql_refused";
     case problem_kind::calls_time_out:
         return "calls_time_out";
     case problem_kind::process_paused:
