@@ -113,6 +113,35 @@ void measure_batches(plan const& p)
     }
 }
 
+void measure_equal_work(plan const& p)
+{
+    print_title("Durable appends of 100 bytes with default options, against RocksDB's synced batch");
+    asio::io_context io(1);
+    wal log(io, options_in(p.make("log")));
+    log.open();
+    clients separate(io, log);
+    auto const rocksdb = open_rocksdb(p.make("rocksdb"));
+    std::string const record(record_size, 'x');
+    for (int const n : {1, 16, 64, 256, 1024}) {
+        std::vector const group(static_cast<std::size_t>(n), as_bytes(record));
+        samples batches, in_flight, theirs;
+        for (int turn = 0; turn != p.turns(9); ++turn) {
+            double const seconds = p.seconds(0.06);
+            batches.add(n * rate_of_threads(1, seconds, [&] { log.append_group(group); }));
+            if (rocksdb)
+                theirs.add(rate_of_batches(*rocksdb, record, n, true, seconds));
+            in_flight.add(separate.by_callback(n, durability::disk, seconds));
+        }
+        for (auto const* ours : {&batches, &in_flight})
+            print_line(ours == &batches ? "a batch of " + std::to_string(n)
+                                        : std::to_string(n) + " in flight",
+                       text("%.1f k/s", ours->median() / 1e3),
+                       rocksdb ? text("RocksDB %.1f k/s", theirs.median() / 1e3)
+                               : "RocksDB is not installed",
+                       rocksdb ? text("%.2fx", ours->median() / theirs.median()) : "");
+    }
+}
+
 void measure_threads(plan const& p)
 {
     raw_file raw(p.directory);

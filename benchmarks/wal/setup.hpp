@@ -180,6 +180,7 @@ double rate_of_threads(int threads, double seconds, Once once)
 /// The measures, each with the rows of the table that belong together.
 void measure_group_commit(plan const&);
 void measure_batches(plan const&);
+void measure_equal_work(plan const&);
 void measure_threads(plan const&);
 void measure_unsynced(plan const&);
 void measure_one_at_a_time(plan const&);
