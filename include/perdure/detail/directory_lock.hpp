@@ -26,7 +26,8 @@ struct directory_lock {
     /// Holds the lock until it is destroyed.
     using held = std::shared_ptr<void>;
 
-    /** Succeeds without a lock if the World or its file system has no such locks.
+    /** Succeeds without a lock if the World or its file system has no such locks. A process that
+     *  runs short of descriptors gives these locks up.
      *
      *  Lock the lock file first, because two concurrent calls may refuse each other.
      *

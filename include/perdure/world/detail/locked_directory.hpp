@@ -9,9 +9,15 @@
 #include <perdure/world/detail/forks.hpp>
 #include <perdure/world/detail/system.hpp>
 
+#include <boost/config.hpp>
+
+#include <atomic>
 #include <cerrno>
 #include <fcntl.h>
 #include <string>
+#if defined(__linux__)
+#include <sys/resource.h>
+#endif
 
 namespace perdure::detail {
 
@@ -21,48 +27,101 @@ namespace perdure::detail {
  *
  * flock() would refuse a store in its log's directory, and a program that runs under flock(1) there.
  * A directory allows only shared byte locks, so each holder takes one, and then looks for another.
+ *
+ * This lock only backs up a lock file, and costs a descriptor. So once a process uses three quarters
+ * of its descriptors, a new lock still looks for another holder, and then all locks are released.
  */
 class locked_directory {
 public:
     locked_directory(std::string const& path, directory_use use, error_code& ec)
-        : use_(use), descriptor_(::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC))
+        : slot_(free_slot())
     {
-        if (descriptor_ < 0) {
+        int const descriptor = ::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+        if (descriptor < 0) {
             if (errno == EMFILE || errno == ENFILE || errno == ENOMEM)
                 ec = {errno, errno_category()};
-        } else if (call(F_OFD_SETLK, F_RDLCK) != failed && call(F_OFD_GETLK, F_WRLCK) == F_RDLCK) {
-            ec = errc::locked;
+            return;
         }
+        if (call(descriptor, F_OFD_SETLK, F_RDLCK, use) != failed &&
+            call(descriptor, F_OFD_GETLK, F_WRLCK, use) == F_RDLCK)
+            ec = errc::locked;
+        slot_->locked_by = process_id();
+        slot_->descriptor = descriptor;
+        if (!ec && is_scarce(descriptor))
+            for (auto* s = newest().load(); s; s = s->next)
+                s->release();
     }
     locked_directory(locked_directory const&) = delete;
     locked_directory& operator=(locked_directory const&) = delete;
     ~locked_directory()
     {
-        if (descriptor_ < 0)
-            return;
-        // A forked child has a copy of the descriptor, which would keep the lock.
-        if (locked_by_ == process_id() && forks_under_way() == 0)
-            call(F_OFD_SETLK, F_UNLCK);
-        ::close(descriptor_);
+        slot_->release();
+        slot_->is_used = false;
     }
 
 private:
     static constexpr int failed = -1;
 
+    // Slots are reused and never freed. So their list needs no mutex, which a forked child could
+    // find locked for ever.
+    struct slot {
+        std::atomic<int> descriptor{-1};
+        std::atomic<int> locked_by{0};
+        std::atomic<bool> is_used{true};
+        slot* next = nullptr;
+
+        void release() noexcept
+        {
+            int const held = descriptor.exchange(-1);
+            if (held < 0)
+                return;
+            // A forked child has a copy of the descriptor, which would keep the lock.
+            if (locked_by == process_id() && forks_under_way() == 0) {
+                struct ::flock all = {};
+                all.l_type = F_UNLCK;
+                ::fcntl(held, F_OFD_SETLK, &all);
+            }
+            ::close(held);
+        }
+    };
+
+    BOOST_SYMBOL_VISIBLE static std::atomic<slot*>& newest() noexcept
+    {
+        static std::atomic<slot*> first{nullptr};
+        return first;
+    }
+
+    static slot* free_slot()
+    {
+        for (auto* s = newest().load(); s; s = s->next)
+            if (!s->is_used.exchange(true))
+                return s;
+        auto* const made = new slot;
+        while (!newest().compare_exchange_weak(made->next, made)) {
+        }
+        return made;
+    }
+
+    // The system gives out the lowest free descriptor, so all lower ones are in use.
+    static bool is_scarce(int descriptor) noexcept
+    {
+        rlimit limit{};
+        return ::getrlimit(RLIMIT_NOFILE, &limit) == 0 &&
+               static_cast<rlim_t>(descriptor) >= limit.rlim_cur / 4 * 3;
+    }
+
     // Returns the type of lock that the system reports.
-    int call(int command, short type) const noexcept
+    static int call(int descriptor, int command, short type, directory_use use) noexcept
     {
         struct ::flock byte = {};
         byte.l_type = type;
         byte.l_whence = SEEK_SET;
-        byte.l_start = static_cast<file_offset>(use_);
+        byte.l_start = static_cast<file_offset>(use);
         byte.l_len = 1;
-        return ::fcntl(descriptor_, command, &byte) == 0 ? byte.l_type : failed;
+        return ::fcntl(descriptor, command, &byte) == 0 ? byte.l_type : failed;
     }
 
-    directory_use use_;
-    int locked_by_ = process_id();
-    int descriptor_;
+    slot* slot_;
 };
 
 #else
