@@ -15,8 +15,10 @@
 #include <boost/asio/use_awaitable.hpp>
 #include <boost/serialization/unique_ptr.hpp>
 
+#include <filesystem>
 #include <fstream>
 #include <limits>
+#include <list>
 #include <map>
 #include <memory>
 #include <optional>
@@ -25,6 +27,9 @@
 #include <utility>
 #include <variant>
 #include <vector>
+#if defined(__linux__)
+#include <sys/resource.h>
+#endif
 
 namespace {
 
@@ -894,3 +899,55 @@ TEST_CASE("durable: the type's name is said once, for log and snapshots", "[dura
     CHECK(s.open() == errc::wrong_type);
     CHECK(s.report.log.detail.find("'bank/1', not 'bank/2'") != std::string::npos);
 }
+
+#if defined(__linux__)
+TEST_CASE("durable: a state needs only four descriptors when they are scarce", "[durable][asio]")
+{
+    temporary_directory const d;
+    auto const in_use = std::distance(std::filesystem::directory_iterator("/proc/self/fd"), {});
+    rlimit usual{};
+    REQUIRE(::getrlimit(RLIMIT_NOFILE, &usual) == 0);
+    rlimit few = usual;
+    few.rlim_cur = static_cast<rlim_t>(in_use) + rlim_t{20} * 4 + 12;
+    asio::io_context io;
+    std::list<perdure::durable<table<std::uint64_t>, assignment>> states;
+    int opened = 0;
+    ::setrlimit(RLIMIT_NOFILE, &few);
+    for (int n = 0; n != 20; ++n) {
+        states.emplace_back(io, options(d / std::to_string(n)))
+            .async_open([&](error_code ec, auto const& report) { opened += !ec && !report.log.no_space; });
+        io.restart();
+        io.run();
+    }
+    ::setrlimit(RLIMIT_NOFILE, &usual);
+    CHECK(opened == 20);
+}
+
+TEST_CASE("durable: a copy by hard links is a state of its own", "[durable][asio]")
+{
+    namespace fs = std::filesystem;
+    temporary_directory const d;
+    {
+        numbers original(options(d / "a"));
+        REQUIRE(!original.open());
+        original.execute({1, 1});
+        original.state->async_snapshot([](error_code ec, auto const&...) { CHECK(!ec); });
+        original.run();
+    }
+    std::ofstream(d / "a/manifest.new") << "left by a crash";
+    fs::copy(d / "a", d / "b", fs::copy_options::create_hard_links | fs::copy_options::recursive);
+    for (std::uint64_t const before : {1U, 2U}) {
+        numbers a(options(d / "a")), b(options(d / "b"));
+        std::uint64_t offset = 0;
+        for (auto* const copy : {&a, &b}) {
+            REQUIRE(!copy->open());
+            copy->execute({1, before + 1 + offset});
+            copy->state->async_snapshot([](error_code ec, auto const&...) { CHECK(!ec); });
+            copy->run();
+            CHECK(copy->answers.at(0) == std::pair(error_code(), before == 1 ? 1 : before + offset));
+            offset = 100;
+        }
+        CHECK(!fs::equivalent(d / "a/manifest", d / "b/manifest"));
+    }
+}
+#endif

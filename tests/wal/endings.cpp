@@ -20,11 +20,14 @@
 #include <atomic>
 #include <cstdint>
 #include <filesystem>
+#include <sstream>
+#include <map>
 #include <fstream>
 #include <memory>
 #include <optional>
 #include <string>
 #include <sys/file.h>
+#include <sys/resource.h>
 #include <sys/mman.h>
 #include <sys/wait.h>
 #include <system_error>
@@ -361,6 +364,73 @@ TEST_CASE("wal: removing the lock file admits no second writer", "[wal][asio]")
     first.async_close([](error_code) {});
     io.run();
     CHECK(second.open().recovered.last == 2);
+}
+
+TEST_CASE("wal: the locks of directories give way when descriptors are scarce", "[wal][asio]")
+{
+    temporary_directory const d;
+    rlimit usual{};
+    REQUIRE(::getrlimit(RLIMIT_NOFILE, &usual) == 0);
+    posix_files<> files;
+    error_code ec;
+    auto const take = [&](detail::directory_use use) {
+        return detail::directory_lock::take(files, d.path(), use, ec);
+    };
+    auto const first = take(detail::directory_use::log);
+    posix_file<> const highest({}, ::open(d.path().c_str(), O_RDONLY));
+    rlimit few = usual;
+    few.rlim_cur = static_cast<rlim_t>(highest.native_handle()) + 2;
+
+    // A lock that is held still counts.
+    ::setrlimit(RLIMIT_NOFILE, &few);
+    take(detail::directory_use::log);
+    auto const while_held = ec;
+    auto const second = take(detail::directory_use::snapshots);
+    ::setrlimit(RLIMIT_NOFILE, &usual);
+    CHECK(while_held == errc::locked);
+    CHECK(!ec);
+    for (auto const use : {detail::directory_use::log, detail::directory_use::snapshots}) {
+        take(use);
+        CHECK(!ec);
+    }
+}
+
+TEST_CASE("wal: a copy by hard links is a log of its own", "[wal][asio]")
+{
+    namespace fs = std::filesystem;
+    temporary_directory const d;
+    bool const was_closed = GENERATE(false, true);
+    {
+        asio::io_context io;
+        wal log(io, options_in(d / "a"));
+        log.open();
+        log.append("both");
+        if (was_closed)
+            log.async_close([](error_code) {});
+        io.run();
+    }
+    fs::copy(d / "a", d / "b", fs::copy_options::create_hard_links | fs::copy_options::recursive);
+    auto const bytes_in = [&](std::string const& directory) {
+        std::map<fs::path, std::string> all;
+        for (auto const& entry : fs::directory_iterator(directory))
+            all[entry] = (std::ostringstream() << std::ifstream(entry.path()).rdbuf()).str();
+        return all;
+    };
+    auto const before = bytes_in(d / "b");
+
+    asio::io_context io;
+    wal a(io, options_in(d / "a")), b(io, options_in(d / "b"));
+    a.open();
+    a.append("only in a");
+    io.run();
+    CHECK((bytes_in(d / "b") == before));
+    CHECK(b.open().recovered.last == 1);
+    CHECK(b.append("only in b") == 2);
+
+    // The new lock file keeps out even those who see no lock on the directory.
+    error_code ec;
+    posix_files<>().open(d / "a/wal-lock", open_mode::read, ec).lock(ec);
+    CHECK(ec == errc::locked);
 }
 #endif
 

@@ -7,6 +7,7 @@
 #include <perdure/detail/directory_lock.hpp>
 #include <perdure/snapshot/backend.hpp>
 #include <perdure/world/detail/temporary_file.hpp>
+#include <perdure/world/detail/own_lock_file.hpp>
 #include <perdure/world/files.hpp>
 
 #include <cstdint>
@@ -240,6 +241,9 @@ private:
         if (!ec && locks_)
             directory_lock = detail::directory_lock::take(files_, directory_,
                                                           detail::directory_use::snapshots, ec);
+        if (!ec && locks_)
+            detail::own_lock_file(files_, lock, directory_, "LOCK",
+                                  std::string(temporary_prefix) + "0-LOCK", ec);
         if (ec)
             return;
         // A rename that a killed process did not sync may be visible now and gone after a power cut:

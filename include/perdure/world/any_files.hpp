@@ -41,6 +41,7 @@ struct file_inside {
     virtual void allocate(std::uint64_t offset, std::uint64_t size, error_code&) = 0;
     virtual void release_unwritten(std::uint64_t offset) = 0;
     virtual std::uint64_t data_end(std::uint64_t offset) = 0;
+    virtual bool has_hard_links() const = 0;
     virtual void truncate(std::uint64_t size, error_code&) = 0;
     virtual void lock(error_code&) = 0;
     virtual void close(error_code&) = 0;
@@ -101,6 +102,13 @@ struct file_adapter final : file_inside {
             return file.data_end(at);
         else
             return (std::numeric_limits<std::uint64_t>::max)();
+    }
+    bool has_hard_links() const override
+    {
+        if constexpr (requires { file.has_hard_links(); })
+            return file.has_hard_links();
+        else
+            return false;
     }
     void truncate(std::uint64_t n, error_code& ec) override { file.truncate(n, ec); }
     void lock(error_code& ec) override { file.lock(ec); }
@@ -226,6 +234,7 @@ public:
             return inside_ ? inside_->data_end(offset)
                            : (std::numeric_limits<std::uint64_t>::max)();
         }
+        bool has_hard_links() const { return inside_ && inside_->has_hard_links(); }
         void truncate(std::uint64_t size, error_code& ec)
         {
             if (opened(ec))

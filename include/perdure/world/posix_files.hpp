@@ -168,6 +168,12 @@ public:
         return detail::report(n, ec) ? static_cast<std::uint64_t>(n) : 0;
     }
 
+    /// See world_file. Other calls than the system's may give a descriptor another meaning.
+    bool has_hard_links() const
+    {
+        return std::same_as<Calls, posix_calls> && detail::has_hard_links(descriptor_);
+    }
+
     void allocate(std::uint64_t offset, std::uint64_t n, error_code& ec)
     {
         ec = {};

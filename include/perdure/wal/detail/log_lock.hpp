@@ -11,6 +11,7 @@
 #include <perdure/wal/detail/end_note.hpp>
 #include <perdure/wal/format.hpp>
 #include <perdure/wal/position.hpp>
+#include <perdure/world/detail/own_lock_file.hpp>
 #include <perdure/world/files.hpp>
 
 #include <array>
@@ -47,6 +48,9 @@ public:
     void take(Files& fs, std::string const& directory, error_code& ec)
     {
         lock(fs, directory, open_mode::create, ec);
+        std::string const name(wal_format::lock_name);
+        if (!ec)
+            own_lock_file(fs, file_, directory, name, name + ".new", ec);
     }
 
     /// The same for somebody who only reads: without a lock file, or where a reader cannot lock it, nobody is kept out.

@@ -77,6 +77,11 @@ inline std::uint64_t free_disk_space(std::string const& path) noexcept
         return UINT64_MAX;
     return std::uint64_t{disk.f_bavail} * disk.f_frsize;
 }
+inline bool has_hard_links(int descriptor) noexcept
+{
+    struct stat file {};
+    return ::fstat(descriptor, &file) == 0 && file.st_nlink > 1;
+}
 inline std::string const& slashes(std::string const& path) noexcept
 {
     return path;

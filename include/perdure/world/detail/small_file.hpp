@@ -39,6 +39,13 @@ void write_small_file(Files& files, std::string const& directory, std::string co
 {
     auto const path = directory + '/' + name;
     auto file = files.open(path + ".new", open_mode::create, ec);
+    // A copy of the directory may share the file that a crash has left.
+    if constexpr (requires { file.has_hard_links(); })
+        if (!ec && file.has_hard_links()) {
+            files.remove(path + ".new", ec);
+            if (!ec)
+                file = files.open(path + ".new", open_mode::create_new, ec);
+        }
     if (!ec)
         file.truncate(0, ec);
     if (!ec)

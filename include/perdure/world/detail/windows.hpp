@@ -152,6 +152,12 @@ inline std::uint64_t free_disk_space(std::string const& path)
                : UINT64_MAX;
 }
 
+// Windows cannot replace a file that is open, so the answer would be of no use.
+inline bool has_hard_links(int) noexcept
+{
+    return false;
+}
+
 // Windows' steady clock continues while the machine sleeps.
 inline std::chrono::nanoseconds time_with_suspend() noexcept
 {
