@@ -202,7 +202,7 @@ TEST_CASE("full disk: the log's real size makes snapshots due, and sooner on a s
 TEST_CASE("full disk: a state frees its own log, unless it takes no snapshots", "[durable][sim]")
 {
     bool const takes_snapshots = GENERATE(true, false);
-    // The third segment does not fit, long before any snapshot is due.
+    // The next segment does not fit, long before any snapshot is due.
     lone_counter c(4'000'000, {.snapshot_every_bytes = takes_snapshots ? 64U << 20 : 0});
     for (int round = 0; round != 5; ++round) {
         error_code ec;

@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: BSL-1.0
 
 // Opening a log of up to three segments, whatever their bytes: it ends, and if the log opens, what
-// was read can be read again, appending works, and the next opening needs no repair.
+// was read can be read again, appending works, and the next opening needs no repair. A tailer reads them first.
 //
 // Input: one byte of choices, two bytes for the length of the first segment, two for the second;
 // then the segments, each without the unused rest of its header page.
@@ -11,7 +11,10 @@
 #include "fuzz/mend.hpp"
 #include "support/memory_files.hpp"
 #include "wal/plain_log.hpp"
+#include <perdure/wal/detail/log_tail.hpp>
 
+#include <optional>
+#include <utility>
 #include <vector>
 
 using namespace perdure;
@@ -37,6 +40,19 @@ void put_segment(memory_files::disk& disk, std::uint64_t sequence, std::span<std
     disk.files["log/" + wal_format::segment_name(sequence)] = n;
 }
 
+void tail(memory_files files)
+{
+    detail::log_tail tail({"log"}, {}, {}, std::nullopt);
+    error_code ec;
+    position last = 0;
+    while (tail.advance(files, true, ec))
+        for (auto const& group : tail.groups())
+            for_each_record(group, [&](position p, std::span<std::byte const>) {
+                if (p >= tail.first_new())
+                    fuzz::require(p > std::exchange(last, p), "a tailer's positions rise");
+            });
+}
+
 } // namespace
 
 PERDURE_FUZZER(std::uint8_t const* data, std::size_t size)
@@ -56,6 +72,7 @@ PERDURE_FUZZER(std::uint8_t const* data, std::size_t size)
             break;
         put_segment(*disk, ++sequence, part, choices);
     }
+    tail(memory_files(disk));
     auto const mode = static_cast<recovery_mode>((choices >> 3) & 3);
     std::vector<log_type::record> kept;
     {

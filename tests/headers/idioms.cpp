@@ -162,8 +162,8 @@ void retry_operations(retry& calls, wal& log)
     TRY(calls.async_call(attempt)(token));
 }
 
-// Tries wal/basic_wal.hpp wal/log_follower.hpp wal/log_scrubber.hpp wal/answer_repair.hpp
-void log_operations(wal& log, log_follower& follower, log_scrubber& scrubber)
+// Tries wal/basic_wal.hpp wal/log_follower.hpp wal/log_tailer.hpp wal/log_scrubber.hpp wal/answer_repair.hpp
+void log_operations(wal& log, log_follower& follower, log_tailer& tailer, log_scrubber& scrubber)
 {
     std::span<std::span<std::byte const> const> const records;
     TRY(log.async_open(token));
@@ -176,6 +176,7 @@ void log_operations(wal& log, log_follower& follower, log_scrubber& scrubber)
     TRY(log.async_trim(1, token));
     TRY(log.async_truncate(1, token));
     TRY(follower.async_next(token));
+    TRY(tailer.async_next(token));
     TRY(scrubber.async_pass(token));
     TRY(async_answer_repair(log, {}, token));
 }

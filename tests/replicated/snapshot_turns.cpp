@@ -344,7 +344,7 @@ TEST_CASE("snapshots: members free disks that their own logs have filled", "[rep
     auto const count = row.first;
     bool const has_fixed_segments = row.second;
     tally::on_save = [] {};
-    // The third growing segment does not fit, long before any snapshot is due. Nor does a second
+    // A grown segment does not fit, long before any snapshot is due. Nor does a second
     // fixed one.
     simulated_group<> g(1, {.disk = {.capacity = has_fixed_segments ? 1'950'000U : 4'000'000U}});
     g.install(count, [has_fixed_segments](world const& w, perdure::replicated_options o) {

@@ -1,17 +1,21 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-// A log on one machine, with all levels of durability, trims, holds and retention.
+// A log on one machine, with all levels of durability, trims, holds and retention. Another process tails it.
 
 #include "search/search.hpp"
 #include "search/storage_options.hpp"
 #include "search/storage_service.hpp"
+#include <perdure/simulation/disk_world.hpp>
 #include <perdure/wal.hpp>
+
+#include <boost/asio/io_context.hpp>
 
 #include <algorithm>
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <span>
 #include <string>
@@ -46,6 +50,7 @@ public:
         machine_.cut_power();
         machine_.start();
         must_append();
+        check_tailer_catches_up();
         must_work("a trim", [this](auto const& done) { trim(state().durable_position(), done); });
         cluster_.finish(60s);
     }
@@ -115,6 +120,10 @@ private:
             require(!durable_.contains(at) || durable_[at] == record, "a record has changed; at ",
                     at);
         }
+        for (auto const& [at, record] : tailed_)
+            require(ec || !judges_tailer() || at < state().first_position() ||
+                        (found.contains(at) && found[at] == record),
+                    "a tailer has passed a record that was not durable; at ", at);
         if (has_reported_loss || (ec && is_damaged_)) {
             std::erase_if(durable_,
                           [&](auto const& entry) { return !found.contains(entry.first); });
@@ -160,8 +169,8 @@ private:
         trimmed_ = std::max(trimmed_, up_to);
         state().async_trim(
             up_to, machine_.handler<>("trim", [=, this, of = generation()](error_code ec) {
-                // A full disk is the usual reason for a trim.
-                require(ec != errc::no_space || disk_.no_space != 0, "a trim needs space");
+                // A full disk is the usual reason for a trim. It then needs only the lock file.
+                require(ec != errc::no_space || has_random_errors(), "a trim needs space");
                 done(ec);
                 write_failed(of, ec);
             }));
@@ -192,6 +201,89 @@ private:
             machine_.interrupt();
         };
         state().async_replay(state().first_position(), each, machine_.handler<position>("replay"));
+    }
+
+    /// Each record waits for the one before, as on a busy connection.
+    void append_in_a_run(std::uint64_t count)
+    {
+        append(100, durability::disk, [this, count, of = generation()](error_code ec) {
+            if (!ec && count != 1 && of == generation() && is_open_)
+                append_in_a_run(count - 1);
+        });
+    }
+
+    /// Damage may lose records that the tailer has passed, and hide others from it.
+    bool judges_tailer() const { return !run_.drew("rot_log") && !run_.drew("unmount"); }
+
+    /// The tailer outlives the writer's processes. A simulated file job makes all its changes at its
+    /// start, so the tailer looks between two jobs.
+    void tail()
+    {
+        if (!machine_.is_up())
+            return read_tail();
+        machine_.world().async_file_job([this](auto&, error_code&) { read_tail(); },
+                                        [](error_code) {});
+    }
+
+    void read_tail()
+    {
+        if (!tailer_)
+            tailer_.emplace(
+                tailer_world_.emplace(tailer_io_, simulation::disk_files(machine_.disk())),
+                perdure::log_tailer_options{.directory = options_.directory,
+                                            .packing = options_.packing,
+                                            .second_directory = options_.second_directory});
+        for (bool more = true; more;) {
+            more = false;
+            if (!std::exchange(is_tailing_, true))
+                tailer_->async_next([this](error_code ec) { tail_result_ = ec; });
+            // Only every second look lists the directory.
+            tailer_world_->advance(500ms);
+            tailer_io_.restart();
+            tailer_io_.poll();
+            if (auto const ec = std::exchange(tail_result_, std::nullopt)) {
+                is_tailing_ = false;
+                more = judge_tail(*ec);
+            }
+        }
+    }
+
+    /// Returns whether the tailer may have more.
+    bool judge_tail(error_code const& ec)
+    {
+        if (ec == errc::position_out_of_range &&
+            tailer_->next_position() < tailer_->first_position()) {
+            tailed_to_ = tailer_->first_position() - 1;
+            require(!judges_tailer() || tailed_to_ <= trimmed_ || !options_.retention.empty(),
+                    "a tailer takes records for trimmed; up to ", tailed_to_);
+            tailer_->resume_at(tailed_to_ + 1);
+            return true;
+        }
+        // Its directories are missing until an opening has made them.
+        require(!ec || !judges_tailer() || ec == boost::system::errc::no_such_file_or_directory,
+                "a tailer fails: ", ec.what());
+        tailer_->visit([this](position at, std::span<std::byte const> bytes) {
+            reached("tailed");
+            std::string const record(perdure::as_text(bytes));
+            require(given_.contains(record), "a tailer passes a refused record; at ", at);
+            require(!judges_tailer() || tailed_to_ == 0 || at == tailed_to_ + 1, "a tailer passes ",
+                    at, " after ", tailed_to_);
+            tailed_[tailed_to_ = at] = record;
+        });
+        return !ec;
+    }
+
+    void check_tailer_catches_up()
+    {
+        if (!run_.drew("tail") || !judges_tailer())
+            return;
+        auto const wanted = durable_.rbegin()->first;
+        must_append(); // Its seal proves the record before.
+        for (int looks = 0; looks != 3; ++looks) {
+            tail();
+            cluster_.simulator().run_for(1s);
+        }
+        require(tailed_to_ >= wanted, "a tailer stays at ", tailed_to_, ", before ", wanted);
     }
 
     void trim_everything()
@@ -266,6 +358,10 @@ private:
         cluster_.work("append", 20, appends(durability::disk));
         cluster_.fault("append_to_system", 8, appends(durability::os));
         cluster_.fault("append_to_memory", 8, appends(durability::memory));
+        cluster_.fault("append_in_a_run", 4, when_open([this](random_stream& random) {
+                           append_in_a_run(5 + random.below(25));
+                       }));
+        cluster_.fault("tail", 15, [this](random_stream&) { tail(); });
         cluster_.fault("verify", 1, [this](random_stream&) { verify(); });
         cluster_.fault("replay", 5, when_open([this](random_stream&) { replay(); }));
         cluster_.fault("trim", 3, when_open([this](random_stream& random) {
@@ -291,6 +387,14 @@ private:
     position proven_ = 0; ///< It was acknowledged before another acknowledged record was given.
     perdure::basic_log_hold<world> hold_;
     bool has_given_up_second_ = false; ///< The segments in that directory are no longer the log's.
+
+    perdure::asio::io_context tailer_io_;
+    std::optional<simulation::disk_world> tailer_world_;
+    std::optional<perdure::basic_log_tailer<simulation::disk_world>> tailer_;
+    std::optional<error_code> tail_result_;
+    bool is_tailing_ = false;
+    std::map<position, std::string> tailed_;
+    position tailed_to_ = 0;
 };
 
 void one_log(run const& r)

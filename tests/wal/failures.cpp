@@ -1187,6 +1187,10 @@ TEST_CASE("wal: a retention spares renewed holds, and checks the age with every 
     CHECK(read_all(f.log).size() == 20);
     hold.release();
     auto const first = f.log.first_position();
+    CHECK(first == 20); // The opening has written the last record again, and the others are old.
+    for (int n = 21; n <= 40; ++n)
+        f.appended(numbered_record(n));
+    CHECK(f.log.first_position() == first);
     now_ms += 7'200'000;
     f.appended("does not fill a segment");
     CHECK(f.log.first_position() > first);

@@ -1,1 +1,3 @@
 perdure_test(keeping.cpp PARTS wal LABELS asio threads)
+perdure_test(disk_use.cpp PARTS wal simulation LABELS sim)
+perdure_test(tailing.cpp PARTS wal simulation LABELS sim)

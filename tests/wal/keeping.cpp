@@ -15,6 +15,7 @@
 #include <boost/asio/co_spawn.hpp>
 #include <boost/asio/detached.hpp>
 #include <boost/asio/error.hpp>
+#include <boost/asio/executor_work_guard.hpp>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/use_awaitable.hpp>
 
@@ -466,6 +467,58 @@ TEST_CASE("follower: one that waits reads what comes, and nothing again", "[wal]
     }
     CHECK(follower.next_position() == 101);
     CHECK(faults->calls(system_call::preadv) - before < 40);
+}
+
+TEST_CASE("follower: names the positions that the log does not have", "[wal][asio]")
+{
+    fixture f;
+    f.open();
+    f.append(30);
+    REQUIRE(!f.trim(20));
+    bool const resumes = GENERATE(false, true);
+    auto const [from, text] = GENERATE(std::pair(position{3}, "positions 3 to 20 were trimmed"),
+                                       std::pair(position{32}, "next position is 31"));
+    basic_log_follower follower(*f.log, resumes ? 25 : from, "sender");
+    if (resumes)
+        follower.resume_at(from);
+    auto const next = [&] {
+        std::optional<error_code> result;
+        follower.async_next([&](error_code ec) { result = ec; });
+        f.run_until([&] { return result.has_value(); });
+        return result.value();
+    };
+    auto const ec = next();
+    CHECK(ec == errc::position_out_of_range);
+    CHECK(ec.what().find(text) != std::string::npos);
+
+    follower.resume_at(21);
+    REQUIRE(!next());
+    std::vector<position> seen;
+    follower.visit([&](position p, auto) { seen.push_back(p); });
+    CHECK(seen.at(0) == 21);
+    REQUIRE(f.log->holds().size() == 1);
+    CHECK(f.log->holds()[0].from == 21);
+}
+
+TEST_CASE("keeping: a quiet log expires its records, and lets run() return", "[wal][asio]")
+{
+    fixture f;
+    auto const age = GENERATE(std::chrono::milliseconds(80), std::chrono::milliseconds(86'400'000));
+    auto const clock = [] {
+        return static_cast<std::uint64_t>(std::chrono::steady_clock::now().time_since_epoch() /
+                                          std::chrono::milliseconds(1));
+    };
+    f.log.emplace(f.io, wal_options{.directory = f.where.path.string(),
+                                    .retention = {.age_max = age},
+                                    .unix_time_ms = clock});
+    f.log->open();
+    f.append(3);
+    f.run();
+    auto const other_work = asio::make_work_guard(f.io);
+    if (age.count() == 80)
+        f.run_until([&] { return f.log->first_position() == 4; });
+    else
+        CHECK(f.log->first_position() == 1);
 }
 
 TEST_CASE("follower: is told when what it read was cut off", "[wal][asio]")

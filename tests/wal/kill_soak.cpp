@@ -10,9 +10,11 @@
 #include "support/catch.hpp"
 #include "support/temporary_directory.hpp"
 #include <perdure/wal/basic_wal.hpp>
+#include <perdure/wal/log_tailer.hpp>
 
 #include <boost/asio/io_context.hpp>
 
+#include <atomic>
 #include <cerrno>
 #include <chrono>
 #include <csignal>
@@ -24,6 +26,7 @@
 #include <poll.h>
 #include <random>
 #include <string>
+#include <sys/mman.h>
 #include <sys/mount.h>
 #include <sys/wait.h>
 #include <thread>
@@ -156,6 +159,56 @@ struct soak {
     }
 };
 
+/// What the processes of a queue tell each other, in shared memory.
+struct queue_progress {
+    std::atomic<position> acknowledged, consumed;
+};
+
+/// Ends with status 0 after the record "end", and with another one after an error or a wrong record.
+[[noreturn]] void consume(std::string const& directory, queue_progress& progress)
+{
+    boost::asio::io_context io;
+    log_tailer tailer(io, {.directory = directory, .poll_interval = std::chrono::milliseconds(1)});
+    for (;; io.restart()) {
+        tailer.async_next([](error_code ec) {
+            if (!ec)
+                return;
+            std::cerr << ec.what() << std::endl;
+            ::_exit(3);
+        });
+        if (io.run_for(std::chrono::seconds(60)); !io.stopped())
+            ::_exit(4);
+        tailer.visit([&](position at, std::span<std::byte const> record) {
+            if (at != ++progress.consumed)
+                ::_exit(5);
+            if (as_text(record) != record_at(at))
+                ::_exit(as_text(record) == "end" ? 0 : 6);
+        });
+    }
+}
+
+[[noreturn]] void produce(wal_options const& o, queue_progress& progress)
+{
+    boost::asio::io_context io;
+    wal log(io, o);
+    error_code failed;
+    log.open(failed);
+    std::function<void()> append = [&] {
+        log.async_append(record_at(log.next_position()), [&](error_code ec, position at) {
+            if (ec)
+                ::_exit(3);
+            progress.acknowledged = at;
+            if (at % 16 == 0)
+                log.async_trim(progress.consumed, [](error_code) {});
+            append();
+        });
+    };
+    for (int i = 0; i != 3 && !failed; ++i)
+        append();
+    io.run();
+    ::_exit(4);
+}
+
 /// A file system of its own in memory, if this user may mount one.
 class small_file_system {
 public:
@@ -199,6 +252,57 @@ TEST_CASE("wal: a process that appends is killed again and again, and nothing ac
     CHECK(s.acknowledged > 4 * cycles); // The search has been where it should go.
     if (s.last > 5 * trimmed_every)
         CHECK(s.front > 1);
+}
+
+TEST_CASE("wal: a tailer in another process reads each record once, through kills of the writer",
+          "[wal][asio]")
+{
+    auto const seed = number_from("PERDURE_SEED", std::random_device()());
+    INFO("replay the moments of the kills: PERDURE_SEED=" << seed);
+    std::mt19937_64 random(seed);
+    temporary_directory const d;
+    auto o = options(d.path());
+    o.segment_bytes = 16 * 1024;
+    auto* const memory = ::mmap(nullptr, sizeof(queue_progress), PROT_READ | PROT_WRITE,
+                                MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    REQUIRE(memory != MAP_FAILED);
+    auto& progress = *new (memory) queue_progress();
+    auto const consumer = ::fork();
+    REQUIRE(consumer >= 0);
+    if (consumer == 0)
+        consume(d.path(), progress);
+
+    int status = 0;
+    auto const kills = number_from("PERDURE_CYCLES", 200);
+    for (std::uint64_t n = 0; n != kills; ++n) {
+        o.direct_io = n % 2 == 0;
+        position const before = progress.acknowledged;
+        auto const producer = ::fork();
+        REQUIRE(producer >= 0);
+        if (producer == 0)
+            produce(o, progress);
+        // Mostly while it appends, sometimes while it opens.
+        for (int waits = n % 5 == 0 ? 0 : 50'000; waits != 0 && progress.acknowledged == before; --waits)
+            std::this_thread::sleep_for(std::chrono::microseconds(200));
+        std::this_thread::sleep_for(std::chrono::microseconds(random() % 6000));
+        ::kill(producer, SIGKILL);
+        REQUIRE(::waitpid(producer, &status, 0) == producer);
+        REQUIRE(WIFSIGNALED(status));
+    }
+
+    boost::asio::io_context io;
+    wal log(io, o);
+    log.open();
+    auto const end = log.append("end");
+    io.run(); // For the idle seal.
+    REQUIRE(::waitpid(consumer, &status, 0) == consumer);
+    CHECK(status == 0);
+    CHECK(progress.consumed == end);
+    CHECK(end > progress.acknowledged);
+    CHECK(end > kills / 2);
+    CHECK(log.first_position() > 1);
+    std::cout << kills << " kills, " << end << " records read by another process\n";
+    ::munmap(memory, sizeof(queue_progress));
 }
 
 TEST_CASE("wal: a real file system that is full refuses appends, and takes them again after a trim",

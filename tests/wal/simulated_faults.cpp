@@ -9,6 +9,7 @@
 #include <perdure/simulation/disk_files.hpp>
 #include <perdure/wal/basic_wal.hpp>
 
+#include <algorithm>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -146,7 +147,6 @@ TEST_CASE("wal: a log that waits for space gets what its own trim gives back", "
 
 TEST_CASE("wal: growing segments do not fill a small disk for good", "[wal][sim]")
 {
-    // The first three segments take 5.25 MiB, and the fourth would take 16.
     simulation::options surroundings;
     surroundings.disk.capacity = 5'600'000;
     int const crashes_after = GENERATE(0, 5, 50);
@@ -185,7 +185,7 @@ TEST_CASE("wal: a kill during a trim or an opening does not leave the disk full"
     auto const trim = [&] {
         process->lock()->async_trim(process->lock()->durable_position(), [](error_code) {});
     };
-    // The opening leaves a spare segment, and the trim leaves the first two segments.
+    // The opening leaves a spare segment, and the trim leaves the first segments.
     position const records = interrupts_trim ? 14 : 10;
     cluster.run_for(1s);
     for (position n = 0; n != records; ++n)
@@ -195,13 +195,14 @@ TEST_CASE("wal: a kill during a trim or an opening does not leave the disk full"
         cluster.run_for(1s);
     }
 
+    auto const before = disk.paths();
     if (!interrupts_trim)
         cluster.kill("log");
     test::kill_after(cluster, "log", killed_after,
                      [&] { interrupts_trim ? trim() : cluster.restart("log"); });
 
     auto const has_leftovers =
-        disk.taken() > (step == "opening after a trim" ? 5'200'000 : 5'400'000);
+        std::ranges::all_of(before, [&](auto const& path) { return disk.exists(path); });
     REQUIRE((has_leftovers || killed_after != 1));
     if (has_leftovers)
         disk.put("others", std::vector<std::byte>(surroundings.disk.capacity - disk.taken()));

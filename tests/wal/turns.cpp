@@ -264,14 +264,14 @@ TEST_CASE("wal: a group that changes segments is not gone through on the loop", 
     opened.chain.push_back({header(1), {}, {1, 5}, 8000, 0, 0});
     opened.sequence_max = 1;
     writing.open(opened);
-    writing.name_next(1, 77, 0);
+    writing.name_next(1, false, 77, 0);
     auto& group = writing.flight().group;
     group.begin(writing.active().header, 6);
     for (int i = 0; i != 10; ++i)
         group.add_record(record);
     auto const before = copy(group.bytes());
 
-    auto plan = writing.plan(1, 0);
+    auto plan = writing.plan(1, 0, false);
     REQUIRE(plan.next);
     CHECK(copy(plan.group.bytes()) == before);
     // The job does it.

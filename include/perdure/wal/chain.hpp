@@ -16,6 +16,9 @@ struct chain_segment {
     std::uint64_t used_bytes = 0; ///< What counts of the file.
     std::uint64_t digest = 0;     ///< Of the log up to its end.
     std::uint64_t begun_ms = 0;   ///< When its first group was written; 0 if unknown.
+    /// The Unix time in milliseconds by which all its records were written; 0 if unknown. An open log
+    /// knows it only if it has a retention by age.
+    std::uint64_t written_ms = 0;
     friend bool operator==(chain_segment const&, chain_segment const&) = default;
 };
 

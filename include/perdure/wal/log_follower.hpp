@@ -11,6 +11,7 @@
 #include <perdure/wal/basic_wal.hpp>
 #include <perdure/wal/detail/directory_source.hpp>
 #include <perdure/wal/detail/earlier_damage.hpp>
+#include <perdure/wal/detail/follower_errors.hpp>
 #include <perdure/wal/detail/log_operation.hpp>
 #include <perdure/wal/detail/log_view.hpp>
 #include <perdure/wal/log_reader.hpp>
@@ -36,6 +37,8 @@ namespace perdure {
  *          follower.release_read();   // once they need not be read again
  *      }
  *
+ *  Other processes use a basic_log_tailer.
+ *
  *  It holds the log's records from where release_read() was called last, so that a trim does not
  *  take away what it has yet to read: log.holds() names it. Records are passed only when they are on
  *  disk; none is passed twice, none is left out. It passes over damage in earlier groups, if the
@@ -54,15 +57,13 @@ public:
 
     /** From `from` on, which may be the next position: then only what is yet to come.
      *
-     *  `who` is the name of its hold. Precondition: the log is open, and `from` is in
-     *  [first_position(), next_position()].
+     *  `who` is the name of its hold. If the log is not open, or `from` is not in
+     *  [first_position(), next_position()], async_next() reports that.
      */
     basic_log_follower(basic_wal<World>& log, position from, std::string who)
-        : me_(std::make_shared<core>(log.engine_.shared(), from))
+        : me_(std::make_shared<core>(log.engine_.shared(), from, std::move(who)))
     {
-        error_code ec;
-        me_->hold = log.hold(from, std::move(who), ec);
-        BOOST_ASSERT(!ec && "the log is not open, or the position is not in it");
+        me_->take_hold();
     }
     basic_log_follower(basic_log_follower&&) noexcept = default;
     basic_log_follower& operator=(basic_log_follower&&) noexcept = default;
@@ -73,7 +74,9 @@ public:
      *
      *  @par Completion signature        void(error_code)
      *  @par Errors                      log_truncated: something that this follower read was cut off
-     *                                   the log; see cut_at() and resume_at(). closed or log_failed,
+     *                                   the log; see cut_at() and resume_at(). position_out_of_range: its
+     *                                   position was trimmed or not given out yet; what() names the
+     *                                   positions, and resume_at() chooses another. closed or log_failed,
      *                                   once everything durable was read. acknowledged_data_lost, or
      *                                   the system's: the follower can be asked again.
      *  @par Per-operation cancellation  terminal, partial, total: the wait ends, unless a read has found records.
@@ -120,13 +123,14 @@ public:
     /** Goes on at another position, for example at cut_at() + 1 after log_truncated, where the reader
      *  finds what was appended behind the cut.
      *
-     *  Precondition: as of the constructor's; no async_next() is under way.
+     *  As with the constructor, async_next() reports a wrong position. Precondition: no async_next() is under way.
      */
     void resume_at(position p)
     {
         me_->reader = log_reader({}, p, me_->view.packing());
         me_->cuts = me_->view.cuts();
         me_->hold.move_to(p);
+        me_->is_holding = me_->is_holding && p >= me_->log->front() && p <= me_->log->next();
     }
 
 private:
@@ -135,15 +139,18 @@ private:
         detail::log_view<any_world> view{*log};
         log_reader reader;
         basic_log_hold<World> hold;
+        std::string who;
+        bool is_holding = false; // The hold has been at the reader's position.
         std::size_t cuts;
         position cut_at = 0;
         position read_from = 0; // Where the read began that is under way.
         bool busy = false;
         bool stopped = false;
 
-        core(std::shared_ptr<detail::log_engine> of, position from)
+        core(std::shared_ptr<detail::log_engine> of, position from, std::string name)
             : log(std::move(of)),
               reader({}, from, view.packing()),
+              who(std::move(name)),
               cuts(view.cuts())
         {
         }
@@ -156,6 +163,24 @@ private:
             hold.release();
             if (busy)
                 view.readers().complete_all(error_code());
+        }
+
+        // Returns why the records from the reader's position on cannot be had. A hold from before
+        // the opening may want older records than the log has.
+        error_code take_hold()
+        {
+            position const next = reader.next_position();
+            error_code ec;
+            if (!is_holding)
+                if (auto const id = log->hold(next, who, ec); !ec) {
+                    hold = {log, id};
+                    is_holding = true;
+                }
+            if (ec && ec != errc::position_out_of_range)
+                return ec;
+            if (auto const first = log->front(); next < first)
+                return detail::trimmed_error(log->directory(), next, first);
+            return ec ? detail::beyond_end_error(log->directory(), next, log->next()) : ec;
         }
 
         // Makes the reader see what is durable now. False if what it read was cut off.
@@ -186,10 +211,13 @@ private:
         void operator()(error_code ec = {})
         {
             ec = this->unless_cancelled(ec);
+            if (!ec)
+                ec = me->take_hold();
             if (ec)
                 return this->finish(ec);
             if (!me->refresh())
-                return this->finish(errc::log_truncated);
+                return this->finish(detail::truncated_error(me->log->directory(), me->cut_at,
+                                                            me->reader.next_position() - 1));
             me->read_from = me->reader.next_position();
             auto& world = me->view.world();
             // This step owns the reader, and outlives the job.

@@ -45,8 +45,8 @@ struct wal_options {
     std::string directory{};
     /// The default of segment_bytes: 64 MiB behind the header, a size that nobody else chooses.
     static constexpr std::uint64_t segments_that_grow = 64u * 1024 * 1024 + wal_format::page_bytes;
-    /// A segment's size; what a trim gives back is a multiple of it. At least 8 KiB. With the default, segments grow with the
-    /// log: the first has 256 KiB, and behind a full one comes one of four times its size, up to 64 MiB. The size is
+    /// A segment's size; what a trim gives back is a multiple of it. At least 8 KiB. With the default, segments have from 256 KiB
+    /// to 64 MiB, and follow the records that the log keeps, its rate and its retention. The size is
     /// taken from the disk when a segment is begun, also by every opening; what a crash left unwritten of it, the next
     /// opening gives back where the file system can do that.
     std::uint64_t segment_bytes = segments_that_grow;

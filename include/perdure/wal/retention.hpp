@@ -14,9 +14,13 @@ namespace perdure {
 
 /** How much of a log is kept without anybody asking for it. Zero: no limit.
  *
- *  A log gives back whole segments, so it keeps up to one segment more than a limit says, and always
- *  the segment in use. Holds win over limits. The log applies them after the handler of its opening
- *  has run and when a segment is full, and the age also with every write.
+ *  A log gives back whole segments, so it keeps up to one segment more than a limit says. Holds win
+ *  over limits. The log applies them after the handler of its opening has run, when a segment is full,
+ *  and when records expire. The timer for that does not keep the loop's run() from returning.
+ *
+ *  Default segments follow the limits. The log then needs at most twice `bytes_max`, or twice the bytes
+ *  that `records_max` records take in its files, plus 2 MiB. That assumes groups below a quarter of
+ *  the limit, or below 256 KiB. While the loop runs, records outlive `age_max` by at most a quarter.
  */
 struct retention_limits {
     std::uint64_t records_max = 0;        ///< Keep the last so many positions.
@@ -30,9 +34,22 @@ struct retention_limits {
     friend bool operator==(retention_limits const&, retention_limits const&) = default;
 };
 
+namespace detail {
+
+/// The Unix time after which all records of `s` are older than `age`; 0 if that is unknown.
+inline std::uint64_t expiry_ms(chain_segment const& s, chain_segment const& next,
+                               std::chrono::milliseconds age) noexcept
+{
+    auto const written = s.written_ms != 0 ? s.written_ms : next.begun_ms;
+    auto const expiry = written + static_cast<std::uint64_t>(age.count());
+    return age.count() != 0 && written != 0 && expiry > written ? expiry : 0;
+}
+
+} // namespace detail
+
 /** The first position that the limits keep: the begin of a segment of `chain`.
  *
- *  Of an age is known when a segment was followed by the next one: then its last record was written.
+ *  A segment's age counts from its `written_ms`, or else from the beginning of the next segment.
  *  Segments of unknown time (no clock when they were written, or none now: `now_ms` 0) count as
  *  young. A clock that was set back keeps more.
  *
@@ -54,9 +71,8 @@ inline position retention_front(std::span<chain_segment const> chain, retention_
             limits.records_max != 0 && last - s.positions.last >= limits.records_max;
         // Without this segment there are still as many bytes as wanted.
         bool const too_big = limits.bytes_max != 0 && bytes - s.used_bytes >= limits.bytes_max;
-        auto const age = static_cast<std::uint64_t>(limits.age_max.count());
-        bool const too_old = age != 0 && now_ms != 0 && next.begun_ms != 0 &&
-                             next.begun_ms < now_ms && now_ms - next.begun_ms > age;
+        auto const expiry = detail::expiry_ms(s, next, limits.age_max);
+        bool const too_old = expiry != 0 && now_ms > expiry;
         if (!too_many && !too_big && !too_old)
             break;
         bytes -= s.used_bytes;

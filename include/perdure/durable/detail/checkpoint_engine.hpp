@@ -80,6 +80,7 @@ public:
             throw std::invalid_argument(
                 "wal_options::retention is set; a log with a checkpointer allows none, "
                 "because it would remove records that snapshots need");
+        log->keep_last_space();
         // The trim removes the only other copy, and a type may save what it cannot load.
         if (!options_.trial_load)
             options_.trial_load = trial_load_of<State>();

@@ -5,12 +5,12 @@
 #define PERDURE_WAL_DETAIL_DIRECT_WRITER_HPP
 
 #include <perdure/detail/direct_io.hpp>
+#include <perdure/wal/detail/zeros_ahead.hpp>
 #include <perdure/wal/group_builder.hpp>
 
 #include <boost/assert.hpp>
 
 #include <algorithm>
-#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <span>
@@ -46,7 +46,8 @@ public:
      *  then. After an error, call stop().
      */
     template <class File>
-    bool write(File& file, std::uint64_t at, group_builder& group, error_code& ec)
+    bool write(File& file, std::uint64_t at, group_builder& group, zeros_ahead& zeros,
+               error_code& ec)
     {
         ec = {};
         auto const end = at + group.size();
@@ -55,20 +56,17 @@ public:
             return false;
         auto const head = bytes(head_).first(static_cast<std::size_t>(at % block));
         auto const blocks_end = (end + block - 1) / block * block;
-        auto const ahead = blocks_ahead(blocks_end, group.size());
-        std::array<bytes, 1 + blocks_ahead_max> parts;
-        parts[0] = group.as_blocks(head);
-        std::fill_n(parts.data() + 1, ahead, direct_io::zeros());
+        auto const parts = zeros.after(group.as_blocks(head), blocks_end, group.size());
 
         // A disk without space for the zeros may still have it for the group. The error cannot be
         // that of an earlier write, because those are synced.
-        if (!direct_io::write(file, at - head.size(), std::span(parts).first(1 + ahead), ec) ||
-            ec == errc::no_space) {
+        if (!direct_io::write(file, at - head.size(), parts.used(), ec) || ec == errc::no_space) {
+            if (ec)
+                zeros = {};
             ec = {};
             stop();
             return false;
         }
-        written_end_ = (std::max)(written_end_, blocks_end + ahead * block);
         remember(at, group.bytes());
         return true;
     }
@@ -98,6 +96,8 @@ public:
         std::copy(link.begin(), link.end(), head_.begin());
     }
 
+    /// Whether bytes were written through the cache since the last sync.
+    bool has_unsynced() const noexcept { return has_unsynced_; }
     void synced() noexcept { has_unsynced_ = false; }
 
     /// The rest of the segment goes through the cache.
@@ -105,18 +105,6 @@ public:
 
 private:
     static_assert(wal_format::page_bytes % block == 0);
-
-    // A file system must record the first write to an allocated block, which makes that sync much
-    // dearer. So small groups write zeros ahead: at most as many as the segment has bytes.
-    static constexpr std::size_t small_group = std::size_t{32} * 1024, blocks_ahead_max = 60;
-
-    std::size_t blocks_ahead(std::uint64_t end, std::size_t group_size) const noexcept
-    {
-        if (end <= written_end_ || group_size > small_group)
-            return 0;
-        auto const room = (std::min)(end - wal_format::page_bytes, length_ - end);
-        return static_cast<std::size_t>(std::min<std::uint64_t>(room / block, blocks_ahead_max));
-    }
 
     void remember(std::uint64_t at, bytes written)
     {
@@ -136,8 +124,7 @@ private:
     std::vector<std::byte> head_;
     std::uint64_t end_ = 0;
     std::uint64_t length_ = 0;
-    std::uint64_t written_end_ = 0; // Of direct writes, with their zeros.
-    bool has_unsynced_ = false;     // In the cache.
+    bool has_unsynced_ = false;
 };
 
 } // namespace perdure::detail

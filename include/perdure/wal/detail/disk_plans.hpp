@@ -89,6 +89,7 @@ struct group_plan {
     bool keeps = false; ///< This group comes to it.
     bool sync = false;
     bool is_idle_seal = false;
+    bool is_in_a_run = false; ///< Synced groups follow each other without a pause.
     bool gives_up = false; ///< The segment in use has failed, and gets no footer.
     /// The log has no segment to write to, because there was no space when it was opened. It gets one, and the group comes back
     /// to be planned.

@@ -129,7 +129,7 @@ private:
         if (!link.empty())
             disk->leave_room_for_link(start);
         if (before.empty() && sync) {
-            disk->write_for_sync(start, *own, ec);
+            disk->write_for_sync(start, *own, is_in_a_run, ec);
         } else if (before.empty()) {
             disk->write(start, std::array{own->bytes()}, ec);
         } else if (at_once) {

@@ -157,8 +157,12 @@ public:
         BOOST_ASSERT(writes());
         begin_work(now);
         auto const front = front_to_seal();
-        auto job = writing_.is_begun() ? writing_.plan(front, now_ms)
+        auto job = writing_.is_begun() ? writing_.plan(front, now_ms, ends_segment(now, now_ms))
                                        : writing_.plan_beginning(front, now_ms);
+        // Zeros ahead double the bytes that are written, which only a run of commits repays.
+        bool const follows_commit = job.sync && now - ended_ < std::chrono::milliseconds(10);
+        commits_in_a_row_ = follows_commit ? commits_in_a_row_ + 1 : 0;
+        job.is_in_a_run = commits_in_a_row_ >= 8;
         if (job.begins || flight().records == 0)
             job.trimmed = first_segments(removable_without_seal());
         job.is_idle_seal =
@@ -195,6 +199,7 @@ public:
             writing_.drop_front(static_cast<std::ptrdiff_t>(removable_without_seal()));
         if (!ec && !begun && may_acknowledge(r.synced)) {
             writing_.accept(r.synced);
+            rate_.add(flight().size, now);
             if (flight().records != 0 || !lacks_space_for_records_) // A seal may still fit.
                 end_shortage();
             if (r.synced)
@@ -233,19 +238,28 @@ public:
     /// Names the segment that follows the one in use, to be made beforehand.
     wal_format::segment_header const& name_next(std::uint64_t salt, std::uint64_t now_ms)
     {
-        writing_.name_next(writing_.active().header.sequence, salt, now_ms);
+        writing_.name_next(keeping_.front(), rate_.is_busy(), salt, now_ms);
         return writing_.next_header();
     }
+    /// Whether trims have left so few records that name_next() should replace the next segment.
+    bool wants_smaller_next() const { return !refusal() && is_oversized(writing_.next_header()); }
+    /// A shortage has kept the segment in use from ending early. It takes the groups for a while.
+    void keep_segment(time_point now)
+    {
+        keeps_segment_until_ = after(now, std::chrono::seconds(10));
+    }
     /// The next segment does not fit the disk. Names one of the smallest size instead, and returns
-    /// true, if the log has only one segment, because no trim can remove that. Otherwise the
-    /// remaining space stays free for the snapshot that allows a trim.
+    /// whether it has. See keep_last_space() for the exception.
     bool shrink_next(std::uint64_t salt, std::uint64_t now_ms)
     {
         if (may_use_last_space_) // A size that the user chose may never fit.
-            return writing_.shrink_next(segment_size(wal_options(), 0), salt, now_ms);
-        return writing_.chain().size() == 1 &&
+            return writing_.shrink_next(segment_bytes_min, salt, now_ms);
+        return (!keeps_last_space_ || writing_.chain().size() == 1) &&
                writing_.shrink_next(segment_size(*options_, 0), salt, now_ms);
     }
+    /// The owner needs a snapshot before it can trim. So shrink_next() leaves the remaining space to
+    /// that, unless the log has only one segment, which no trim can remove.
+    void keep_last_space() noexcept { keeps_last_space_ = true; }
     /// Lets shrink_next() succeed in any case, until the present shortage ends.
     void use_last_space() noexcept { may_use_last_space_ = shortage_.failed(); }
 
@@ -308,6 +322,24 @@ public:
     void retain(std::uint64_t now_ms) { retain(options_->retention, now_ms); }
     /// The same for their age alone, in constant time unless segments go.
     void expire(std::uint64_t now_ms) { retain({.age_max = options_->retention.age_max}, now_ms); }
+    /// The Unix time at which a retention by age next has work: expire(), or a seal that ends the
+    /// segment in use. Nothing while no record can expire. O(log segments).
+    std::optional<std::uint64_t> next_expiry_ms() const
+    {
+        auto const age = options_->retention.age_max;
+        if (age.count() == 0 || refusal() || !writing_.is_begun())
+            return std::nullopt;
+        auto const& chain = writing_.chain();
+        auto due = segment_end_ms(*options_, chain.back());
+        auto const oldest =
+            std::partition_point(chain.begin(), chain.end() - 1, [&](auto const& s) {
+                return s.positions.last < keeping_.wanted();
+            });
+        if (oldest + 1 != chain.end())
+            if (auto const expiry = expiry_ms(*oldest, oldest[1], age); expiry != 0)
+                due = (std::min)(due.value_or(expiry + 1), expiry + 1);
+        return due;
+    }
     /// Whether the log has segments without a wanted record.
     bool has_trimmed() const { return keeping_.has_trimmed(writing_.chain()); }
     /// Whether segments can go. Only when a durable seal says that their positions are not wanted may the files be removed.
@@ -419,6 +451,21 @@ private:
                writing_.durable() == writing_.written() && writing_.durable() > writing_.proven();
     }
 
+    bool is_oversized(wal_format::segment_header const& segment) const
+    {
+        return has_default_segments(*options_) && !rate_.is_busy() &&
+               detail::is_oversized(segment.allocated_bytes, writing_.chain(), keeping_.front());
+    }
+    // Whether the segment in use should end before it is full.
+    bool ends_segment(time_point now, std::uint64_t now_ms) const
+    {
+        if (!is(status::open) || now < keeps_segment_until_)
+            return false;
+        auto const end = segment_end_ms(*options_, writing_.active());
+        return (end && now_ms >= *end) ||
+               (is_oversized(writing_.active().header) && !is_oversized(writing_.next_header()));
+    }
+
     bool watches_stalls() const { return options_->on_event && options_->stall_after.count() != 0; }
 
     void begin_work(time_point now)
@@ -517,6 +564,10 @@ private:
     error_code shortage_; ///< Why the last write found no space, until one like it succeeds.
     bool lacks_space_for_records_ = false;
     bool may_use_last_space_ = false;
+    bool keeps_last_space_ = false;
+    write_rate rate_;
+    time_point keeps_segment_until_ = (time_point::min)();
+    std::uint64_t commits_in_a_row_ = 0;
     bool working_ = false;
     bool stalled_ = false;
     bool is_idle_ = false; ///< timeout() has asked for the next group.

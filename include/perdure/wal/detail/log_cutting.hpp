@@ -42,6 +42,7 @@ void was_cut(Log& log, error_code const& ec, cut_plan plan)
             if (!ec) {
                 log.tell_readers();
                 prepare_next_segment(log);
+                log.expiry.set_soon();
             }
             end_cut(log, ec);
         }

@@ -124,6 +124,8 @@ public:
     virtual std::optional<wal_event> trouble() const = 0;
     /// Frees the space of the segment that was made in advance. No thread may be in a blocking append.
     virtual void release_spare() = 0;
+    /// The owner trims only after a snapshot, so the log leaves the last space of a disk to that.
+    virtual void keep_last_space() = 0;
     /// The owner has its snapshot, so a small segment may take the space that was left for that.
     virtual void use_last_space() = 0;
     /// Stops waiting for disk space, now and in future.

@@ -109,7 +109,7 @@ public:
         return ec ? std::vector<chain_segment>() : finish_opening().chain;
     }
 
-    /// Makes the next segment ready, unless it is.
+    /// Makes the next segment ready, unless it is. An earlier one that was never used gives way.
     void prepare(Files& fs, wal_format::segment_header const& header, error_code& ec)
     {
         std::lock_guard lock(next_mutex_);
@@ -117,6 +117,11 @@ public:
         // Made already, and perhaps in use: a job that comes late must not make it again.
         if (header.sequence <= next_sequence_)
             return;
+        if (next_.is_open() && named_by_footer_ != next_sequence_) {
+            next_ = {};
+            error_code ignored; // The next opening removes it then.
+            fs.remove(segments_.path(next_sequence_), ignored);
+        }
         next_ = segments_.make(fs, header, nullptr, ec);
         if (ec)
             return;
@@ -261,10 +266,11 @@ public:
             direct_.stop();
     }
 
-    /// As write(), for a sealed group that is synced next.
-    void write_for_sync(std::uint64_t at, group_builder& group, error_code& ec)
+    /// As write(), for a sealed group that is synced next. `is_in_a_run`: see group_plan.
+    void write_for_sync(std::uint64_t at, group_builder& group, bool is_in_a_run, error_code& ec)
     {
-        if (!direct_.write(active_, at, group, ec))
+        if (!direct_.write(active_, at, group, zeros_, ec) &&
+            !(is_in_a_run && write_with_zeros(at, group.bytes(), ec)))
             return write(at, std::array{group.bytes()}, ec);
         written_ = at + group.size();
         if (ec)
@@ -459,7 +465,26 @@ private:
         active_ = std::move(f);
         in_use_ = header;
         write_back_ = {};
+        zeros_ = zeros_ahead(header.allocated_bytes);
         direct_ = writes_directly_ ? direct_writer(header.allocated_bytes) : direct_writer();
+    }
+
+    // Returns false, without an error, if the caller must write the group alone. A disk without space
+    // for the zeros may still have it for the group. That error must not be an earlier write's, so
+    // all of those must be synced.
+    bool write_with_zeros(std::uint64_t at, std::span<std::byte const> group, error_code& ec)
+    {
+        auto const end = at + group.size();
+        if (direct_.has_unsynced() || !zeros_.is_due(end, group.size()))
+            return false;
+        active_.write_at(at, zeros_.after(group, end, group.size()).used(), ec);
+        if (ec == errc::no_space) {
+            ec = {};
+            zeros_ = {};
+            return false;
+        }
+        direct_.appended(at, group);
+        return true;
     }
 
     // `parts` end at written_.
@@ -522,6 +547,7 @@ private:
     std::optional<log_opening<Files>> opening_; // Until the log has a segment to write to.
     std::uint64_t written_ = 0;
     write_back write_back_;
+    zeros_ahead zeros_;
     bool writes_directly_ = false;
     direct_writer direct_; // Stopped by a failed write, so rewrite() and retract() need not tell it.
     static constexpr std::size_t write_back_bytes = 1 << 20;

@@ -19,6 +19,7 @@
 #include <boost/system/errc.hpp>
 
 #include <algorithm>
+#include <array>
 #include <memory>
 #include <optional>
 #include <string>
@@ -291,6 +292,8 @@ private:
             return;
         BOOST_ASSERT(made.used_bytes > wal_format::page_bytes && made.positions.last == out.last);
         out.chain = log.chain;
+        if (o_.retention.age_max.count() != 0)
+            read_times(out.chain);
         out.chain.push_back(made);
         out.sequence_max = made.header.sequence;
         out.lacks = 0;
@@ -330,6 +333,20 @@ private:
         return made;
     }
 
+    // The next segment may have begun long after the last record, if the log was closed meanwhile.
+    // A segment whose last seal cannot be read only stays longer.
+    void read_times(std::vector<chain_segment>& chain)
+    {
+        directory_source<Files> source(*fs_, directories());
+        for (auto& s : chain) {
+            std::array<std::byte, seal_frame_bytes> bytes{};
+            error_code ec;
+            source.read(s.header.sequence, s.used_bytes - bytes.size(), bytes, ec);
+            if (auto const seal = seal_in(bytes, s.header); seal && seal->digest == s.digest)
+                s.written_ms = seal->written_ms;
+        }
+    }
+
     // A write that has failed may have changed the lock file all the same.
     bool restore_notes()
     {
@@ -364,10 +381,11 @@ private:
 
     chain_segment make_segment(recovered_log const& log, std::uint64_t now_ms, error_code& ec)
     {
-        auto header = header_for(o_, out.log, now_ms,
-                                 {log.sequence_max + 1,
-                                  log.chain.empty() ? 0 : log.chain.back().header.sequence,
-                                  entropy_.salt, log.next_link.used_bytes, log.record_bytes_max});
+        segment_place place{log.sequence_max + 1,
+                            log.chain.empty() ? 0 : log.chain.back().header.sequence, entropy_.salt,
+                            log.next_link.used_bytes, log.record_bytes_max};
+        place.bytes_max = segment_limit(o_.retention, {log.readable, log.front}, false);
+        auto header = header_for(o_, out.log, now_ms, place);
         chain_segment made;
         auto const make = [&] {
             reading_->source().use(*fs_);

@@ -49,7 +49,7 @@ struct cancellation_relay {
 /** An operation of somebody who reads a log beside it, in several steps: each runs on the log's executor, with
  *  the handler's allocator, and the handler on its own.
  *
- *  `Core` is what the operation works on: it has `log`, `busy` while an operation is under way, and `stopped`.
+ *  `Core` is what the operation works on: it has `executor()`, `busy` while an operation is under way, and `stopped`.
  */
 template <class Core, class Handler>
 struct log_operation {
@@ -60,7 +60,7 @@ struct log_operation {
         cancellation_relay::listen(asio::get_associated_cancellation_slot(handler));
 
     using executor_type = asio::any_io_executor;
-    executor_type get_executor() const noexcept { return me->log->executor(); }
+    executor_type get_executor() const noexcept { return me->executor(); }
     using allocator_type = asio::associated_allocator_t<Handler>;
     allocator_type get_allocator() const noexcept
     {

@@ -297,6 +297,8 @@ private:
                 PERDURE_COSTLY_ASSERT(are_served(landed));
                 news_ = {{}, core.flight().first, core.flight().records};
                 expire();
+                if (core.wants_smaller_next())
+                    prepare_next_segment(log_);
             } else if (became == outcome::no_space && give_up(done)) {
                 core.gave_up(ec);
             } else if (became == outcome::no_space && may_wait_) {
@@ -324,10 +326,16 @@ private:
             flight.group = *std::exchange(behind_seal_, std::nullopt);
         if (r.removed)
             segments_removed(log_, take_trims(log_), r.removal, r.removal.failed());
+        if (r.lacks_next) // The full segment counts towards the retention now.
+            core.retain(log_.now_ms());
         if (r.removed || flight.front != core.keeping().front())
             return true;
         if (r.lacks_next && core.shrink_next(log_.world().entropy(), log_.now_ms()))
             return true;
+        if (flight.ends_early && !r.rotated) {
+            core.keep_segment(log_.world().now());
+            return true;
+        }
         if (!core.has_trimmed()) {
             finish(log_.trims, {});
             return false;
@@ -373,7 +381,10 @@ private:
     // Records age even if no segment fills up.
     void expire()
     {
-        if (log_.options.retention.age_max.count() == 0 || log_.core.flight().records == 0)
+        if (log_.options.retention.age_max.count() == 0)
+            return;
+        log_.expiry.set_soon();
+        if (log_.core.flight().records == 0)
             return;
         log_.core.expire(log_.now_ms());
         seal_if_trimmed(log_);

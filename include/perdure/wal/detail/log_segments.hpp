@@ -43,8 +43,8 @@ void seal_if_trimmed(Log& log)
 template <class Log>
 void segment_entered(Log& log)
 {
-    prepare_next_segment(log);
     log.core.retain(log.now_ms());
+    prepare_next_segment(log);
     seal_if_trimmed(log);
 }
 
@@ -61,6 +61,7 @@ void retain_after_opening(Log& log)
             return;
         log.core.retain(log.now_ms());
         seal_if_trimmed(log);
+        log.expiry.set_soon();
     });
 }
 

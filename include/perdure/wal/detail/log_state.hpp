@@ -8,6 +8,7 @@
 #include <perdure/detail/new_shared.hpp>
 #include <perdure/wal/detail/opening_error.hpp>
 #include <perdure/wal/detail/log_engine.hpp>
+#include <perdure/wal/detail/log_expiry.hpp>
 #include <perdure/wal/detail/log_pump.hpp>
 #include <perdure/wal/detail/log_replay.hpp>
 #include <perdure/wal/detail/log_watch.hpp>
@@ -30,8 +31,8 @@ namespace perdure::detail {
 
 /* A log on a World: log_core decides, this has it done.
  *
- * Here is what all parts share, and who hands them their work. The parts are log_pump.hpp, log_watch.hpp, log_segments.hpp, log_life.hpp,
- * log_cutting.hpp, log_calls.hpp and log_replay.hpp.
+ * Here is what all parts share, and who hands them their work. The parts are log_pump.hpp, log_watch.hpp, log_expiry.hpp, log_segments.hpp,
+ * log_life.hpp, log_cutting.hpp, log_calls.hpp and log_replay.hpp.
  */
 template <class World>
 class log_state final : public log_engine,
@@ -104,6 +105,7 @@ public:
         at_once.post();
         readers_.cancel_all();
         watch.cancel();
+        expiry.cancel();
         pump.cancel();
     }
 
@@ -139,6 +141,11 @@ public:
                 std::exchange(shared, {})->release_spare(fs, ec);
             },
             [](error_code) {});
+    }
+    void keep_last_space() override
+    {
+        std::lock_guard lock(mutex);
+        core.keep_last_space();
     }
     void use_last_space() override
     {
@@ -289,6 +296,7 @@ public:
 
     wal_options options;
     log_watch<log_state> watch{*this};
+    log_expiry<log_state> expiry{*this};
     log_pump<log_state> pump{*this};
     std::shared_ptr<completion_queue> completions =
         new_shared<completion_queue>(executor_); // May outlive *this.

@@ -33,8 +33,10 @@ struct log_flight {
     std::uint64_t wants = 0; ///< How much space it needs that was not taken before.
     std::size_t trims = 0;  ///< How many trims it will have done.
     std::optional<chain_segment> next; ///< If the segment changes.
-    bool rotates = false;              ///< Because the one before is full.
+    bool rotates = false;              ///< Because the one before is full, or ends early.
+    bool ends_early = false;           ///< The group would have fitted into the one before.
     bool continues = false;            ///< Because the one before failed.
+    std::uint64_t now_ms = 0;          ///< The time in its seal.
     error_code cause; ///< Of the failure behind which it continues.
 };
 
@@ -148,7 +150,7 @@ public:
     {
         BOOST_ASSERT(!is_begun());
         BOOST_ASSERT(flight_.group.first() == written_ + 1);
-        flight_.continues = flight_.rotates = false;
+        flight_.continues = flight_.rotates = flight_.ends_early = false;
         flight_.next.reset();
         flight_.first = flight_.group.first();
         flight_.wants = lacks_;
@@ -163,8 +165,9 @@ public:
     /** What is to be written of flight().group: in a new segment if the one in use is full.
      *
      *  `front`: the first position that is wanted; the next segment must have been named.
+     *  `ends_segment`: a segment with positions ends even if it is not full.
      */
-    group_plan plan(position front, std::uint64_t now_ms)
+    group_plan plan(position front, std::uint64_t now_ms, bool ends_segment)
     {
         BOOST_ASSERT(is_begun());
         BOOST_ASSERT(flight_.group.first() == written_ + 1);
@@ -184,10 +187,12 @@ public:
         group_plan j;
         j.at = j.used = active.used_bytes;
         j.sync = flight_.sync;
-        bool const rotate =
-            linked_ && !active.positions.empty() && flight_.records != 0 &&
-            active.used_bytes + size + j.footer.size() > active.header.allocated_bytes;
+        bool const is_full = flight_.records != 0 && active.used_bytes + size + j.footer.size() >
+                                                         active.header.allocated_bytes;
+        bool const rotate = linked_ && !active.positions.empty() && (is_full || ends_segment);
         flight_.rotates = rotate;
+        flight_.ends_early = rotate && !is_full;
+        flight_.now_ms = now_ms;
         flight_.wants = rotate ? next_header_.allocated_bytes : size;
         j.synced = durable_end_;
         j.written = {active.used_bytes, active.positions.last, active.digest};
@@ -258,7 +263,8 @@ public:
         begin_next(link, now_ms);
         flight_.front = front;
         flight_.continues = true;
-        flight_.rotates = false;
+        flight_.rotates = flight_.ends_early = false;
+        flight_.now_ms = now_ms;
         flight_.cause = cause;
         flight_.sync = true;
         flight_.claimed = link.last;
@@ -316,6 +322,8 @@ public:
         BOOST_ASSERT(flight_.claimed <= written_);
         chain_segment& active = chain_.back();
         active.used_bytes += flight_.size;
+        if (flight_.last != active.positions.last && options_->retention.age_max.count() != 0)
+            active.written_ms = (std::max)(active.written_ms, flight_.now_ms);
         active.positions.last = flight_.last;
         active.digest = digest_ = flight_.digest;
         linked_ = true;
@@ -333,13 +341,15 @@ public:
 
     // -- segments
 
-    /// Names the segment that follows `after`, to be made. It is used when the one in use is full.
-    void name_next(std::uint64_t after, std::uint64_t salt, std::uint64_t now_ms)
+    /// Names the segment that follows the one in use, to be made. The records from `front` on are kept.
+    void name_next(position front, bool is_busy, std::uint64_t salt, std::uint64_t now_ms)
     {
+        kept_records const kept(chain_, front);
         // Growth begins anew after a failure. Otherwise a few failures fill the disk.
         bool const grows = active().link.reason != wal_format::link_reason::continued;
-        next_header_ =
-            header_of_next(after, salt, now_ms, grows ? active().header.allocated_bytes : 0);
+        auto const before = (std::max)(active().header.allocated_bytes, is_busy ? kept.bytes : 0);
+        next_header_ = header_of_next(active().header.sequence, salt, now_ms, grows ? before : 0,
+                                      segment_limit(options_->retention, kept, is_busy));
     }
     /// See log_core::shrink_next().
     bool shrink_next(std::uint64_t bytes, std::uint64_t salt, std::uint64_t now_ms)
@@ -352,10 +362,12 @@ public:
     }
     /// The header of a segment that follows `after`, in which `used` bytes count.
     wal_format::segment_header header_of_next(std::uint64_t after, std::uint64_t salt,
-                                              std::uint64_t now_ms, std::uint64_t used)
+                                              std::uint64_t now_ms, std::uint64_t used,
+                                              std::uint64_t bytes_max = any_segment_size)
     {
         auto place = place_after(chain_.back().header, ++sequence_max_, salt, used);
         place.after = after;
+        place.bytes_max = bytes_max;
         return header_for(*options_, log_, now_ms, place);
     }
 

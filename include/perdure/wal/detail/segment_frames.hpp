@@ -5,25 +5,17 @@
 #define PERDURE_WAL_DETAIL_SEGMENT_FRAMES_HPP
 
 #include <perdure/wal/detail/disk_plans.hpp>
+#include <perdure/wal/detail/segment_sizes.hpp>
 #include <perdure/wal/options.hpp>
 
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <span>
 
-// The size, header and footer of a segment, for open and closed logs alike.
+// The header and footer of a segment, for open and closed logs alike.
 namespace perdure::detail {
-
-/// The size of the segment that follows one with `before` bytes. Unless the user chose a size, a
-/// small log takes little disk space, and a growing log soon has large segments.
-inline std::uint64_t segment_size(wal_options const& o, std::uint64_t before) noexcept
-{
-    if (o.segment_bytes != wal_options::segments_that_grow)
-        return o.segment_bytes;
-    return std::clamp<std::uint64_t>((std::min)(before, o.segment_bytes) * 4,
-                                     std::uint64_t{256} * 1024, o.segment_bytes);
-}
 
 /// The place of a new segment in its log.
 struct segment_place {
@@ -34,6 +26,7 @@ struct segment_place {
     /// The limits of the earlier segments. They never shrink, because records may be rewritten.
     std::uint32_t record_bytes_max = 0;
     std::uint32_t group_bytes_max = 0;
+    std::uint64_t bytes_max = any_segment_size; ///< See segment_limit().
 };
 
 /// The place after the segment `before`, of which `bytes` count.
@@ -53,7 +46,7 @@ inline wal_format::segment_header header_for(wal_options const& o, wal_format::l
     h.sequence = place.sequence;
     h.after = place.after;
     h.salt = place.salt;
-    h.allocated_bytes = segment_size(o, place.bytes_before);
+    h.allocated_bytes = segment_size(o, place.bytes_before, place.bytes_max);
     h.checksum = o.checksum;
     h.record_bytes_max = (std::max)(o.record_bytes_max, place.record_bytes_max);
     // A group holds up to waiting_bytes_max, or one larger record.
@@ -70,6 +63,20 @@ inline wal_format::segment_header header_for(wal_options const& o, wal_format::l
 inline bool lacks_key(wal_format::segment_header const& h)
 {
     return h.encryption != wal_format::encryption_kind::none && all_zero(h.key_check);
+}
+
+inline constexpr std::size_t seal_frame_bytes = wal_format::frame_bytes + wal_format::seal_bytes;
+
+/// The seal in the last bytes of a group, if they are an intact one of that segment.
+inline std::optional<wal_format::seal> seal_in(std::span<std::byte const, seal_frame_bytes> bytes,
+                                               wal_format::segment_header const& segment)
+{
+    auto const frame = wal_format::decode_frame(bytes.data());
+    auto const payload = bytes.subspan<wal_format::frame_bytes>();
+    if (!frame || frame->type != wal_format::frame_type::seal || frame->epoch != segment.epoch() ||
+        frame->checksum != wal_format::payload_checksum(segment.checksum, payload))
+        return std::nullopt;
+    return wal_format::decode_seal(payload);
 }
 
 /// A whole footer frame.

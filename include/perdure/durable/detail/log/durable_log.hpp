@@ -174,6 +174,7 @@ public:
     {
         engine().listen(std::move(listener));
         engine().defer_writing();
+        engine().keep_last_space();
         engine().open(std::move(f), engine().executor());
     }
     void begin_writing(recovery_report& report, done_function done) override

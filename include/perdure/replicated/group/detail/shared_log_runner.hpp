@@ -339,6 +339,7 @@ private:
         is_changing_ = true;
         log()->listen(this->weak_from_this());
         log()->defer_writing();
+        log()->keep_last_space();
         log()->open(on_loop([this](error_code ec, recovery_report const& found) {
                         report_ = found;
                         ec ? changed(phase::failed, ec, to_string(found)) : examine_tail();

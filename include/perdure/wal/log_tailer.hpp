@@ -1,0 +1,233 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_WAL_LOG_TAILER_HPP
+#define PERDURE_WAL_LOG_TAILER_HPP
+
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
+#include <perdure/detail/bad_value.hpp>
+#include <perdure/fwd.hpp>
+#include <perdure/wal/basic_wal.hpp>
+#include <perdure/wal/detail/log_operation.hpp>
+#include <perdure/wal/detail/log_tail.hpp>
+#include <perdure/world/detail/initiation.hpp>
+#include <perdure/world/detail/owned_engine.hpp>
+
+#include <boost/asio/post.hpp>
+#include <boost/assert.hpp>
+
+#include <chrono>
+#include <concepts>
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <span>
+#include <string>
+#include <utility>
+
+namespace perdure {
+
+/// Which log a basic_log_tailer follows, and from where.
+struct log_tailer_options {
+    /// The log's wal_options::directory. It must exist; if it has no log yet, the tailer waits for one.
+    std::string directory{};
+    /// The first position to read, at least 1. Unset: the oldest one that is still in the files.
+    std::optional<position> from{};
+    /// The pause between two looks at a log that has nothing new. From 1 ms to an hour.
+    std::chrono::milliseconds poll_interval{10};
+    /// The codec and the keys, if the writer compresses or encrypts.
+    log_packing packing{};
+    /// A log with another wal_options::type is refused. Empty: any log is read.
+    std::string type{};
+    /// The log's wal_options::second_directory, if it has one.
+    std::string second_directory{};
+};
+
+/// @throws std::invalid_argument that names the field, its value and the rule.
+inline void validate(log_tailer_options const& o)
+{
+    detail::option_check const require{"log_tailer_options::"};
+    require(!o.directory.empty(), "directory", "empty", "name the directory of a log");
+    require(o.from != position{0}, "from", "0", "positions count from 1");
+    require(o.poll_interval.count() > 0 && o.poll_interval <= std::chrono::hours(1),
+            "poll_interval", std::to_string(o.poll_interval.count()) + " ms",
+            "from 1 ms to an hour");
+}
+
+/** Follows a log that another process writes, with the calls of a basic_log_follower.
+ *
+ *      log_tailer tailer(io, {.directory = "outbox", .from = saved});
+ *      for (;;) {
+ *          co_await tailer.async_next();
+ *          tailer.visit([&](position p, std::span<std::byte const> record) { ... });
+ *      }
+ *
+ *  It passes each durable record once and in order, through the writer's rotations, kills and
+ *  restarts. It needs only read access, takes no lock, and never delays the writer. So it holds
+ *  nothing either: the writer must not trim records that are yet to be read.
+ *
+ *  A record appears once the log's files prove that it is durable. The next write does that, or a
+ *  close, or wal_options::idle_seal_after without a write. After a kill, the next opening does.
+ *
+ *  @par Complexity     reads the newest segment twice, and older ones once. A look at an idle log reads
+ *                      about a kilobyte, and lists the directory once a second.
+ *  @par Destroying     a wait under way completes with operation_aborted.
+ *  @par Thread safety  from get_executor().
+ */
+template <class World>
+class basic_log_tailer {
+public:
+    using executor_type = typename detail::executor_of_world<World>::type;
+
+    /// On an execution context, an executor or a World. It reads nothing yet.
+    /// @throws std::invalid_argument, see validate.
+    template <world_source<World> Source>
+    basic_log_tailer(Source&& where, log_tailer_options options)
+        : me_(std::make_shared<core>(detail::erase_source<World>(std::forward<Source>(where)),
+                                     (validate(options), std::move(options))))
+    {
+    }
+    basic_log_tailer(basic_log_tailer&&) noexcept = default;
+    basic_log_tailer& operator=(basic_log_tailer&&) noexcept = default;
+
+    executor_type get_executor() const { return detail::unerased<executor_type>(me_->executor()); }
+
+    /** Completes when there are records after those that were read; visit() passes them. It waits
+     *  even if the log is closed, because its writer may come back.
+     *
+     *  @par Completion signature        void(error_code)
+     *  @par Errors                      position_out_of_range: the next records were trimmed, see
+     *                                   first_position(); or the position is beyond the log's end.
+     *                                   log_truncated: records that this object has passed were cut
+     *                                   off, see cut_at(). The what() of both names the positions.
+     *                                   acknowledged_data_lost, segment_missing: the files are
+     *                                   damaged. wrong_log: another log is in the directory now.
+     *                                   wrong_type, wrong_key, codec_missing, unsupported_version, or
+     *                                   the system's. No error moves the position, so you may ask again.
+     *  @par Per-operation cancellation  terminal, partial, total: the wait ends, unless a read has found records.
+     *  @par Executor                    the handler's associated executor, else get_executor().
+     *  Precondition: no other call is under way.
+     */
+    template <asio::completion_token_for<void(error_code)> Token = asio::deferred_t>
+    [[nodiscard]] auto async_next(Token&& token = {})
+    {
+        return asio::async_initiate<Token, void(error_code)>(
+            detail::initiation(me_.shared(),
+                               [](auto handler, std::shared_ptr<core> me) {
+                                   BOOST_ASSERT(!me->busy && "one wait at a time");
+                                   me->busy = true;
+                                   auto const home = me->executor();
+                                   asio::any_io_executor ex =
+                                       asio::get_associated_executor(handler, home);
+                                   ex = asio::prefer(ex, asio::execution::outstanding_work.tracked);
+                                   asio::post(home, step<decltype(handler)>{
+                                                        {me, std::move(handler), std::move(ex)}});
+                               }),
+            token);
+    }
+
+    /** Calls `f(position, std::span<std::byte const>)` for the records that async_next() read. If `f`
+     *  takes a third argument, that is the record's time from wal_options::unix_time_ms, or 0.
+     *
+     *  The bytes are views that end with the next async_next(). This function and the following ones
+     *  must not be called while that is under way.
+     */
+    template <class F>
+    void visit(F&& f) const
+    {
+        for (auto const& group : me_->tail.groups())
+            for_each_record(group, [&](position p, std::span<std::byte const> record) {
+                if (p < me_->tail.first_new())
+                    return;
+                if constexpr (std::invocable<F&, position, std::span<std::byte const>>)
+                    f(p, record);
+                else
+                    f(p, record, group.seal.written_ms);
+            });
+    }
+
+    /// The position after the last record that was read. Save it to resume after a restart.
+    position next_position() const { return me_->tail.next_position(); }
+    /// Does nothing, because a tailer holds nothing. Code for a basic_log_follower calls it.
+    void release_read() {}
+    /// After position_out_of_range for trimmed records: the oldest position that can still be read.
+    position first_position() const { return me_->tail.first_position(); }
+    /// After log_truncated: the last position that was not cut off.
+    position cut_at() const { return me_->tail.cut_at(); }
+    /// Continues at another position, such as first_position() or cut_at() + 1.
+    void resume_at(position p) { me_->tail.resume_at(p); }
+
+private:
+    struct core {
+        any_world world;
+        any_world::timer timer{world};
+        detail::log_tail tail;
+        std::chrono::milliseconds poll_interval;
+        time_point next_thorough_look = (time_point::min)();
+        bool busy = false;
+        bool stopped = false;
+
+        core(any_world w, log_tailer_options o)
+            : world(std::move(w)),
+              tail(directories_of(o), std::move(o.packing), std::move(o.type), o.from),
+              poll_interval(o.poll_interval)
+        {
+        }
+        detail::log_directories directories_of(log_tailer_options const& o) const
+        {
+            auto files = world.blocking_files();
+            return {absolute_path(files, o.directory), absolute_path(files, o.second_directory)};
+        }
+
+        asio::any_io_executor executor() const noexcept { return world.get_executor(); }
+        void abandon()
+        {
+            stopped = true;
+            timer.cancel();
+        }
+    };
+
+    // One wait: read, and if there is nothing, pause and read again.
+    template <class Handler>
+    struct step : detail::log_operation<core, Handler> {
+        using detail::log_operation<core, Handler>::me;
+
+        // The beginning, or the end of a pause.
+        void operator()(error_code ec = {})
+        {
+            ec = this->unless_cancelled(ec);
+            if (ec)
+                return this->finish(ec);
+            auto& c = *me;
+            bool const is_thorough = c.world.now() >= c.next_thorough_look;
+            if (is_thorough)
+                c.next_thorough_look = detail::after(c.world.now(), std::chrono::seconds(1));
+            // This step owns the tail, and outlives the job.
+            auto job = [tail = &c.tail, is_thorough](any_files& files, error_code& read_ec) {
+                return tail->advance(files, is_thorough, read_ec);
+            };
+            c.world.async_file_job(std::move(job), std::move(*this));
+        }
+        // The end of a read. Records win over a cancellation, because the tail has moved past them.
+        void operator()(error_code ec, bool found)
+        {
+            ec = found ? this->unless_stopped(ec) : this->unless_cancelled(ec);
+            if (ec || found)
+                return this->finish(ec);
+            auto& c = *me;
+            c.timer.expires_after(c.poll_interval);
+            c.timer.async_wait(std::move(*this));
+        }
+    };
+
+    detail::owned_engine<core> me_;
+};
+
+} // namespace perdure
+
+#include <perdure/detail/restore_qt_macros.hpp>
+
+#endif
