@@ -12,8 +12,11 @@
 
 #include <boost/asio/io_context.hpp>
 
+#include <array>
+#include <csignal>
 #include <cstddef>
 #include <cstdint>
+#include <cstdio>
 #include <cstdlib>
 #include <filesystem>
 #include <fstream>
@@ -606,6 +609,29 @@ void torn()
     expect("verify torn", 0);
 }
 
+void following()
+{
+    make_log("followed", 2, true);
+    auto const command = "exec '" + tool + "' tail '" + (root / "followed").string() +
+                         "' --last 1 --follow --json --seconds 60";
+    auto* const printed = ::popen(("echo $$; " + command).c_str(), "r");
+    auto const line = [&] {
+        std::array<char, 256> text{};
+        return std::string(std::fgets(text.data(), text.size(), printed) ? text.data() : "");
+    };
+    auto const process = std::stoi(line());
+    auto const says = [&](std::string const& text) {
+        check(line().find(text) != std::string::npos, "tail --follow prints " + text, {});
+    };
+    says("record 2");
+    make_log("followed", 1, true, false, 5000);
+    says(R"("position":3,"written_ms":5001,"size":8,"text":"record 1")");
+    expect("cut followed --position 2 --apply", 0);
+    says(R"("position":3,"to":3,"what":"cut off")");
+    ::kill(process, SIGTERM);
+    ::pclose(printed);
+}
+
 void damaged()
 {
     make_log("bad", 400, true);
@@ -742,6 +768,7 @@ int main(int argc, char** argv)
     appending();
     unknown();
     torn();
+    following();
     damaged();
     pair();
     unfit_copies();

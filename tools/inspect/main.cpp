@@ -15,6 +15,7 @@
 #include <perdure/replicated/lone_member.hpp>
 #include <perdure/wal/basic_wal.hpp>
 #include <perdure/wal/closed_log_copy.hpp>
+#include <perdure/wal/log_tailer.hpp>
 
 #include <boost/asio/io_context.hpp>
 
@@ -484,43 +485,68 @@ private:
     {
         auto const last = args_.number("--last", 10);
         std::uint64_t const longest = 1u << 30;
-        auto const end =
-            std::chrono::steady_clock::now() +
-            std::chrono::seconds(std::min(args_.number("--seconds", longest), longest));
-        position next = 0;
-        for (int failures = 0;;) {
-            std::deque<std::tuple<position, std::string, std::uint64_t>> kept;
+        std::chrono::seconds const time(std::min(args_.number("--seconds", longest), longest));
+        std::deque<std::tuple<position, std::string, std::uint64_t>> kept;
+        perdure::recovered_log log;
+        // A file may be trimmed meanwhile.
+        for (int attempt = 0; attempt == 0 || (is_gone(log.error) && attempt != attempts_max);
+             ++attempt) {
+            kept.clear();
             auto source = at_.open_log();
-            auto const log = read_log(
+            log = read_log(
                 source, mode(),
                 [&](position p, std::span<std::byte const> b, std::uint64_t ms) {
-                    if (p < next)
-                        return;
                     kept.emplace_back(p, std::string(perdure::as_text(b)), ms);
-                    if (next == 0 && kept.size() > last)
+                    if (kept.size() > last)
                         kept.pop_front();
                 },
                 [](position_range) {});
-            for (auto const& [p, text, ms] : kept) {
-                print_record(p, text, ms);
-                next = p + 1;
+        }
+        for (auto const& [p, text, ms] : kept)
+            print_record(p, text, ms);
+        output::flush();
+        if (check_end(log) != clean)
+            return corruption;
+        if (log.error)
+            print("log", log);
+        if (log.error || !args_.follow)
+            return code_of(log);
+        // The moving end of a log in use may look torn.
+        return worse(code_of(log) == torn_tail ? int{clean} : code_of(log),
+                     follow(log.last + 1, time));
+    }
+
+    int follow(position from, std::chrono::seconds time)
+    {
+        boost::asio::io_context io;
+        perdure::log_tailer tailer(io, {.directory = *at_.log,
+                                        .from = from,
+                                        .poll_interval = std::chrono::milliseconds(50),
+                                        .packing = packing(),
+                                        .second_directory = at_.second});
+        auto const end = std::chrono::steady_clock::now() + time;
+        for (;;) {
+            std::optional<error_code> result;
+            tailer.async_next([&](error_code ec) { result = ec; });
+            io.restart();
+            io.run_until(end);
+            if (!result)
+                return clean;
+            auto const next = tailer.next_position();
+            if (*result == perdure::errc::log_truncated) {
+                out_.row("gap", {{"position", tailer.cut_at() + 1}, {"to", next - 1}, {"what", "cut off"}});
+                tailer.resume_at(tailer.cut_at() + 1);
+            } else if (*result == perdure::errc::position_out_of_range &&
+                       next < tailer.first_position()) {
+                out_.row("gap", {{"position", next}, {"to", tailer.first_position() - 1}, {"what", "trimmed"}});
+                tailer.resume_at(tailer.first_position());
+            } else if (*result) {
+                return failed(*at_.log + ", position " + std::to_string(next), *result);
             }
+            tailer.visit([&](position p, std::span<std::byte const> b, std::uint64_t ms) {
+                print_record(p, perdure::as_text(b), ms);
+            });
             output::flush();
-            if (check_end(log) != clean)
-                return corruption;
-            // The moving end of a log in use may look torn, and a file may be trimmed meanwhile.
-            bool const is_over = !args_.follow || std::chrono::steady_clock::now() > end;
-            bool const is_trimmed = is_gone(log.error) && std::filesystem::exists(*at_.log);
-            failures = log.error && (is_over || !is_trimmed) ? failures + 1 : 0;
-            if (failures == (args_.follow ? attempts_max : 1)) {
-                print("log", log);
-                return code_of(log);
-            }
-            if (is_over && !log.error)
-                return args_.follow && code_of(log) == torn_tail ? int{clean} : code_of(log);
-            if (!log.error)
-                next = std::max(next, log.last + 1);
-            std::this_thread::sleep_for(std::chrono::milliseconds(200));
         }
     }
 
