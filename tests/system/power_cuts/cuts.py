@@ -20,8 +20,8 @@ from pathlib import Path
 import disks
 
 # The subjects, and for each control the files that it does not sync.
-CONTROLS = {"log": "*.seg", "log-direct": "*.seg", "store": "*.snap", "state": "*/snapshots/*", "sqlite": "*/database/*",
-            "rocksdb": "*/database/*", "group": "*.seg"}
+CONTROLS = {"log": "*.seg", "log-direct": "*.seg", "log-large": "*.seg", "store": "*.snap", "state": "*/snapshots/*",
+            "sqlite": "*/database/*", "rocksdb": "*/database/*", "group": "*.seg"}
 LIVES, ROUNDS, ITEMS = 3, 2, 40
 CONTROL_ROUNDS = 20  # A control ends at its first loss, which is nearly always in the first round.
 
@@ -40,6 +40,7 @@ class Trial:
     acknowledged: int = 0  # On the image `flushed`.
     cuts: int = 0
     unmountable: int = 0  # These do not count as cuts.
+    shortenings: int = 0  # Steps in which the recorded lives have freed removed files.
 
     def subject(self, notes: str, items: int, ending: str, is_founded: bool) -> subprocess.CompletedProcess[str]:
         absent = self.luck.randint(1, 3) if is_founded else 0  # A new group needs all its members.
@@ -53,6 +54,7 @@ class Trial:
                 ran = self.subject("fuse/notes", 8 if self.kind == "store" else ITEMS, ending, life > 0)
                 if ran.returncode != (-signal.SIGKILL if ending == "kill" else 0):
                     sys.exit(f"{self.system} {self.kind}: a recorded life FAILED: {ran}")
+                self.shortenings += ran.stdout.count("shortens a removed file")
         return list(disks.trace())
 
     def rebuild(self, image: str, survivors: list[disks.Event]) -> None:
@@ -121,8 +123,12 @@ def check(trial: Trial, cuts: int) -> bool:
         kept = trial.programs / f"{trial.system}-{trial.kind}.img"  # Threads make each trace different, so no seed repeats it.
         disks.copy("bad", str(kept))
         print(f"{trial.system} {trial.kind}: cut {trial.cuts} FAILED, and {kept} has its disk. {loss}")
+    elif trial.kind == "log-large" and trial.system.startswith("ext4") and not trial.shortenings:  # Only ext4 gets such steps.
+        print(f"{trial.system} {trial.kind}: FAILED, because no removed file was freed in steps")
+        return False
     else:
-        print(f"{trial.system} {trial.kind}: {trial.cuts} cuts lose nothing")
+        steps = f", with {trial.shortenings} steps of gradual removals" if trial.shortenings else ""
+        print(f"{trial.system} {trial.kind}: {trial.cuts} cuts lose nothing{steps}")
     return not loss
 
 

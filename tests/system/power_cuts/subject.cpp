@@ -22,6 +22,7 @@
 
 #include <chrono>
 #include <csignal>
+#include <cstdio>
 #include <cstdlib>
 #include <exception>
 #include <filesystem>
@@ -31,6 +32,8 @@
 #include <iostream>
 #include <span>
 #include <string>
+#include <sys/stat.h>
+#include <sys/statfs.h>
 #include <sys/syscall.h>
 #include <thread>
 #include <unistd.h>
@@ -142,8 +145,12 @@ struct life {
         });
     }
 
-    void run_log(bool is_direct)
+    /// Each item has `padding` more bytes.
+    void run_log(bool is_direct, std::size_t padding = 0)
     {
+        auto const item = [padding](long n) {
+            return power_cuts::item(n) + std::string(padding, 'p');
+        };
         options.log.directory = options.directory;
         options.log.direct_io = is_direct;
         auto& log = *new perdure::wal(executor, options.log);
@@ -166,6 +173,13 @@ struct life {
         });
         post(executor, use_future([&] { return log.async_close(use_future); })).get().get();
     }
+
+    /// Its segments are large enough to be freed in steps.
+    void run_large_log()
+    {
+        options.log.segment_bytes = 5 << 20;
+        run_log(false, 150'000);
+    }
 };
 
 } // namespace
@@ -178,6 +192,21 @@ extern "C" int fsync(int file)
 extern "C" int fdatasync(int file)
 {
     return sync_call(SYS_fdatasync, file);
+}
+
+// The gradual remover rests on a small volume, so this one claims more space.
+extern "C" int fstatfs(int file, struct statfs* volume) noexcept
+{
+    auto const result = static_cast<int>(syscall(SYS_fstatfs, file, volume));
+    volume->f_bavail += 1 << 20;
+    return result;
+}
+// cuts.py requires this line, as proof that its cuts have met the gradual remover.
+extern "C" int ftruncate(int file, off_t size) noexcept
+{
+    if (struct stat found{}; fstat(file, &found) == 0 && found.st_nlink == 0)
+        dprintf(STDOUT_FILENO, "\nshortens a removed file\n");
+    return static_cast<int>(syscall(SYS_ftruncate, file, size));
 }
 
 int main(int argc, char** argv)
@@ -197,6 +226,8 @@ int main(int argc, char** argv)
     try {
         if (kind == "log" || kind == "log-direct")
             l.run_log(kind == "log-direct");
+        else if (kind == "log-large")
+            l.run_large_log();
         else if (kind == "store")
             l.run_store();
         else if (kind == "state")
@@ -208,8 +239,8 @@ int main(int argc, char** argv)
         else if (kind == "group")
             l.run_group(std::stoul(words[6]));
         else
-            require(false,
-                    "KIND is none of log, log-direct, store, state, sqlite, rocksdb and group");
+            require(false, "KIND is none of log, log-direct, log-large, store, state, sqlite, "
+                           "rocksdb and group");
     } catch (std::exception const& e) {
         std::cout << e.what() << std::endl;
         std::_Exit(2);
