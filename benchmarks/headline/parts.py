@@ -40,9 +40,12 @@ def snapshots(rows: Rows) -> Iterator[Figure]:
 
 
 def log(rows: Rows) -> Iterator[Figure]:
+    yield Figure("a synced batch of 64", "k/s", cell(rows, 1, "a batch of 64"), {"RocksDB": beside(rows, "a batch of 64", "RocksDB")}, None)
     for what, title in (("synced appends, 256 in flight", "N = 256, defaults"), ("the same with direct_io", "N = 256, direct_io"),
                         ("synced appends, 1 024 in flight", "N = 1024, defaults")):
         yield Figure(what, "k/s", cell(rows, 1, title), {"RocksDB": beside(rows, title, "RocksDB")}, beside(rows, title, "raw write"))
+    yield Figure("synced appends of 64 threads", "k/s", cell(rows, 1, "64 blocking threads"),
+                 {peer: beside(rows, "64 blocking threads", peer) for peer in ("RocksDB", "LevelDB")}, None)
 
 
 def ring(rows: Rows) -> Iterator[Figure]:
@@ -102,7 +105,7 @@ PARTS = {part.read.__name__: part for part in (
          'GOMAXPROCS=1 python3 "$SOURCE"/membership/compare.py . --only observers memberlist '  # One thread costs Go the least.
          '--nodes 25 --probe-interval 100 --seconds 10 --crashes 9'),
     Part("Snapshots", snapshots, "benchmark_snapshot", "./benchmark_snapshot --small-map"),
-    Part("Write-ahead log", log, "benchmark_wal", "./benchmark_wal --only batches"),
+    Part("Write-ahead log", log, "benchmark_wal", "for rows in equal threads batches; do ./benchmark_wal --only $rows || exit; done"),
     Part("Hash ring", ring, "benchmark_ring", "./benchmark_ring --part rings"),
     Part("Availability", availability, "solve_tree", '"$SOURCE"/availability/scram.py solve_tree'),
     Part("Durable state", durable, "benchmark_large_state", "./benchmark_large_state 300000 300000 300000 floor whole slices rocksdb redis"),
