@@ -206,7 +206,7 @@ private:
     /// Each record waits for the one before, as on a busy connection.
     void append_in_a_run(std::uint64_t count)
     {
-        append(100, durability::disk, [this, count, of = generation()](error_code ec) {
+        append(1200, durability::disk, [this, count, of = generation()](error_code ec) {
             if (!ec && count != 1 && of == generation() && is_open_)
                 append_in_a_run(count - 1);
         });

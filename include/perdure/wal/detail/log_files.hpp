@@ -475,7 +475,8 @@ private:
     bool write_with_zeros(std::uint64_t at, std::span<std::byte const> group, error_code& ec)
     {
         auto const end = at + group.size();
-        if (direct_.has_unsynced() || !zeros_.is_due(end, group.size()))
+        // Tiny groups seldom reach a new block, so they would gain nothing.
+        if (group.size() < 1024 || direct_.has_unsynced() || !zeros_.is_due(end, group.size()))
             return false;
         active_.write_at(at, zeros_.after(group, end, group.size()).used(), ec);
         if (ec == errc::no_space) {
