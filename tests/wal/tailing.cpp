@@ -229,7 +229,7 @@ TEST_CASE("tailer: an idle log costs only a look", "[wal][sim]")
     for (int looks = 0; looks != 80; ++looks)
         REQUIRE(t.read().empty());
     CHECK(t.bytes_read > 0);
-    CHECK(t.bytes_read < 80 * 1500);
+    CHECK(t.bytes_read / 80 < 1500);
     CHECK(!t.error);
 }
 
