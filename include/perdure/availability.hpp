@@ -21,6 +21,7 @@
 #include <perdure/availability/estimate.hpp>
 #include <perdure/availability/evidence_text.hpp>
 #include <perdure/availability/exponential.hpp>
+#include <perdure/availability/failover.hpp>
 #include <perdure/availability/history.hpp>
 #include <perdure/availability/live.hpp>
 #include <perdure/availability/live_report.hpp>

@@ -5,9 +5,9 @@
 #define PERDURE_TOOLS_AVAILABILITY_ANSWERS_HPP
 
 #include "curve.hpp"
-#include "model_text.hpp"
+#include "model_objective.hpp"
 #include "plain_text.hpp"
-#include <perdure/availability/propagate.hpp>
+#include <perdure/availability/estimate.hpp>
 #include <perdure/availability/structure/cut_sets.hpp>
 #include <perdure/availability/structure/diagram.hpp>
 #include <perdure/availability/structure/importance.hpp>
@@ -18,13 +18,13 @@
 #include <algorithm>
 #include <cmath>
 #include <cstddef>
+#include <cstdint>
 #include <cstdio>
-#include <limits>
 #include <optional>
 #include <ostream>
-#include <span>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 namespace tool {
@@ -43,90 +43,17 @@ struct answers {
     std::optional<availability::estimate<availability::unavailability>> interval;
     std::optional<availability::long_run_times>
         times;                                ///< where every component that matters has rates
-    std::string sets;                         ///< how many minimal cut sets
+    std::string sets;                         ///< how many minimal cut sets; empty if not wanted
     std::vector<availability::cut_set> worst; ///< the most probable ones
     std::vector<std::string> worst_names;
     std::vector<ranked_event> events; ///< most critical first
     std::vector<point> curve;
     availability::duration mission{};
     bool long_run = true; ///< `down` holds in the long run; else at the mission time
+    std::uint32_t order_max = availability::any_order; ///< of the cut sets
+    std::optional<objective_forecast> objective;
+    bool has_failovers = false; ///< whose rates `interval` does not vary
 };
-
-/// A learnt component's distribution, or one number.
-struct uncertain_input {
-    std::optional<availability::unavailability_posterior> learnt;
-    double fixed = 0;
-    [[nodiscard]] availability::unavailability quantile(double p) const
-    {
-        return learnt ? learnt->quantile(p) : availability::unavailability(fixed);
-    }
-};
-
-/// @param over_time  empty if no curve is needed
-inline answers answer(std::string title, availability::fault_tree const& tree,
-                      availability::duration mission, model const* text, model_at const& over_time)
-{
-    using namespace availability;
-    answers a;
-    a.title = std::move(title);
-    a.mission = mission;
-    a.long_run = text != nullptr;
-    diagram const built(tree);
-    a.down = built.evaluate().yes;
-    auto const sets = cut_sets::minimal(built);
-    a.sets = sets.count().str();
-    a.worst = sets.most_probable(10);
-    for (auto const& set : a.worst) {
-        a.worst_names.push_back(sets.names(set));
-    }
-    auto const x = importances(built);
-    for (std::size_t i = 0; i < x.size(); ++i) {
-        a.events.push_back({tree.events()[i].name, tree.events()[i].happens.yes, x[i]});
-    }
-    std::stable_sort(a.events.begin(), a.events.end(), [](auto const& l, auto const& r) {
-        return l.importance.criticality > r.importance.criticality;
-    });
-    try {
-        a.times = long_run_of(built);
-        for (std::size_t i = 0; i < a.times->causes.size(); ++i) {
-            // Such an event of Open-PSA has its chance at the mission time, which is no long run.
-            if (a.times->causes[i] > 0 && tree.events()[i].repairs == 0) {
-                a.times->mean_up = a.times->mean_down = std::numeric_limits<double>::quiet_NaN();
-            }
-        }
-    } catch (std::invalid_argument const&) {
-        // a component without rates: no frequency
-    }
-    if (over_time) {
-        a.curve = curve_of(over_time, built, mission);
-    }
-    if (text != nullptr) {
-        std::vector<chance> now(tree.events().size()), scratch;
-        std::vector<uncertain_input> inputs(tree.events().size());
-        bool any = false;
-        for (std::size_t e = 0; e < inputs.size(); ++e) {
-            inputs[e].fixed = tree.events()[e].happens.yes;
-        }
-        for (auto const& c : text->components) {
-            if (c.learnt && tree.has_event(c.name)) {
-                inputs[tree.event(c.name)].learnt = c.learnt;
-                any = true;
-            }
-        }
-        if (any) {
-            auto const whole = propagate(
-                [&](std::span<unavailability const> u) {
-                    for (std::size_t e = 0; e < u.size(); ++e) {
-                        now[e] = chance(u[e].value());
-                    }
-                    return unavailability(std::min(built.evaluate(now, scratch).yes, 1.));
-                },
-                std::span<uncertain_input const>(inputs));
-            a.interval = whole.interval(confidence::two_sided(0.9));
-        }
-    }
-    return a;
-}
 
 namespace detail {
 
@@ -160,7 +87,9 @@ inline std::string padded(std::string_view name, std::size_t width)
 
 } // namespace detail
 
-inline void print_table(answers const& a, std::ostream& out)
+// The table has four parts, so that each can appear when it is ready.
+
+inline void print_probability(answers const& a, std::ostream& out)
 {
     using detail::short_number;
     using namespace availability;
@@ -170,15 +99,30 @@ inline void print_table(answers const& a, std::ostream& out)
     out << "availability     " << to_text(u) << ", " << short_number(u.nines(), "%.2f")
         << " nines\n";
     if (a.interval) {
-        out << "                 " << to_text(*a.interval) << ", from the components' data\n";
+        out << "                 " << to_text(*a.interval) << ", from the components' data"
+            << (a.has_failovers ? ", with a fixed rate of failovers\n" : "\n");
     }
     out << "down             " << to_text(u.downtime(sre_calendar.year)) << " a year, "
         << to_text(u.downtime(sre_calendar.month)) << " in 30 days\n";
+}
+
+inline void print_frequency(answers const& a, std::ostream& out)
+{
+    using namespace availability;
     if (a.times && a.times->failures > 0 && !std::isnan(a.times->mean_down)) {
         out << "fails            every " << to_text(duration(hours(a.times->between_failures())))
             << ", for " << to_text(duration(hours(a.times->mean_down))) << " on average\n";
     }
-    out << "minimal cut sets " << a.sets << "\n";
+}
+
+inline void print_causes(answers const& a, std::ostream& out)
+{
+    using detail::short_number;
+    out << "minimal cut sets " << a.sets;
+    if (a.order_max != availability::any_order) {
+        out << " up to order " << a.order_max;
+    }
+    out << "\n";
     if (!a.worst.empty()) {
         out << "\nmost probable causes\n";
         for (std::size_t i = 0; i < a.worst.size(); ++i) {
@@ -206,6 +150,57 @@ inline void print_table(answers const& a, std::ostream& out)
     }
 }
 
+inline void print_objective(answers const& a, std::ostream& out)
+{
+    using detail::short_number;
+    using namespace availability;
+    auto const& o = a.objective.value();
+    auto const yearly = [](double down) { return to_text(down * sre_calendar.year); };
+    out << "\n"
+        << (o.met ? "yes: " : "no: ") << short_number(o.percent, "%.10g") << " % is "
+        << (o.met ? "met" : "missed") << (a.long_run ? " on average" : " at the mission time")
+        << ", with " << yearly(a.down) << " down a year of " << yearly((100 - o.percent) / 100)
+        << " allowed\n\nchance of a miss\n";
+    if (o.periods.empty()) {
+        out << "  unknown, because " << detail::plain(o.unknown) << "\n";
+    }
+    for (auto const& p : o.periods) {
+        out << "  in a " << detail::padded(p.name, 9)
+            << (p.missed < 1e-5     ? "below 0.001 %"
+                : p.missed > 0.9995 ? "above 99.9 %"
+                                    : short_number(100 * p.missed, "%.3g %%"))
+            << ", with a budget of " << to_text(p.budget) << "\n";
+    }
+    if (!o.improvements.empty()) {
+        out << "\ndown a year after one change\n";
+    }
+    for (auto const& x : o.improvements) {
+        out << "  " << detail::padded(yearly(x.down), 11) << detail::plain(x.change) << "\n";
+    }
+}
+
+inline void print_objective_json(objective_forecast const& o, std::ostream& out)
+{
+    using detail::json_number;
+    using detail::json_text;
+    out << ",\n  \"met\": " << (o.met ? "true" : "false")
+        << ",\n  \"objective_percent\": " << detail::short_number(o.percent, "%.15g")
+        << ",\n  \"chance_of_miss\": ";
+    char const* separator = "{";
+    for (auto const& p : o.periods) {
+        out << std::exchange(separator, ", ") << json_text(p.name) << ": "
+            << detail::short_number(p.missed, "%.6f");
+    }
+    out << (o.periods.empty() ? "null,\n  \"chance_unknown_because\": " + json_text(o.unknown) : "}")
+        << ",\n  \"improvements\": [";
+    separator = "\n";
+    for (auto const& x : o.improvements) {
+        out << std::exchange(separator, ",\n") << "    {\"change\": " << json_text(x.change)
+            << ", \"unavailability\": " << json_number(x.down) << "}";
+    }
+    out << "\n  ]";
+}
+
 inline void print_json(answers const& a, std::ostream& out)
 {
     using detail::json_number;
@@ -222,6 +217,16 @@ inline void print_json(answers const& a, std::ostream& out)
         out << ",\n  \"failures_per_hour\": " << json_number(a.times->failures)
             << ",\n  \"mean_up_hours\": " << json_number(a.times->mean_up)
             << ",\n  \"mean_down_hours\": " << json_number(a.times->mean_down);
+    }
+    if (a.objective) {
+        print_objective_json(*a.objective, out);
+    }
+    if (a.sets.empty()) {
+        out << "\n}\n";
+        return;
+    }
+    if (a.order_max != availability::any_order) {
+        out << ",\n  \"cut_set_order\": " << a.order_max;
     }
     out << ",\n  \"minimal_cut_sets\": " << a.sets << ",\n  \"most_probable\": [";
     for (std::size_t i = 0; i < a.worst.size(); ++i) {

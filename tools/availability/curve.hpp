@@ -47,6 +47,12 @@ inline std::vector<point> curve_of(model_at const& model, availability::diagram 
         auto const& fitting = fits(built)                 ? built
                               : rebuilt && fits(*rebuilt) ? *rebuilt
                                                           : rebuilt.emplace(*tree);
+        // A large tree with constant probabilities needs only one evaluation.
+        if (!curve.empty() && !rebuilt &&
+            std::ranges::equal(chances, tree->events(), {}, {}, &basic_event::happens)) {
+            curve.push_back({t, curve.back().down});
+            continue;
+        }
         chances.clear();
         for (auto const& event : tree->events())
             chances.push_back(event.happens);

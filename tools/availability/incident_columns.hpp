@@ -27,6 +27,7 @@ struct column_names {
     std::string start_day{};
     std::string end_day{};
     double unit = 0; ///< Of `duration`, in seconds; 0: as its title or cells say.
+    std::string result{}; ///< Of a table of checks, whose time is `start`.
 
     /// The user has said when incidents end, so no other column counts.
     [[nodiscard]] bool has_end() const { return !end.empty() || !duration.empty(); }
@@ -44,7 +45,9 @@ inline void read_column_names(std::string_view text, column_names& names)
                                            {"end", &names.end},
                                            {"duration", &names.duration},
                                            {"start-day", &names.start_day},
-                                           {"end-day", &names.end_day}}) {
+                                           {"end-day", &names.end_day},
+                                           {"time", &names.start},
+                                           {"result", &names.result}}) {
             place = role == known ? title : place;
         }
         // A title may contain commas, so it ends at the last one before the next role.
@@ -54,7 +57,7 @@ inline void read_column_names(std::string_view text, column_names& names)
             comma == std::string_view::npos || comma <= equals + 1) {
             throw std::invalid_argument("--columns has '" + std::string(text) +
                                         "'; write start=TITLE,end=TITLE. Other roles are duration, "
-                                        "seconds, minutes, hours, start-day and end-day");
+                                        "seconds, minutes, hours, start-day and end-day, or time and result");
         }
         *place = detail::trimmed(text.substr(equals + 1, comma - equals - 1));
         text.remove_prefix(std::min(comma + 1, text.size()));

@@ -8,6 +8,7 @@
 #include "counted_rows.hpp"
 #include "incident_columns.hpp"
 #include "incident_table.hpp"
+#include "monitor_log.hpp"
 #include "row_selection.hpp"
 #include "table_text.hpp"
 #include "text_error.hpp"
@@ -15,7 +16,6 @@
 
 #include <algorithm>
 #include <chrono>
-#include <cmath>
 #include <cstddef>
 #include <optional>
 #include <stdexcept>
@@ -41,6 +41,11 @@ struct incident_list {
     std::vector<std::string> skipped{}; ///< the errors of bad rows outside the period
     std::vector<std::pair<std::string, std::string>> columns{}; ///< roles and titles
     std::vector<status_tally> statuses{};
+    /// The times that the file covers, merged. Nothing for a list of incidents, which covers all.
+    std::optional<std::vector<time_span>> watched{};
+    std::vector<std::string> warnings{}; ///< readings that the user should check
+    std::size_t samples = 0;             ///< if the file has samples
+    std::chrono::milliseconds interval{}; ///< between samples
 };
 
 namespace detail {
@@ -113,21 +118,6 @@ inline date_order order_of(incident_table const& table)
                 " may have the day or the month first; say --dates dmy or --dates mdy");
     }
     return day_first.line != 0 ? date_order::day_first : date_order::unknown;
-}
-
-/// How far a written length may be off: one step of its last digit, and at least a minute.
-inline std::chrono::milliseconds rounding_of(std::string_view cell, double unit)
-{
-    auto const last = cell.find_last_of("0123456789") + 1;
-    time_scanner after(cell.substr(last));
-    after.skip(" ");
-    double step = seconds_of_unit(after.word());
-    step = step != 0 || cell.find(':') != std::string_view::npos ? step : unit;
-    auto const mark = cell.substr(0, last).find_last_not_of("0123456789");
-    if (mark != std::string_view::npos && (cell[mark] == '.' || cell[mark] == ',')) {
-        step /= std::pow(10., static_cast<double>(last - mark - 1));
-    }
-    return std::chrono::milliseconds(std::llround(1000 * std::max(step, 60.)));
 }
 
 /// A length such as "1H 5M" shows that the list's "45M" has minutes too.
@@ -527,7 +517,20 @@ inline incident_list read_incidents(std::string_view text, date_order order = da
                                     std::optional<time_span> const& period = {})
 {
     auto const table = detail::find_table(text, names);
-    return detail::read_list(table, {table, filters}, order, names.has_end(), period);
+    detail::row_selection const selection(table, filters);
+    auto list = detail::read_list(table, selection, order, names.has_end(), period);
+    auto log = detail::coverage_of(table, selection,
+                                   order == date_order::unknown ? detail::order_of(table) : order);
+    if (log.watched && list.incidents.empty()) {
+        list.zoned = log.zoned;
+    }
+    if (!log.watched && log.has_uptime) {
+        list.warnings.emplace_back(
+            "the rows leave gaps, which count as uptime; if each row is one check, say "
+            "--columns time=TITLE,result=TITLE");
+    }
+    list.watched = std::move(log.watched);
+    return list;
 }
 
 /// Reads a list of maintenance windows. @throws text_error if a row may be none
@@ -545,7 +548,7 @@ inline incident_list read_maintenance(std::string_view text, date_order order = 
  */
 inline void add_maintenance(incident_list& list, incident_list const& windows)
 {
-    if (!list.incidents.empty() && !windows.incidents.empty() && list.zoned != windows.zoned) {
+    if ((!list.incidents.empty() || list.watched) && !windows.incidents.empty() && list.zoned != windows.zoned) {
         throw std::invalid_argument(std::string("its times ") + (windows.zoned ? "have" : "lack") +
                                     " a distance from UTC, unlike those of the incidents");
     }

@@ -22,6 +22,7 @@
 namespace tool {
 
 inline constexpr std::size_t text_bytes_max = std::size_t{4} << 20;
+inline constexpr std::size_t samples_bytes_max = std::size_t{64} << 20; ///< a year of minutes
 inline constexpr std::size_t xml_bytes_max = std::size_t{256} << 20;
 
 /// The text that was read, as UTF-8 without a byte order mark. Lines end with one line feed, and
@@ -237,7 +238,8 @@ inline input_text decode(std::string_view bytes, std::string_view encoding = {})
  *  a device, is refused like a file that is too large.
  *  @throws std::runtime_error if it cannot be read or is too large; text_error as decode()
  */
-inline input_text read_input(std::string const& path, std::string_view encoding = {})
+inline input_text read_input(std::string const& path, std::string_view encoding = {},
+                             std::size_t text_max = text_bytes_max)
 {
     std::ifstream file;
     if (path != "-") {
@@ -248,16 +250,16 @@ inline input_text read_input(std::string const& path, std::string_view encoding 
     }
     std::istream& in = path == "-" ? std::cin : file;
     std::string bytes;
-    std::size_t most = text_bytes_max;
+    std::size_t most = text_max;
     std::string chunk(std::size_t{1} << 16, 0);
     while (in.read(chunk.data(), static_cast<std::streamsize>(chunk.size())), in.gcount() > 0) {
         bytes.append(chunk, 0, static_cast<std::size_t>(in.gcount()));
-        if (bytes.size() > most && most == text_bytes_max && detail::begins_like_xml(bytes)) {
+        if (bytes.size() > most && most == text_max && detail::begins_like_xml(bytes)) {
             most = xml_bytes_max;
         }
         if (bytes.size() > most) {
             throw std::runtime_error("'" + path + "' is too large: of " +
-                                     (most == xml_bytes_max ? "XML 256" : "text 4") +
+                                     (most == xml_bytes_max ? "XML " : "text ") + std::to_string(most >> 20) +
                                      " MiB are read at most");
         }
     }

@@ -2,10 +2,11 @@
 // SPDX-License-Identifier: BSL-1.0
 
 // How available is it? Reads a text model (docs/availability/tool.md) or an Open-PSA fault tree and
-// prints a table, JSON, or a picture. Was it available? Reads a list of incidents and says whether a
-// month, quarter or year meets its objective.
+// prints a table, JSON, or a picture. Was it available? Reads incidents or samples, and says whether
+// a period meets its objective.
 
-#include "answers.hpp"
+#include "budget_chart.hpp"
+#include "calculation.hpp"
 #include "input_text.hpp"
 #include "model_text.hpp"
 #include "output_file.hpp"
@@ -16,6 +17,7 @@
 #include <algorithm>
 #include <chrono>
 #include <cstddef>
+#include <cstdint>
 #include <cstdlib>
 #include <ctime>
 #include <exception>
@@ -30,38 +32,47 @@
 
 namespace {
 
-constexpr char const* usage =
-    "availability [options] <model>...                   a text model, or the files of an Open-PSA "
-    "model\n"
-    "availability --objective <percent> <incidents>      do we meet it this month? From a CSV "
-    "file\n"
-    "- in place of a file reads standard input.\n"
-    "\n"
-    "  --json                 everything as JSON instead of a table\n"
-    "  --svg structure        a picture: block diagram or fault tree\n"
-    "  --svg curve            the unavailability over time\n"
-    "  --svg importance       which components it is made of\n"
-    "  --output <file>        where to write it; standard output otherwise\n"
-    "  --top <gate>           the gate or named formula to calculate\n"
-    "  --mission <hours>      how long the curve runs, and the mission time of Open-PSA\n"
-    "  --month <2026-11>      of an objective: another month than this one\n"
-    "  --quarter <2026-Q4>    of an objective: a quarter instead\n"
-    "  --year <2026>          of an objective: a year instead\n"
-    "  --only <title=value>   of incidents: only these rows count; * stands for any text\n"
-    "  --except <title=value> of incidents: these rows do not count\n"
-    "  --maintenance <title=value>\n"
-    "                         these rows are planned, and downtime during them does not count\n"
-    "  --maintenance-file <file>\n"
-    "                         the same for all rows of another list\n"
-    "  --windows <which>      of that list: all, or only those matching --only and --except\n"
-    "  --dates <dmy or mdy>   of incidents: what comes first in 03/04/2026\n"
-    "  --columns <roles>      of incidents: their titles, as start=Opened,end=Fixed. Other roles "
-    "are\n"
-    "                         duration, seconds, minutes, hours, start-day and end-day\n"
-    "  --encoding <name>      of the input: windows-1252; otherwise UTF-8 or UTF-16, as it shows "
-    "itself\n"
-    "\n"
-    "Exit status: 0 done, 1 the model is wrong (the message says where), 2 wrong usage.\n";
+constexpr char const* usage = R"(availability [options] <model>...               a text model, or the files of an Open-PSA model
+availability --objective <percent> <model>      will the design meet it, and what helps most?
+availability --objective <percent> <history>    do we meet it this month? From a CSV file of incidents
+                                                or checks, or the JSON of a Prometheus range query
+- in place of a file reads standard input.
+
+  --json                 everything as JSON instead of a table
+  --output <file>        where to write it; standard output otherwise
+  --encoding <name>      of the input: windows-1252; otherwise UTF-8 or UTF-16, as it shows itself
+  --fail-on-miss         a missed objective makes the exit status 3
+
+For a model:
+  --svg structure        a picture: block diagram or fault tree
+  --svg curve            the unavailability over time
+  --svg importance       which components it is made of
+  --top <gate>           the gate or named formula to calculate
+  --mission <hours>      how long the curve runs, and the mission time of Open-PSA
+  --probability-only     the unavailability alone, which is fastest for a large tree
+  --cut-set-order <n>    only cut sets of at most n events; the probability stays exact
+
+For a history:
+  --month <2026-11>      another month than this one
+  --quarter <2026-Q4>    a quarter instead
+  --year <2026>          a year instead
+  --last <30d>           a rolling period that ends now
+  --svg budget           a picture: the error budget over the period, with its incidents
+  --only <title=value>   only these rows or series count; * stands for any text
+  --except <title=value> these rows or series do not count
+  --maintenance <title=value>
+                         these rows are planned, and downtime during them does not count
+  --maintenance-file <file>
+                         the same for all rows of another list
+  --windows <which>      of that list: all, or only those matching --only and --except
+  --dates <dmy or mdy>   what comes first in 03/04/2026
+  --columns <roles>      the titles, as start=Opened,end=Fixed. Other roles are duration, seconds,
+                         minutes, hours, start-day and end-day. Checks have time and result
+  --interval <5min>      how long a sample counts; by default, their usual distance
+
+Exit status: 0 done, 1 the input is wrong (the message says where), 2 wrong usage,
+3 a miss with --fail-on-miss.
+)";
 
 struct wrong_usage {
     std::string why;
@@ -82,8 +93,68 @@ struct options {
     tool::window_choice windows = tool::window_choice::unknown;
     tool::date_order dates = tool::date_order::unknown;
     std::optional<tool::column_names> columns;
+    std::optional<std::chrono::milliseconds> last;
+    std::optional<std::chrono::milliseconds> interval;
+    std::optional<std::uint32_t> order_max;
     bool json = false;
+    bool probability_only = false;
+    bool fails_on_miss = false;
+
+    [[nodiscard]] bool needs_history() const
+    {
+        return !period.empty() || last || interval || dates != tool::date_order::unknown ||
+               columns || !filters.empty() || !maintenance_files.empty() || picture == "budget";
+    }
+    [[nodiscard]] bool needs_model() const
+    {
+        return (!picture.empty() && picture != "budget") || !top.empty() || mission || order_max ||
+               probability_only;
+    }
 };
+
+/// What remains after the output.
+struct outcome {
+    std::vector<std::string> unread{}; ///< parts of the input
+    std::vector<std::string> notes{};
+    bool missed = false;
+};
+
+std::chrono::milliseconds length_option(std::string_view option, std::string const& text,
+                                        char const* example)
+{
+    using namespace std::chrono_literals;
+    // "3m" is as likely to be a quarter as three minutes.
+    bool const is_unclear = option == "--last" && (text.ends_with('m') || text.ends_with('M'));
+    auto const length = tool::detail::try_length(text, 0);
+    if (!length || is_unclear || *length < 1ms || *length > 36500 * 24h) {
+        throw wrong_usage{std::string(option) + " is '" + text +
+                          "'; it must be a time above 0 in s, min, h or d, such as " + example};
+    }
+    return *length;
+}
+
+void check_options(options const& o)
+{
+    if (o.files.empty()) {
+        throw wrong_usage{"which model?"};
+    }
+    if (o.windows != tool::window_choice::unknown && o.maintenance_files.empty()) {
+        throw wrong_usage{"--windows belongs to --maintenance-file"};
+    }
+    if (o.objective.empty() && (o.needs_history() || o.fails_on_miss)) {
+        throw wrong_usage{"periods, filters, maintenance, --dates, --columns, --interval, "
+                          "--svg budget and --fail-on-miss belong to --objective"};
+    }
+    if (o.last && !o.period.empty()) {
+        throw wrong_usage{"give only one of --month, --quarter, --year and --last"};
+    }
+    if (o.probability_only && (o.order_max || !o.objective.empty() || !o.picture.empty())) {
+        throw wrong_usage{"--probability-only excludes --cut-set-order, --objective and --svg"};
+    }
+    if (!o.objective.empty() && !o.picture.empty() && o.picture != "budget") {
+        throw wrong_usage{"the picture of an --objective is --svg budget"};
+    }
+}
 
 options read_options(int argc, char** argv)
 {
@@ -114,9 +185,9 @@ options read_options(int argc, char** argv)
             o.json = true;
         } else if (word == "--svg") {
             o.picture = value();
-            if (o.picture != "structure" && o.picture != "curve" && o.picture != "importance") {
+            if (o.picture != "structure" && o.picture != "curve" && o.picture != "importance" && o.picture != "budget") {
                 throw wrong_usage{"--svg is '" + o.picture +
-                                  "'; allowed are structure, curve and importance"};
+                                  "'; allowed are structure, curve, importance and budget"};
             }
         } else if (word == "--output") {
             o.output = value();
@@ -130,6 +201,21 @@ options read_options(int argc, char** argv)
             set_period(3);
         } else if (word == "--year") {
             set_period(12);
+        } else if (word == "--last") {
+            o.last = length_option(word, value(), "30d");
+        } else if (word == "--interval") {
+            o.interval = length_option(word, value(), "5min");
+        } else if (word == "--fail-on-miss") {
+            o.fails_on_miss = true;
+        } else if (word == "--probability-only") {
+            o.probability_only = true;
+        } else if (word == "--cut-set-order") {
+            auto const text = value();
+            int const order = tool::detail::is_number(text) ? tool::detail::small_number(text) : 0;
+            if (order < 1) {
+                throw wrong_usage{"--cut-set-order is '" + text + "'; it must be a whole number from 1"};
+            }
+            o.order_max = static_cast<std::uint32_t>(order);
         } else if (word == "--only") {
             add_filter(tool::row_filter::action::only);
         } else if (word == "--except") {
@@ -180,24 +266,7 @@ options read_options(int argc, char** argv)
             o.files.emplace_back(word);
         }
     }
-    if (o.files.size() > 1 && !o.objective.empty()) {
-        throw wrong_usage{"one list of incidents at a time"};
-    }
-    if (o.files.empty()) {
-        throw wrong_usage{"which model?"};
-    }
-    if (o.windows != tool::window_choice::unknown && o.maintenance_files.empty()) {
-        throw wrong_usage{"--windows belongs to --maintenance-file"};
-    }
-    bool const of_incidents = !o.period.empty() || o.dates != tool::date_order::unknown ||
-                              o.columns || !o.filters.empty() || !o.maintenance_files.empty();
-    if (o.objective.empty() && of_incidents) {
-        throw wrong_usage{
-            "periods, filters, maintenance, --dates and --columns belong to --objective"};
-    }
-    if (!o.objective.empty() && (!o.picture.empty() || !o.top.empty() || o.mission)) {
-        throw wrong_usage{"--svg, --top and --mission are for models, not for an --objective"};
-    }
+    check_options(o);
     return o;
 }
 
@@ -211,15 +280,22 @@ tool::time_point clock_now(bool utc)
            minutes(t.tm_min) + seconds(t.tm_sec);
 }
 
-/// Returns the parts of the input that were not read.
-std::vector<std::string> judge_period(options const& o, std::ostream& out)
+outcome judge_period(options const& o, std::string text, std::ostream& out)
 {
+    if (o.files.size() > 1) {
+        throw wrong_usage{"one list of incidents at a time"};
+    }
+    if (o.needs_model()) {
+        throw wrong_usage{"--top, --mission and --cut-set-order are for models, and this file is none"};
+    }
     tool::period_question q;
     q.percent = tool::read_objective(o.objective);
     if (!o.period.empty()) {
         q.when = tool::read_period(o.period, o.period_months);
     }
-    q.incidents = tool::read_input(o.files.front(), o.encoding).text;
+    q.incidents = std::move(text);
+    q.last = o.last;
+    q.interval = o.interval;
     q.dates = o.dates;
     q.columns = o.columns.value_or(tool::column_names());
     q.filters = o.filters;
@@ -232,7 +308,13 @@ std::vector<std::string> judge_period(options const& o, std::ostream& out)
         }
     }
     auto const report = tool::judge(q, clock_now(true), clock_now(false));
-    o.json ? tool::print_period_json(report, out) : tool::print_period(report, out);
+    if (!o.picture.empty()) {
+        tool::draw_budget(report, out);
+    } else if (o.json) {
+        tool::print_period_json(report, out);
+    } else {
+        tool::print_period(report, out);
+    }
     constexpr std::size_t shown_max = 10;
     auto notes = report.source.unused;
     auto const& skipped = report.source.skipped;
@@ -243,7 +325,7 @@ std::vector<std::string> judge_period(options const& o, std::ostream& out)
         notes.push_back("outside the period, " + std::to_string(skipped.size() - shown_max) +
                         " more");
     }
-    return notes;
+    return {notes, o.picture.empty() ? std::vector<std::string>() : tool::detail::warnings_of(report.source), !report.met()};
 }
 
 /// Reads the model again for each time. `notes` gets the first time at which it has no value.
@@ -274,20 +356,58 @@ tool::model_at open_psa_at(std::vector<perdure::availability::open_psa_file> con
     };
 }
 
-/// Returns the parts of the input that were not read.
-std::vector<std::string> run(options const& o, std::ostream& out)
+/// Runs the steps that the output needs. A table shows each part when it is ready.
+void answer(options const& o, tool::calculation& c, tool::model_at const& over_time,
+            std::ostream& out)
+{
+    auto const& a = c.so_far();
+    if (o.picture == "curve") {
+        c.find_curve(over_time);
+        return tool::draw_curve(a, out);
+    }
+    if (o.picture == "importance") {
+        c.rank_events();
+        return tool::draw_importance(a, out);
+    }
+    auto const show = [&](auto const& print) {
+        if (!o.json) {
+            print(a, out);
+            out.flush();
+        }
+    };
+    auto const percent = o.objective.empty() ? 0 : tool::read_objective(o.objective);
+    if (!o.probability_only) {
+        c.find_interval();
+    }
+    show(tool::print_probability);
+    if (!o.probability_only) {
+        c.rank_events();
+        c.find_frequency(!o.json);
+        show(tool::print_frequency);
+        c.find_cut_sets(o.order_max.value_or(perdure::availability::any_order));
+        show(tool::print_causes);
+        if (!o.objective.empty()) {
+            c.judge(percent);
+            show(tool::print_objective);
+        }
+        if (o.json) {
+            c.find_curve(over_time);
+        }
+    }
+    if (o.json) {
+        tool::print_json(a, out);
+    }
+}
+
+outcome solve(options const& o, std::vector<tool::input_text> const& inputs, std::ostream& out)
 {
     using namespace perdure::availability;
-    std::vector<tool::input_text> inputs;
-    for (auto const& file : o.files) {
-        try {
-            inputs.push_back(tool::read_input(file, o.encoding));
-        } catch (tool::text_error const& e) {
-            throw std::invalid_argument((o.files.size() > 1 ? file + ", " : "") + e.what());
-        }
-        if (o.files.size() > 1 && !inputs.back().xml) {
-            throw wrong_usage{"one model at a time; only Open-PSA XML may have several files"};
-        }
+    if (inputs.size() > 1 && !std::ranges::all_of(inputs, &tool::input_text::xml)) {
+        throw wrong_usage{"one model at a time; only Open-PSA XML may have several files"};
+    }
+    if (o.needs_history()) {
+        throw wrong_usage{"periods, filters, maintenance and --svg budget are for incidents and "
+                          "samples; a model's answer covers a month, a quarter and a year"};
     }
     auto const& [text, xml] = inputs.front();
     auto const& first = o.files.front();
@@ -326,23 +446,33 @@ std::vector<std::string> run(options const& o, std::ostream& out)
         over_time = [&model](duration t) { return model->tree(t); };
         mission = o.mission ? duration(hours(*o.mission)) : model->mission;
     }
+    auto const notes = model ? model->notes : std::vector<std::string>();
     if (o.picture == "structure") {
         model ? tool::draw_structure(*model, title, out) : tool::draw_structure(tree, title, out);
-        return skipped;
+        return {skipped, notes};
     }
-    bool const shows_curve = o.picture.empty() ? o.json : o.picture == "curve";
-    auto const a = tool::answer(title, tree, mission, model ? &*model : nullptr,
-                                shows_curve ? over_time : nullptr);
-    if (o.picture == "curve") {
-        tool::draw_curve(a, out);
-    } else if (o.picture == "importance") {
-        tool::draw_importance(a, out);
-    } else if (o.json) {
-        tool::print_json(a, out);
-    } else {
-        tool::print_table(a, out);
+    tool::calculation c(title, tree, mission, model ? &*model : nullptr);
+    answer(o, c, over_time, out);
+    auto const& objective = c.so_far().objective;
+    return {skipped, notes, objective && !objective->met};
+}
+
+outcome run(options const& o, std::ostream& out)
+{
+    std::vector<tool::input_text> inputs;
+    for (auto const& file : o.files) {
+        try {
+            inputs.push_back(tool::read_input(
+                file, o.encoding, o.objective.empty() ? tool::text_bytes_max : tool::samples_bytes_max));
+        } catch (tool::text_error const& e) {
+            throw std::invalid_argument((o.files.size() > 1 ? file + ", " : "") + e.what());
+        }
     }
-    return skipped;
+    auto& [text, xml] = inputs.front();
+    bool const is_model =
+        o.objective.empty() || xml ||
+        (tool::looks_like_model(text) && !tool::has_incident_titles(text, o.columns.value_or(tool::column_names())));
+    return is_model ? solve(o, inputs, out) : judge_period(o, std::move(text), out);
 }
 
 } // namespace
@@ -358,18 +488,22 @@ int main(int argc, char** argv)
                 throw wrong_usage{"--output '" + o.output + "' is the file that is read"};
             }
         }
-        std::ostringstream out;
-        auto const unused = o.objective.empty() ? run(o, out) : judge_period(o, out);
-        tool::write_output(o.output, out.str());
-        for (auto const& part : unused) {
+        // A file keeps its old content if a step fails.
+        std::ostringstream for_file;
+        auto const result = run(o, o.output.empty() ? std::cout : for_file);
+        tool::write_output(o.output, for_file.str());
+        for (auto const& part : result.unread) {
             std::cerr << "not read: " << tool::detail::plain(part) << "\n";
         }
-        return 0;
+        for (auto const& note : result.notes) {
+            std::cerr << "note: " << tool::detail::plain(note) << "\n";
+        }
+        return o.fails_on_miss && result.missed ? 3 : 0;
     } catch (wrong_usage const& e) {
         std::cerr << e.why << "\n\n" << usage;
         return 2;
     } catch (std::exception const& e) {
-        std::cerr << "availability: " << e.what() << "\n";
+        std::cerr << "availability: " << tool::detail::plain(e.what()) << "\n";
         return 1;
     }
 }

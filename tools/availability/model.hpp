@@ -4,10 +4,16 @@
 #ifndef PERDURE_TOOLS_AVAILABILITY_MODEL_HPP
 #define PERDURE_TOOLS_AVAILABILITY_MODEL_HPP
 
+#include "text_error.hpp"
+#include <perdure/availability/failover.hpp>
 #include <perdure/availability/posterior.hpp>
+#include <perdure/availability/structure/diagram.hpp>
 #include <perdure/availability/structure/fault_tree.hpp>
+#include <perdure/availability/structure/importance.hpp>
 #include <perdure/availability/two_state.hpp>
 
+#include <cmath>
+#include <cstddef>
 #include <cstdint>
 #include <map>
 #include <optional>
@@ -27,6 +33,18 @@ struct formula {
     std::string name; ///< of a component or formula; else what a picture calls it
     std::uint32_t threshold = 0;
     std::vector<formula> parts;
+    /// A place in model::failovers. The first part is then the group, and the others are its outages.
+    std::optional<std::size_t> failover{};
+};
+
+/// The replacement of a group's active member, by a failover or an election.
+struct failover {
+    std::string name; ///< "storage:failover"; the colon keeps it apart from the user's names
+    availability::failover_time time;
+    std::size_t line = 0;
+    bool needs_majority = false; ///< or else one member
+
+    [[nodiscard]] std::string name_if_failed() const { return name + "-failed"; }
 };
 
 struct component {
@@ -34,11 +52,26 @@ struct component {
     availability::chance down; ///< in the long run
     std::optional<availability::two_state> unit;
     std::optional<availability::unavailability_posterior> learnt; ///< where data were given
+    std::string declared{}; ///< the name in its line, which all parts of a `count` share
 
     /// The chance to be down `t` after the start. A component with rates starts up.
     [[nodiscard]] availability::chance down_at(availability::duration t) const
     {
         return unit ? availability::chance(unit->at(t).value()) : down;
+    }
+
+    /// The same with its failure rate and its repair rate multiplied. Without rates, `failures`
+    /// multiplies the chance.
+    [[nodiscard]] component scaled(double failures, double repairs = 1) const
+    {
+        auto c = *this;
+        if (!unit) {
+            c.down = availability::chance(failures * down.yes);
+            return c;
+        }
+        c.unit = availability::two_state(failures * unit->failures(), repairs * unit->repairs());
+        c.down = availability::chance(c.unit->steady_state().value());
+        return c;
     }
 };
 
@@ -48,8 +81,11 @@ struct model {
     formula top;
     bool works = true; ///< `system = ...` says what must work, `top = ...` what must happen
     availability::duration mission = availability::days(30);
+    std::vector<failover> failovers{};
+    std::vector<std::string> notes{}; ///< what is allowed, but probably a mistake
 
     /// What has to happen that the system is down: at a time, or else in the long run.
+    /// @throws text_error if a failover lacks the failure rate of a component
     [[nodiscard]] availability::fault_tree
     tree(std::optional<availability::duration> at = {}) const;
 };
@@ -110,13 +146,10 @@ private:
             if (auto const known = nodes_.find(f.name); known != nodes_.end()) {
                 return known->second;
             }
-            auto const& c = *components_.at(f.name);
-            availability::basic_event event{c.name, at_ ? c.down_at(*at_) : c.down};
-            if (c.unit) {
-                event.failures = c.unit->failures().per_hour();
-                event.repairs = c.unit->repairs().per_hour();
-            }
-            return tree_.add_event(std::move(event));
+            return event_of(*components_.at(f.name));
+        }
+        if (f.failover) {
+            return with_failover(node_of(f.parts.front(), {}), model_.failovers[*f.failover], name);
         }
         std::vector<node> parts;
         for (auto const& part : f.parts) {
@@ -135,6 +168,68 @@ private:
             break;
         }
         return tree_.negation(parts.front(), name);
+    }
+    node event_of(component const& c)
+    {
+        availability::basic_event event{c.name, at_ ? c.down_at(*at_) : c.down};
+        if (c.unit) {
+            event.failures = c.unit->failures().per_hour();
+            event.repairs = c.unit->repairs().per_hour();
+        }
+        return tree_.add_event(std::move(event));
+    }
+
+    /// As in availability::leader_based(), failovers are outages in series with the group. Those
+    /// that fail are a second event, because their length matters for a month's budget.
+    node with_failover(node group, failover const& f, std::string const& name)
+    {
+        using namespace availability;
+        auto const failovers = rate::per_hour(failovers_per_hour(group, f));
+        std::vector<node> causes{group};
+        auto const add = [&](std::string event, double share, duration length) {
+            two_state const unit(share * failovers, rate::per(length));
+            causes.push_back(
+                event_of({std::move(event), chance(unit.steady_state().value()), unit, {}}));
+        };
+        if (f.time.usual.count() > 0) {
+            add(f.name, 1 - f.time.failure_chance, f.time.usual);
+        }
+        if (f.time.if_failed.count() > 0) {
+            add(f.name_if_failed(), f.time.failure_chance, f.time.if_failed);
+        }
+        return tree_.any_of(causes, name);
+    }
+
+    /// Members take turns, and each stays active until it fails. So failovers are the mean of the
+    /// members' times up apart. A part whose failure stops the whole group causes none.
+    double failovers_per_hour(node group, failover const& f)
+    {
+        using namespace availability;
+        tree_.set_top(group);
+        auto const in_group = importances(diagram(tree_));
+        double turns = 0, hours_up = 0;
+        for (node const member : tree_.inputs(group)) {
+            tree_.set_top(member);
+            diagram const built(tree_);
+            auto const in_member = importances(built);
+            double failures = 0;
+            for (std::size_t e = 0; e != in_member.size(); ++e) {
+                auto const& event = tree_.events()[e];
+                if (in_member[e].birnbaum == 0 || in_group[e].given > 1 - 1e-12) {
+                    continue;
+                }
+                if (std::isnan(event.failures)) {
+                    throw text_error(f.line, "the number of failovers depends on how often '" +
+                                                 event.name + "' fails; add its mttr");
+                }
+                failures += event.failures * event.happens.no * std::abs(in_member[e].birnbaum);
+            }
+            if (double const up = built.evaluate().no; up > 0) {
+                ++turns;
+                hours_up += failures > 0 ? up / failures : HUGE_VAL;
+            }
+        }
+        return turns == 0 ? 0 : turns / hours_up;
     }
 
     model const& model_;

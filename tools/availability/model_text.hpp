@@ -7,11 +7,16 @@
 #include "input_text.hpp"
 #include "line_reader.hpp"
 #include "model.hpp"
+#include "model_expansion.hpp"
+#include "table_text.hpp"
 
+#include <algorithm>
+#include <cmath>
 #include <cstddef>
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <stdexcept>
 #include <string>
 #include <string_view>
@@ -23,7 +28,9 @@
  *      component web   mtbf 720 h  mttr 10 min
  *      component disk  unavailability 1e-4
  *      component db    mtbf 2000 h  mttr 1 h  failures 3  repairs 3  up 4000 h  down 2 h
+ *      component node  count 3  availability 99.95%  mttr 20 min  common 2%
  *      storage = disk | db
+ *      queue   = election(node) takes 2 s  fails 1% then 10 min
  *      system  = 2 of (web, cache, queue) & storage
  */
 namespace tool {
@@ -51,6 +58,12 @@ public:
             check_names(f, lines_.at(name));
         }
         check_cycles();
+        model_expansion expansion(model_, equal_);
+        expansion.expand(model_.top, top_line_);
+        for (auto& [name, f] : model_.formulas) {
+            expansion.expand(f, lines_.at(name));
+        }
+        note_unused();
         return std::move(model_);
     }
 
@@ -69,6 +82,8 @@ private:
             return end(in);
         }
         in.expect("=");
+        owner_ = name;
+        owned_failovers_ = 0;
         auto f = any_of(in, 0);
         end(in);
         if (name == "system" || name == "top") {
@@ -129,12 +144,25 @@ private:
         }
         return n;
     }
+    /// "0.05" or "5 %".
+    static double share(line_reader& in, std::string const& what)
+    {
+        double const given = in.number();
+        double const value = in.accept("%") ? given / 100 : given;
+        if (!(value >= 0 && value <= 1)) {
+            throw text_error(in.line(), what + " must lie in [0, 1]" +
+                                            (value > 1 && value == given && value <= 100
+                                                 ? ", or be a percentage with the sign %"
+                                                 : ""));
+        }
+        return value;
+    }
     void read_component(line_reader& in)
     {
         auto const name = in.name();
         declare(name, in.line());
         std::optional<availability::duration> mtbf, mttr, up, down;
-        std::optional<double> u, failures, repairs;
+        std::optional<double> u, failures, repairs, parts, common;
         auto const once = [&](auto& field, std::string const& what, auto value) {
             if (field) {
                 throw text_error(in.line(), "component '" + name + "' has two of " + what);
@@ -156,25 +184,68 @@ private:
                 once(repairs, "repairs", count(in));
             } else if (in.is("unavailability") || in.is("probability")) {
                 auto const what = std::string(in.take().text);
-                double const given = in.number();
-                once(u, what, in.accept("%") ? given / 100 : given);
-                if (!(*u >= 0 && *u <= 1)) {
-                    throw text_error(in.line(), "component '" + name + "': " + what +
-                                                    " must lie in [0, 1]");
-                }
+                once(u, what, share(in, "component '" + name + "': " + what));
+            } else if (in.accept("availability")) {
+                once(u, "availability", 1 - share(in, "component '" + name + "': availability"));
+            } else if (in.accept("count")) {
+                once(parts, "count", in.number());
+            } else if (in.accept("common")) {
+                once(common, "common", share(in, "component '" + name + "': common"));
             } else {
-                in.refuse("mtbf, mttr, unavailability, probability, failures, repairs, up or down");
+                in.refuse("mtbf, mttr, availability, unavailability, probability, count, common, "
+                          "failures, repairs, up or down");
             }
         }
         try {
-            add_component(in.line(), name, mtbf, mttr, u, failures, repairs, up, down);
+            auto c = component_of(in.line(), name, mtbf, mttr, u, failures, repairs, up, down);
+            c.declared = name;
+            if (parts || common) {
+                add_equal_parts(in.line(), std::move(c), parts.value_or(0), common.value_or(0));
+            } else {
+                model_.components.push_back(std::move(c));
+            }
         } catch (text_error const&) {
             throw;
         } catch (std::invalid_argument const& e) { // numbers that are each in range, but not together
             throw text_error(in.line(), "component '" + name + "': " + e.what());
         }
     }
-    void add_component(std::size_t line, std::string const& name,
+    /// A share `common` of each part's failures hits all of them (the beta factor model).
+    void add_equal_parts(std::size_t line, component c, double count, double common)
+    {
+        auto const refuse = [&](char const* rule) {
+            throw text_error(line, "component '" + c.name + "' " + rule);
+        };
+        if (common > 0 && count < 2) {
+            refuse("has a common cause, so it needs a count of at least 2");
+        }
+        if (!(count >= 1 && count <= 1000) || count != std::floor(count)) {
+            refuse("needs a whole count from 1 to 1000");
+        }
+        if (c.learnt) {
+            refuse("has both a count and data; give each part its own line, or use an mtbf");
+        }
+        if (model_.components.size() > 200'000) {
+            refuse("is too many; a model with counts may have 200 000 components");
+        }
+        auto const cause = c.name + ":common";
+        if (common > 0) {
+            model_.components.push_back(c.scaled(common));
+            model_.components.back().name = cause;
+            c = c.scaled(1 - common);
+        }
+        auto& members = equal_.members[c.declared];
+        for (int i = 1; i <= count; ++i) {
+            c.name = c.declared + "-" + std::to_string(i);
+            declare(c.name, line);
+            members.push_back(c.name);
+            model_.components.push_back(c);
+            if (common > 0) {
+                equal_.common_cause.emplace(c.name, cause);
+            }
+        }
+    }
+    static component component_of(std::size_t line, std::string const& name,
                        std::optional<availability::duration> mtbf,
                        std::optional<availability::duration> mttr, std::optional<double> u,
                        std::optional<double> failures, std::optional<double> repairs,
@@ -185,14 +256,20 @@ private:
             throw text_error(line, "component '" + name + "' " + rule);
         };
         bool const data = failures || repairs || up || down;
-        if (u && (mtbf || mttr || data)) {
-            refuse("has both an unavailability and times");
+        if (u && (mtbf || data)) {
+            refuse("has both an unavailability and times; only an mttr may stand beside it");
         }
         component c{name, {}, {}, {}};
         if (u) {
             c.down = availability::chance(*u);
-            model_.components.push_back(std::move(c));
-            return;
+            if (mttr && !(mttr->count() > 0 && *u < 1)) {
+                refuse(*u < 1 ? "has an mttr of 0" : "is always down, so it can have no mttr");
+            }
+            if (mttr) {
+                auto const repaired = availability::rate::per(*mttr);
+                c.unit = availability::two_state(*u / (1 - *u) * repaired, repaired);
+            }
+            return c;
         }
         if (data && !(failures && repairs && up && down)) {
             refuse("needs all of failures, repairs, up and down, or none of them");
@@ -205,7 +282,7 @@ private:
             mttr = mttr.value_or(*down / *repairs);
         }
         if (!mtbf) {
-            refuse("needs an mtbf, an unavailability, or data");
+            refuse("needs an mtbf, an availability, an unavailability, or data");
         }
         if (!(mtbf->count() > 0)) {
             refuse("has an mtbf of 0");
@@ -235,7 +312,7 @@ private:
         }
         double const x = c.unit->steady_state().value();
         c.down = mttr ? availability::chance(x) : availability::chance(1, 0);
-        model_.components.push_back(std::move(c));
+        return c;
     }
 
     formula any_of(line_reader& in, int depth)
@@ -275,24 +352,82 @@ private:
         if (in.now().is == token::kind::number) {
             double const k = in.number();
             in.expect("of");
-            in.expect("(");
-            formula f{formula::kind::at_least, {}, 0, {}};
-            do {
-                f.parts.push_back(any_of(in, depth + 1));
-            } while (in.accept(","));
-            in.expect(")");
-            auto const n = static_cast<double>(f.parts.size());
-            if (!(k >= 1 && k <= n) || k != static_cast<double>(static_cast<std::uint32_t>(k))) {
-                throw text_error(in.line(), "'of' wants a whole number between 1 and " +
-                                                std::to_string(f.parts.size()) + " before it");
-            }
-            f.threshold = static_cast<std::uint32_t>(k);
+            auto f = list(in, depth);
+            // The expansion refuses 0, once it knows the number of parts.
+            f.threshold = k >= 1 && k < 1e9 && k == std::floor(k) ? static_cast<std::uint32_t>(k) : 0;
             return f;
         }
         if (in.now().is != token::kind::name) {
             in.refuse("a name, '(', '!' or 'k of ('");
         }
-        return {formula::kind::name, in.name(), 0, {}};
+        auto name = in.name();
+        if (!in.is("(")) {
+            return named(std::move(name));
+        }
+        if (name != "failover" && name != "election") { // Both remain allowed as names.
+            throw text_error(in.line(), "'" + name + "' stands before '('; allowed there are "
+                                                     "failover, election and 'k of'");
+        }
+        auto f = list(in, depth);
+        f.failover = model_.failovers.size();
+        auto const number = ++owned_failovers_ == 1 ? "" : "-" + std::to_string(owned_failovers_);
+        model_.failovers.push_back({owner_ + ":" + name + number, failover_time(in), in.line(), name == "election"});
+        return f;
+    }
+    formula list(line_reader& in, int depth)
+    {
+        in.expect("(");
+        formula f{formula::kind::at_least, {}, 0, {}};
+        do {
+            f.parts.push_back(any_of(in, depth + 1));
+        } while (in.accept(","));
+        in.expect(")");
+        return f;
+    }
+    /// "takes 60 s", and then perhaps "fails 5% then 30 min".
+    static availability::failover_time failover_time(line_reader& in)
+    {
+        auto const time_after = [&](std::string_view word, char const* example) {
+            if (!in.accept(word)) {
+                in.refuse(example);
+            }
+            auto const t = time(in);
+            if (t.count() != 0 && !(t.count() >= 1e-9 && t.count() <= 1e12)) {
+                throw text_error(in.line(), "a failover's time must be 0, or from 1e-9 s to 1e12 s");
+            }
+            return t;
+        };
+        availability::failover_time t{time_after("takes", "a time such as 'takes 60 s'")};
+        if (in.accept("fails")) {
+            t.failure_chance = share(in, "the chance after 'fails'");
+            t.if_failed = time_after("then", "the outage in that case, such as 'then 30 min',");
+            if (t.if_failed.count() == 0) {
+                throw text_error(in.line(), "the time after 'then' must be more than 0");
+            }
+        }
+        return t;
+    }
+
+    void note_unused()
+    {
+        std::set<std::string> used;
+        std::vector<std::string> waiting;
+        names_in(model_.top, waiting);
+        while (!waiting.empty()) {
+            auto const name = std::move(waiting.back());
+            waiting.pop_back();
+            if (auto const f = model_.formulas.find(name);
+                used.insert(name).second && f != model_.formulas.end()) {
+                names_in(f->second, waiting);
+            }
+        }
+        for (auto const& c : model_.components) {
+            if (lines_.contains(c.name) && !used.contains(c.name)) { // A common cause has no line.
+                model_.notes.push_back("line " + std::to_string(lines_.at(c.name)) + ": '" +
+                                       (model_.works ? "system" : "top") +
+                                       "' does not use the component '" + c.name + "'");
+            }
+        }
     }
 
     void check_names(formula const& f, std::size_t line) const
@@ -358,9 +493,32 @@ private:
     model model_;
     std::map<std::string, std::size_t> lines_;
     std::size_t top_line_ = 0;
+    equal_parts equal_;
+    std::string owner_; ///< the formula that is being read
+    int owned_failovers_ = 0;
 };
 
 } // namespace detail
+
+/// Whether a line begins as only those of a model do.
+inline bool looks_like_model(std::string_view text)
+{
+    while (!text.empty()) {
+        auto const line = detail::trimmed(text.substr(0, text.find('\n')));
+        auto const word = line.substr(0, line.find_first_of(" \t="));
+        auto const rest = detail::trimmed(line.substr(word.size()));
+        if ((word == "system" || word == "top") && rest.starts_with('=')) {
+            return true;
+        }
+        for (std::string_view const key : {"mtbf ", "availability "}) {
+            if (word == "component" && rest.find(key) != std::string_view::npos) {
+                return true;
+            }
+        }
+        text.remove_prefix(std::min(text.find('\n'), text.size() - 1) + 1);
+    }
+    return false;
+}
 
 /** Reads a text model, however it was saved.
  *  @throws text_error with the line; nothing else, whatever the text

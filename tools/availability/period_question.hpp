@@ -4,8 +4,10 @@
 #ifndef PERDURE_TOOLS_AVAILABILITY_PERIOD_QUESTION_HPP
 #define PERDURE_TOOLS_AVAILABILITY_PERIOD_QUESTION_HPP
 
+#include "check_table.hpp"
 #include "incidents.hpp"
 #include "period_report.hpp"
+#include "range_query.hpp"
 
 #include <algorithm>
 #include <chrono>
@@ -31,15 +33,30 @@ struct period_question {
     column_names columns{};
     std::vector<row_filter> filters{};
     window_choice windows = window_choice::unknown;
+    std::optional<std::chrono::milliseconds> last{};     ///< a rolling period, in place of `when`
+    std::optional<std::chrono::milliseconds> interval{}; ///< of samples
 
     [[nodiscard]] period period_at(time_point now) const
     {
         std::chrono::year_month_day const today(std::chrono::floor<std::chrono::days>(now));
-        return when.value_or(period{today.year() / today.month()});
+        auto const rolling = last ? std::optional(time_span(now - *last, now)) : std::nullopt;
+        return when.value_or(period{today.year() / today.month(), 1, rolling});
     }
 };
 
 namespace detail {
+
+inline incident_list read_any_list(period_question const& q, time_span const& period)
+{
+    if (is_json(q.incidents))
+        return read_range_query(q.incidents, q.filters, q.interval);
+    if (has_checks(q.incidents, q.columns))
+        return read_checks(q.incidents, q.dates, q.columns, q.filters, q.interval);
+    if (q.interval)
+        throw std::invalid_argument("--interval is for samples; if each row is one check, say "
+                                    "--columns time=TITLE,result=TITLE");
+    return read_incidents(q.incidents, q.dates, q.columns, q.filters, period);
+}
 
 /// report_period() refuses incidents in the future, but those after the period cannot change it.
 inline void skip_future(incident_list& list, period when, time_point now)
@@ -72,10 +89,12 @@ inline period_report judge(period_question const& q, time_point utc_now, time_po
 {
     time_span const by_either_clock(q.period_at(std::min(utc_now, local_now)).span().first,
                                     q.period_at(std::max(utc_now, local_now)).span().second);
-    auto list = read_incidents(q.incidents, q.dates, q.columns, q.filters, by_either_clock);
+    auto list = detail::read_any_list(q, by_either_clock);
     auto const now = list.zoned ? utc_now : local_now;
-    auto const when = q.period_at(now);
+    auto when = q.period_at(now);
     detail::skip_future(list, when, now);
+    if (q.last) // The list's clock may be ahead, and its newest incidents must count.
+        when = q.period_at(detail::present_of(list, now));
 
     auto const report_with = [&](std::vector<row_filter> const& filters) {
         auto whole = list;

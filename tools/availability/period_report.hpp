@@ -6,6 +6,7 @@
 
 #include "incidents.hpp"
 #include "plain_text.hpp"
+#include "time_spans.hpp"
 #include <perdure/availability/slo.hpp>
 #include <perdure/availability/text.hpp>
 #include <perdure/detail/valid_text.hpp>
@@ -19,6 +20,7 @@
 #include <map>
 #include <optional>
 #include <ostream>
+#include <set>
 #include <stdexcept>
 #include <string>
 #include <string_view>
@@ -29,19 +31,21 @@
 // "Do we meet 99.9 % this month?"
 namespace tool {
 
-/// A month, quarter or year of the calendar, by the clock of the list.
+/// A month, quarter or year of the calendar, or a rolling period, by the clock of the list.
 struct period {
     std::chrono::year_month first;
     int months = 1; ///< 1, 3 or 12
+    std::optional<time_span> rolling{}; ///< ends now, and replaces the months
 
     [[nodiscard]] std::string kind() const
     {
-        return months == 1 ? "month" : months == 3 ? "quarter" : "year";
+        return rolling ? "period" : months == 1 ? "month" : months == 3 ? "quarter" : "year";
     }
     [[nodiscard]] time_span span() const
     {
         using std::chrono::sys_days;
-        return {sys_days(first / 1), sys_days((first + std::chrono::months(months)) / 1)};
+        return rolling ? *rolling
+                       : time_span(sys_days(first / 1), sys_days((first + std::chrono::months(months)) / 1));
     }
 };
 
@@ -62,44 +66,54 @@ struct period_report {
     /// may be the reason. It is not cut to the period, and ends now if it lasts.
     std::optional<incident> longest{};
     incident_list source{}; ///< shows how the file was read
+    // These are merged, and lie in the part of the period that is gone.
+    std::vector<time_span> outages{}; ///< without their parts in `windows`
+    std::vector<time_span> windows{}; ///< of maintenance
+    std::vector<time_span> unwatched{};
+    std::chrono::milliseconds watched{}; ///< `gone` without `unwatched`
 
+    /// The availability in the watched time so far, in percent.
+    [[nodiscard]] double reached() const
+    {
+        return watched.count() == 0 ? 100
+                                    : 100 * static_cast<double>((watched - down).count()) /
+                                          static_cast<double>(watched.count());
+    }
     [[nodiscard]] bool met() const { return down <= budget; }
     [[nodiscard]] bool over() const { return gone == length; }
 };
 
 namespace detail {
 
-/// Sorts spans, and joins those that touch.
-inline std::vector<time_span> merged(std::vector<time_span> spans)
-{
-    std::ranges::sort(spans);
-    std::vector<time_span> out;
-    for (auto const& span : spans) {
-        if (out.empty() || out.back().second < span.first) {
-            out.push_back(span);
-        }
-        out.back().second = std::max(out.back().second, span.second);
-    }
-    return out;
-}
-
-inline std::chrono::milliseconds covered_by(std::vector<time_span> const& spans)
-{
-    std::chrono::milliseconds sum{};
-    for (auto const& [from, until] : merged(spans)) {
-        sum += until - from;
-    }
-    return sum;
-}
-
-/// @param windows  as merged() returns them
-inline bool is_within(time_span const& span, std::vector<time_span> const& windows)
-{
-    auto const window = std::ranges::lower_bound(windows, span.second, {}, &time_span::second);
-    return window != windows.end() && window->first <= span.first;
-}
-
 inline constexpr std::chrono::days clock_lead_max{1};
+
+inline std::string iso_time(time_point t)
+{
+    using namespace std::chrono;
+    auto const day = floor<days>(t);
+    year_month_day const date(day);
+    hh_mm_ss const clock(floor<minutes>(t - day));
+    char text[80];
+    std::snprintf(text, sizeof text, "%04d-%02u-%02u %02d:%02d", static_cast<int>(date.year()),
+                  static_cast<unsigned>(date.month()), static_cast<unsigned>(date.day()),
+                  static_cast<int>(clock.hours().count()),
+                  static_cast<int>(clock.minutes().count()));
+    return text;
+}
+
+[[noreturn]] inline void refuse_unwatched(std::vector<time_span> const& watched, period when, time_point now)
+{
+    auto const range = [](time_point from, time_point until) {
+        return "from " + iso_time(from) + " to " + iso_time(until);
+    };
+    throw std::invalid_argument(
+        "the file covers none of the " + when.kind() + " " +
+        range(when.span().first, when.span().second) +
+        (watched.empty() ? ""
+                         : "; it reaches " + range(watched.front().first,
+                                                   watched.back().second == time_point::max() ? now : watched.back().second) +
+                               ". Choose a period with --month, --quarter, --year or --last"));
+}
 
 inline text_error starts_in_future(incident const& x)
 {
@@ -127,9 +141,11 @@ inline time_point present_of(incident_list const& list, time_point now)
 
 } // namespace detail
 
-/** Adds up the downtime of one period outside its maintenance windows. These do not shorten the budget.
+/** Adds up the downtime of one period outside its maintenance windows. These do not shorten the
+ *  budget, but time that nobody has watched does.
  *  @param now      by the list's clock, or up to a day behind it; incidents that last go on until then
- *  @throws std::invalid_argument if the period has not begun, or an incident lies further ahead
+ *  @throws std::invalid_argument if the period has not begun or was never watched, or an incident
+ *          lies further ahead
  */
 inline period_report report_period(incident_list const& list, double percent, period when,
                                    time_point now)
@@ -143,8 +159,6 @@ inline period_report report_period(incident_list const& list, double percent, pe
     }
     period_report r{percent, when, end - begin, std::min(now, end) - begin, {}, {}, 0, false, {}};
     r.source = list;
-    r.budget =
-        milliseconds(std::llround((100 - percent) / 100 * static_cast<double>(r.length.count())));
     auto const clipped = [&](incident const& x) {
         return time_span(std::clamp(x.begin, begin, begin + r.gone),
                          std::clamp(x.end.value_or(now), begin, begin + r.gone));
@@ -178,11 +192,22 @@ inline period_report report_period(incident_list const& list, double percent, pe
         keep_longer(longest_of_all, x);
     }
     r.longest = r.longest ? r.longest : longest_of_all;
-    auto const planned = detail::covered_by(windows);
-    r.down = detail::covered_by(spans) - planned;
+    r.windows = windows;
+    r.outages = detail::without(detail::merged(spans), windows);
+    r.down = detail::covered_by(r.outages);
     if (!windows.empty()) {
-        r.maintenance = planned;
+        r.maintenance = detail::covered_by(windows);
     }
+    if (list.watched) {
+        r.unwatched = detail::without(detail::without({{begin, begin + r.gone}}, *list.watched), r.outages);
+    }
+    auto const unwatched = detail::covered_by(r.unwatched);
+    r.watched = r.gone - unwatched;
+    if (r.watched.count() == 0 && unwatched.count() != 0) {
+        detail::refuse_unwatched(*list.watched, when, now);
+    }
+    r.budget = milliseconds(
+        std::llround((100 - percent) / 100 * static_cast<double>((r.length - unwatched).count())));
     return r;
 }
 
@@ -227,9 +252,24 @@ inline period read_period(std::string const& text, int months)
 
 namespace detail {
 
-/// As read_period() reads it.
+/// "30 days", "90 minutes": in the largest unit that divides the length.
+inline std::string length_text(std::chrono::milliseconds length)
+{
+    for (auto const& [name, unit] : {std::pair{" day", 86'400'000}, {" hour", 3'600'000},
+                                     {" minute", 60'000}, {" second", 1000}}) {
+        if (length.count() % unit == 0) {
+            return std::to_string(length.count() / unit) + name + (length.count() == unit ? "" : "s");
+        }
+    }
+    return std::to_string(length.count()) + " ms";
+}
+
+/// A period of the calendar is as read_period() reads it.
 inline std::string period_text(period p)
 {
+    if (p.rolling) {
+        return "the last " + length_text(p.rolling->second - p.rolling->first);
+    }
     auto const month = static_cast<unsigned>(p.first.month());
     auto text = std::to_string(static_cast<int>(p.first.year()));
     if (p.months == 1) {
@@ -241,7 +281,7 @@ inline std::string period_text(period p)
 }
 inline std::string period_name(period p)
 {
-    if (p.months != 1) {
+    if (p.rolling || p.months != 1) {
         return period_text(p);
     }
     static constexpr char const* names[] = {"January",   "February", "March",    "April",
@@ -254,19 +294,6 @@ inline std::string percentage(double x, char const* format = "%.10g %%")
 {
     char text[40];
     std::snprintf(text, sizeof text, format, x);
-    return text;
-}
-inline std::string iso_time(time_point t)
-{
-    using namespace std::chrono;
-    auto const day = floor<days>(t);
-    year_month_day const date(day);
-    hh_mm_ss const clock(floor<minutes>(t - day));
-    char text[80];
-    std::snprintf(text, sizeof text, "%04d-%02u-%02u %02d:%02d", static_cast<int>(date.year()),
-                  static_cast<unsigned>(date.month()), static_cast<unsigned>(date.day()),
-                  static_cast<int>(clock.hours().count()),
-                  static_cast<int>(clock.minutes().count()));
     return text;
 }
 
@@ -286,14 +313,66 @@ inline std::string tally_text(std::map<std::string, std::size_t> const& values)
     return text.empty() ? "none" : text;
 }
 
+/// Rounds down, so that a miss never looks like its objective, and a gap never like 100 %.
+inline std::string rounded_down(double percent, int decimals)
+{
+    double const scale = std::pow(10., decimals);
+    return percentage(std::floor(percent * scale + 1e-6) / scale, "%.12g %%");
+}
+inline std::string watched_share(period_report const& r)
+{
+    double const percent = 100 * static_cast<double>(r.watched.count()) /
+                           std::max(static_cast<double>(r.gone.count()), 1.);
+    return percent < 0.1 ? "less than 0.1 %" : rounded_down(std::min(percent, r.unwatched.empty() ? 100 : 99.9), 1);
+}
+
+inline std::string verdict(period_report const& r)
+{
+    using perdure::availability::duration;
+    using perdure::availability::to_text;
+    return std::string(r.met() ? "yes" : "no") + (r.over() || !r.met() ? "" : ", so far") + ": " +
+           percentage(r.percent) + " is " + (r.met() ? "met" : "missed") + " in " +
+           period_name(r.when) + ", with " + to_text(duration(r.down)) + " down of " +
+           to_text(duration(r.budget)) + " allowed";
+}
+
+inline std::string reached_text(period_report const& r)
+{
+    // Two digits follow the last nine of the objective or of the result.
+    double const least = r.down.count() == 0 ? 1 : std::min(100 - r.reached(), 100 - r.percent);
+    int const decimals = std::clamp(static_cast<int>(std::ceil(1 - std::log10(least))), 3, 9);
+    return rounded_down(r.reached(), decimals) + " reached" +
+           (r.unwatched.empty() ? "" : " in the " + watched_share(r) + " of the time that was watched");
+}
+
+inline std::vector<std::string> warnings_of(incident_list const& list)
+{
+    auto all = list.warnings;
+    for (auto const& status : list.statuses) {
+        std::set<std::string> values;
+        for (auto const& counted : status.counted) {
+            values.insert(lower(counted.first));
+        }
+        if (values.size() > 1) {
+            all.push_back("several values of " + in_quotes(status.title) + " count as downtime: " +
+                          tally_text(status.counted) + "; choose with --only '" + status.title +
+                          "=VALUE'");
+        }
+    }
+    return all;
+}
+
 inline void print_reading(incident_list const& list, std::ostream& out)
 {
+    if (list.samples != 0) {
+        out << "samples       " << list.samples << ", each for " << length_text(list.interval) << "\n";
+    }
     char const* separator = "columns       ";
     for (auto const& [role, title] : list.columns) {
         out << std::exchange(separator, ", ") << role << "=" << plain(title);
     }
-    out << "\n";
-    if (list.statuses.empty()) {
+    out << (list.columns.empty() ? "" : "\n");
+    if (list.statuses.empty() && list.samples == 0) {
         out << "status        no column; all rows are downtime, unless --only or --except selects "
                "some\n";
     }
@@ -325,7 +404,16 @@ inline void print_reading_json(incident_list const& list, std::ostream& out)
             << ", \"counted\": " << object(status.counted, number)
             << ", \"not_counted\": " << object(status.not_counted, number) << "}";
     }
-    out << "],\n  \"skipped_rows\": " << list.skipped.size();
+    out << "],\n  \"skipped_rows\": " << list.skipped.size() << ",\n  \"warnings\": [";
+    separator = "";
+    for (auto const& warning : warnings_of(list)) {
+        out << std::exchange(separator, ", ") << json_text(warning);
+    }
+    out << "]";
+    if (list.samples != 0) {
+        out << ",\n  \"samples\": " << list.samples << ",\n  \"interval_seconds\": "
+            << percentage(static_cast<double>(list.interval.count()) / 1000, "%.15g");
+    }
 }
 
 } // namespace detail
@@ -339,16 +427,28 @@ inline void print_period(period_report const& r, std::ostream& out)
     auto const days = [](std::chrono::milliseconds t) {
         return percentage(static_cast<double>(t.count()) / 86400e3, "%.3g");
     };
-    out << (r.met() ? "yes" : "no") << (r.over() || !r.met() ? "" : ", so far") << ": "
-        << percentage(r.percent) << " is " << (r.met() ? "met" : "missed") << " in "
-        << detail::period_name(r.when) << ", with " << to_text(duration(r.down)) << " down of "
-        << to_text(duration(r.budget)) << " allowed\n\n";
+    out << detail::verdict(r) << "; " << detail::reached_text(r) << "\n";
+    for (auto const& warning : detail::warnings_of(r.source)) {
+        out << "note: " << detail::plain(warning) << "\n";
+    }
+    out << "\n";
     out << "objective     " << percentage(r.percent) << "\n";
     out << r.when.kind() << std::string(14 - r.when.kind().size(), ' ')
         << detail::period_name(r.when) << ", "
-        << (r.over() ? days(r.length) + " days"
-                     : days(r.gone) + " of " + days(r.length) + " days gone")
+        << (r.when.rolling ? "until " + detail::iso_time(r.when.rolling->second)
+            : r.over()     ? days(r.length) + " days"
+                           : days(r.gone) + " of " + days(r.length) + " days gone")
         << "\n";
+    if (r.source.watched) {
+        out << "watched       " << to_text(duration(r.watched)) << " of " << to_text(duration(r.gone));
+        if (auto const gaps = r.unwatched.size(); gaps != 0) {
+            out << "; " << to_text(duration(r.gone - r.watched)) << " in " << gaps
+                << (gaps == 1 ? " gap" : " gaps") << " not judged, first from "
+                << detail::iso_time(r.unwatched.front().first) << " to "
+                << detail::iso_time(r.unwatched.front().second);
+        }
+        out << "\n";
+    }
     out << "downtime      " << to_text(duration(r.down)) << " in " << r.incidents
         << (r.incidents == 1 ? " incident" : " incidents") << (r.lasting ? ", one still lasts" : "")
         << "\n";
@@ -363,8 +463,8 @@ inline void print_period(period_report const& r, std::ostream& out)
         << "\n";
     if (auto const& x = r.longest) {
         out << "longest       " << to_text(duration(*x->end - x->begin)) << ", from "
-            << detail::iso_time(x->begin) << " to " << detail::iso_time(*x->end) << ", in line "
-            << x->line << (r.incidents == 0 ? ", not counted\n" : "\n");
+            << detail::iso_time(x->begin) << " to " << detail::iso_time(*x->end) 
+            << (x->line == 0 ? "" : ", in line " + std::to_string(x->line)) << (r.incidents == 0 ? ", not counted\n" : "\n");
     }
     detail::print_reading(r.source, out);
 }
@@ -377,7 +477,11 @@ inline void print_period_json(period_report const& r, std::ostream& out)
     out << "{\n  \"met\": " << (r.met() ? "true" : "false")
         << ",\n  \"objective_percent\": " << detail::percentage(r.percent, "%.15g") << ",\n  \""
         << r.when.kind() << "\": \"" << detail::period_text(r.when) << "\",\n  \"" << r.when.kind()
-        << "_over\": " << (r.over() ? "true" : "false");
+        << "_over\": " << (r.over() ? "true" : "false")
+        << ",\n  \"reached_percent\": " << detail::percentage(r.reached(), "%.15g")
+        << ",\n  \"start\": \"" << detail::iso_time(r.when.span().first)
+        << "\",\n  \"watched_seconds\": " << seconds(r.watched)
+        << ",\n  \"unwatched_seconds\": " << seconds(r.gone - r.watched);
     detail::print_reading_json(r.source, out);
     if (auto const& x = r.longest) {
         out << ",\n  \"longest\": {\"line\": " << x->line << ", \"start\": \""

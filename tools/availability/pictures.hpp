@@ -42,8 +42,9 @@ class drawing {
 public:
     explicit drawing(model const& m)
     {
-        for (auto const& c : m.components) {
-            down_[c.name] = c.down.yes;
+        auto const tree = m.tree(); // Unlike the components, its events include failovers.
+        for (auto const& e : tree.events()) {
+            down_[e.name] = e.happens.yes;
         }
         root_ = expand(m.top, m, 0);
         mark(root_);

@@ -139,7 +139,7 @@ public:
             require_window(row);
             return row_kind::maintenance;
         }
-        if (any_filter([&](filter const& f) { return f.does == action::maintenance && f(row); }))
+        if (matches(action::maintenance, row))
             return row_kind::maintenance;
         if (status_ == incident_columns::none || has_filter(action::only, status_))
             return row_kind::down;
@@ -176,6 +176,14 @@ public:
     [[nodiscard]] bool has_filter(row_filter::action does, std::size_t c) const
     {
         return any_filter([&](filter const& f) { return f.does == does && f.column == c; });
+    }
+    /// Whether a filter of this kind matches the row, in the column `c` or else in any.
+    [[nodiscard]] bool matches(row_filter::action does, table_row const& row,
+                               std::size_t c = incident_columns::none) const
+    {
+        return any_filter([&](filter const& f) {
+            return f.does == does && (c == incident_columns::none || f.column == c) && f(row);
+        });
     }
     [[nodiscard]] bool is_filtered_by_other_than(std::size_t c, table_row const& row) const
     {

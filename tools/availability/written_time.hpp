@@ -416,6 +416,21 @@ inline std::optional<std::chrono::milliseconds> try_length(std::string_view cell
     }
 }
 
+/// How far a written length may be off: one step of its last digit, and at least a minute.
+inline std::chrono::milliseconds rounding_of(std::string_view cell, double unit)
+{
+    auto const last = cell.find_last_of("0123456789") + 1;
+    time_scanner after(cell.substr(last));
+    after.skip(" ");
+    double step = seconds_of_unit(after.word());
+    step = step != 0 || cell.find(':') != std::string_view::npos ? step : unit;
+    auto const mark = cell.substr(0, last).find_last_not_of("0123456789");
+    if (mark != std::string_view::npos && (cell[mark] == '.' || cell[mark] == ',')) {
+        step /= std::pow(10., static_cast<double>(last - mark - 1));
+    }
+    return std::chrono::milliseconds(std::llround(1000 * std::max(step, 60.)));
+}
+
 /// Whether an "m" that read_length() takes for minutes may be months. Lengths begin with their
 /// largest unit, so only the first one can be.
 inline bool may_have_months(std::string_view length, double unit)

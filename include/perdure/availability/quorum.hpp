@@ -69,6 +69,13 @@ inline double common_of(std::span<unavailability const> units)
     return units.empty() ? 0 : least;
 }
 
+/// The share of the time between a leader's failure and its successor's start.
+constexpr unavailability without_leader(two_state node, duration replacement)
+{
+    double const lost = node.failures().in(replacement);
+    return unavailability(lost / (1 + lost));
+}
+
 } // namespace detail
 
 /// The number of nodes in a majority: 2 of 3, 3 of 4, 3 of 5.
@@ -230,8 +237,7 @@ inline redundant leader_based(std::size_t n, two_state node, duration election)
 {
     detail::require(election.count() >= 0 && election.count() < detail::infinity, "election",
                     election.count(), "seconds must be finite and at least 0");
-    double const lost = node.failures().in(election);
-    unavailability const electing(lost / (1 + lost));
+    auto const electing = detail::without_leader(node, election);
     auto const quorum = majority_of(n, node.steady_state());
     return {series({quorum.independent, electing}), series({quorum.beta_1_percent, electing}),
             series({quorum.beta_10_percent, electing})};

@@ -69,6 +69,15 @@ inline long_run_times long_run_of(diagram const& d, diagram_options options = {}
             chances[i] = d.events()[i].happens;
         }
         d.evaluate_slots(chances, values);
+        if (!d.monotone()) {
+            // With negations, dependence() can take minutes. One pass shows most missing rates.
+            auto const slopes = detail::derivative_pass(d.compiled(), values).run();
+            for (std::size_t i = 0; i < n; ++i) {
+                if (slopes[i] != 0) {
+                    detail::rate_of_event(d.events()[i], d.events()[i].failures, "failure");
+                }
+            }
+        }
         auto const depends = detail::dependence(d.compiled(), values, options.nodes_max);
         for (std::size_t i = 0; i < n; ++i) {
             if (depends[i] != 0) {
