@@ -6,16 +6,18 @@
 //
 //   rings     the ring beside std::map and lower_bound, from 10 to 100 000 nodes; bounded loads
 //   others    the other hashes, beside the algorithms as published
+//   shares    the busiest node's share, and the memory of large weights
 //   changes   joining, publishing, plans; what including the header costs
 //
 // Throughput: keys that do not depend on one another. Dependent: each key depends on the lookup
 // before, so that it is the latency. Ours and the peer are measured in turns, medians of 21. At the
 // end, a summary lists the main ratios; those of zones are in the benchmark
-// of placement. `--part rings` (others, changes, include) runs one section.
+// of placement. `--part rings` (others, shares, changes, include) runs one section.
 
 #include "ring/changes.hpp"
 #include "ring/others.hpp"
 #include "ring/rings.hpp"
+#include "ring/shares.hpp"
 
 int main(int argc, char** argv)
 {
@@ -43,6 +45,8 @@ int main(int argc, char** argv)
         bench_rings(s, floor, totals);
     if (wanted("others"))
         bench_others(s, n, floor, totals);
+    if (wanted("shares"))
+        bench_shares(s);
     if (wanted("changes"))
         bench_changes(s, n, totals);
     if (wanted("include"))

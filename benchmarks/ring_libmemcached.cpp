@@ -3,12 +3,14 @@
 
 // Lookups beside the real libmemcached, from a key of 16 bytes to its server. No server is contacted.
 // The program fails if libmemcached_ring chooses another server than libmemcached for any key.
+// With `--nodes N`, it prints only the lines for ring/compare.py.
 
 #include "ring/texts.hpp"
 #include <perdure/ring/failover_ring.hpp>
 #include <perdure/ring/hash_ring.hpp>
 #include <perdure/ring/ketama.hpp>
 
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <cstdio>
@@ -16,6 +18,7 @@
 #include <memory>
 #include <stdexcept>
 #include <string>
+#include <string_view>
 #include <vector>
 
 namespace {
@@ -95,10 +98,56 @@ void compare_lookups(settings const& s, servers const& all, std::size_t keys)
     row("`failover_ring` with one down", one_down, MEMCACHED_HASH_MURMUR, "libmemcached, Murmur");
 }
 
+/// ring/compare.py describes the loop and the output.
+void print_lookups(char const* name, auto const& find)
+{
+    using clock = std::chrono::steady_clock;
+    constexpr std::size_t key_count = 1 << 16, lookups = 1 << 19;
+    std::vector<ring_benchmark::text> keys(key_count);
+    hashes next{1};
+    for (auto& key : keys)
+        key = text_of(next());
+    auto const each = [](clock::time_point begin) {
+        return std::chrono::duration<double, std::nano>(clock::now() - begin).count() / lookups;
+    };
+    double dependent = 0, overlapping = 0;
+    for (int round = 0; round != 2; ++round) { // The first round warms the caches.
+        std::size_t at = 0;
+        auto begin = clock::now();
+        for (std::size_t i = 0; i != lookups; ++i)
+            at += 1 + (find(view(keys[at % key_count])) & 1U);
+        keep(at);
+        dependent = each(begin);
+        begin = clock::now();
+        for (std::size_t i = 0; i != lookups; ++i)
+            at += find(view(keys[i % key_count]));
+        keep(at);
+        overlapping = each(begin);
+    }
+    std::printf("%s %g %g\n", name, dependent, overlapping);
+}
+
+void print_lookups(std::size_t count)
+{
+    perdure::hash_ring ring;
+    ring.add_all(nodes(count));
+    print_lookups("perdure", [&](std::string_view key) { return ring.index_for(key); });
+    print_lookups("floor", [](std::string_view key) { return perdure::hash_key(key); });
+    // libmemcached has room for the points of 100 servers, and aborts beyond that.
+    if (count * MEMCACHED_POINTS_PER_SERVER <= MEMCACHED_CONTINUUM_SIZE) {
+        original const theirs(make_servers(count, 1), false, MEMCACHED_HASH_MURMUR);
+        print_lookups("libmemcached", [&](std::string_view key) { return theirs.index_for(key); });
+    }
+}
+
 } // namespace
 
 int main(int argc, char** argv)
 try {
+    if (argc == 3 && std::string_view(argv[1]) == "--nodes") {
+        print_lookups(std::stoul(argv[2]));
+        return 0;
+    }
     auto const s = settings::from(argc, argv);
     std::size_t const keys = s.smoke ? 1000 : 100000;
     print_header();

@@ -37,6 +37,7 @@ services replicated | coordination by etcd | PERDURE_THOROUGH=1 tests/run.sh rep
 services transaction | transactions with PostgreSQL | tests/run.sh transaction/postgresql transaction_postgresql
 services workflow | traces in an OpenTelemetry Collector | scripts/collector_install.sh && tests/run.sh --label services workflow_traces
 services world | metrics in Prometheus | . scripts/system.sh && . scripts/toolchains.sh && need_prometheus && tests/run.sh metrics/prometheus
+services availability | an objective, judged from Prometheus's samples | . scripts/system.sh && . scripts/toolchains.sh && need_prometheus && tests/run.sh tools/availability_prometheus
 availability | fault trees and their curves, compared with SCRAM | tests/availability/scram.sh
 headers | headers: linked twice, and without compiled engines | tests/run.sh --label headers
 headers compilers | headers with the newest GCC and with libc++ | tests/headers/newest.sh

@@ -12,6 +12,7 @@ refresh_package_lists
 need_build_tools
 need_databases
 need /usr/include/dqlite.h libdqlite-dev
+need /usr/include/libmemcached/memcached.h libmemcached-dev
 need /usr/include/leveldb/db.h libleveldb-dev
 need /etc/ssl/certs/ca-certificates.crt ca-certificates
 need redis-server redis-server
@@ -28,10 +29,22 @@ build_go() {
     CGO_ENABLED=0 go build -C "benchmarks/$1" -buildvcs=false -o "$build/benchmarks/$2"
 }
 
+build_rust_ring() {
+    if ! command -v cargo >/dev/null; then
+        conda_packages rust rust
+        PATH=$toolchains/rust/bin:$PATH
+    fi
+    say "building ring_rust"
+    cargo build --quiet --release --locked --manifest-path benchmarks/ring/rust/Cargo.toml --target-dir "$build/rust"
+    cp "$build/rust/release/ring_rust" "$build/benchmarks"
+}
+
 targets=()
 for program; do
     case $program in
         memberlist) build_go membership/memberlist memberlist_node ;;
+        ring_go) build_go ring/go ring_go ;;
+        ring_rust) build_rust_ring ;;
         dragonboat | hashicorp) build_go "replicated/peers/$program" "${program}_member" ;;
         *) targets+=("$program") ;;
     esac

@@ -46,9 +46,11 @@ def log(rows: Rows) -> Iterator[Figure]:
 
 
 def ring(rows: Rows) -> Iterator[Figure]:
-    for what, kind in ("a lookup among 1 000 nodes", "dependent"), ("the same if lookups overlap", "throughput"):
-        ours, peer, floor = (cell(rows, column, f"ring, {kind}, N = 1000", ".*", "lower_bound.*") for column in (1, 2, 3))
-        yield Figure(what, "ns", ours, {"binary search": peer, "std::map": beside(rows, f"ring, {kind}, N = 1000", "std::map")}, floor)
+    for what, nodes, column in (("a lookup among 100 nodes", "100", 2), ("the same if lookups overlap", "100", 3),
+                                ("a lookup among 1 000 nodes", "1000", 2)):
+        times = {row[1]: cell(rows, column, nodes, re.escape(row[1])) for row in rows if row[:1] == [nodes]}
+        ours, floor = times.pop("perdure"), times.pop("floor")
+        yield Figure(what, "ns", ours, times, floor)
 
 
 def availability(rows: Rows) -> Iterator[Figure]:
@@ -103,7 +105,7 @@ PARTS = {part.read.__name__: part for part in (
          '--nodes 25 --probe-interval 100 --seconds 10 --crashes 9'),
     Part("Snapshots", snapshots, "benchmark_snapshot", "./benchmark_snapshot --small-map"),
     Part("Write-ahead log", log, "benchmark_wal", "./benchmark_wal --only batches"),
-    Part("Hash ring", ring, "benchmark_ring", "./benchmark_ring --part rings"),
+    Part("Hash ring", ring, "benchmark_ring_libmemcached ring_go ring_rust", '"$SOURCE"/ring/compare.py .'),
     Part("Availability", availability, "solve_tree", '"$SOURCE"/availability/scram.py solve_tree'),
     Part("Durable state", durable, "benchmark_large_state", "./benchmark_large_state 300000 300000 300000 floor whole slices rocksdb redis"),
     Part("Group of three", group, MEMBERS,

@@ -2,11 +2,12 @@
 // SPDX-License-Identifier: BSL-1.0
 
 // How good is it, in numbers? A service stands on a load balancer, three application servers of
-// which two must be up, and a mirrored database. Prints the nines and the expected down time of
+// which two must be up, and a database with a standby. Prints the nines and the expected down time of
 // every part and of the whole, as planned; then what an observed month of one server says about its
 // MTBF and MTTR, with intervals, and whether the plan's figures fit them.
 
 #include <perdure/availability/composition.hpp>
+#include <perdure/availability/failover.hpp>
 #include <perdure/availability/observed.hpp>
 #include <perdure/availability/text.hpp>
 #include <perdure/availability/two_state.hpp>
@@ -24,7 +25,8 @@ constexpr availability::two_state server(mtbf(availability::days(30)), mttr(20mi
 constexpr availability::two_state database(mtbf(availability::days(90)), mttr(2h));
 
 constexpr auto servers = availability::k_of_n(2, 3, unavailability(server));
-constexpr auto databases = availability::parallel({database, database});
+// A failover takes 60 s, but one in twenty fails and takes half an hour.
+constexpr auto databases = availability::failover_pair(database, {60s, 0.05, 30min});
 constexpr auto service = availability::series({balancer, servers, databases});
 static_assert(whole_nines(service) >= 4, "the service is promised with four nines");
 
@@ -40,7 +42,7 @@ int main()
     print("balancer", unavailability(balancer));
     print("one server", unavailability(server));
     print("2 of 3 servers", servers);
-    print("mirrored database", databases);
+    print("database with standby", databases);
     print("service", service);
     std::printf("a server one minute after it was started: %s\n\n",
                 to_text(server.at(1min)).c_str());

@@ -17,6 +17,7 @@ foreach(source
     estimate.cpp
     evidence_text.cpp
     exponential.cpp
+    failover.cpp
     history.cpp
     live.cpp
     observed.cpp

@@ -201,7 +201,7 @@ TEST_CASE("incidents: a month's downtime, by hand", "[availability]")
     tool::print_period(lasting, out);
     CHECK(
         out.str().starts_with("yes, so far: 99.9 % is met in November 2026, with 25.0 min down of "
-                              "43.2 min allowed\n"));
+                              "43.2 min allowed; 99.333 % reached\n"));
     CHECK(november("start,end\n").down == 0min);
 }
 

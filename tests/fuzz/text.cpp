@@ -5,15 +5,16 @@
 //
 // Input: a letter that chooses the reader, and then the text.
 
-#include "../../tools/availability/incidents.hpp"
 #include "../../tools/availability/input_text.hpp"
 #include "../../tools/availability/model_text.hpp"
+#include "../../tools/availability/period_question.hpp"
 #include "fuzz/fuzz.hpp"
 #include <perdure/availability/evidence_text.hpp>
 #include <perdure/detector/heartbeat_trace.hpp>
 #include <perdure/snapshot/detail/credential_process.hpp>
 #include <perdure/snapshot/detail/http_text.hpp>
 
+#include <chrono>
 #include <sstream>
 #include <stdexcept>
 #include <string>
@@ -60,6 +61,19 @@ void check_trace(std::string const& text)
     fuzz::require(perdure::read_heartbeat_trace(out) == trace, "a trace can be stored again");
 }
 
+/// Incidents, checks or a range query.
+void check_history(std::string_view text)
+{
+    using namespace std::chrono_literals;
+    tool::time_point const now = std::chrono::sys_days(2026y / 12 / 18);
+    accepts([&] {
+        auto const r = tool::judge(
+            {.percent = 99.9, .incidents = tool::decode(text).text, .last = 500 * 24h}, now, now);
+        fuzz::require(0s <= r.down && r.down <= r.watched && r.watched <= r.length,
+                      "downtime lies in the watched part of the period");
+    });
+}
+
 void check_credentials(std::string_view text)
 {
     accepts<std::runtime_error>([&] {
@@ -91,8 +105,8 @@ PERDURE_FUZZER(std::uint8_t const* data, std::size_t size)
     else if (data[0] == 'h')
         check_http_field(text);
     else if (data[0] == 'm')
-        accepts([&] { tool::read_model(text); });
+        accepts([&] { (void)tool::read_model(text).tree(); });
     else if (data[0] == 'i')
-        accepts([&] { tool::read_incidents(tool::decode(text).text); });
+        check_history(text);
     return 0;
 }

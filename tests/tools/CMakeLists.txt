@@ -30,7 +30,7 @@ function(perdure_tool_run name expected)
 endfunction()
 perdure_tool_run(table "nines.*from the components' data.*most probable causes"
   ${tool_availability_models}/three_tiers.txt)
-perdure_tool_run(json "\"minimal_cut_sets\": 7" --json ${tool_availability_models}/three_tiers.txt)
+perdure_tool_run(json "\"minimal_cut_sets\": 8" --json ${tool_availability_models}/three_tiers.txt)
 perdure_tool_run(blocks "db-standby.*</svg>" --svg structure ${tool_availability_models}/three_tiers.txt)
 perdure_tool_run(curve "<polyline.*</svg>" --svg curve ${tool_availability_models}/three_tiers.txt)
 perdure_tool_run(importance "share of the unavailability.*</svg>" --svg importance ${tool_availability_models}/data_loss.txt)
@@ -63,6 +63,32 @@ perdure_tool_run(quarter "yes: 99\\.9 % is met in 2025-Q4, with 23\\.0 min down"
   ${tool_availability_models}/monitor_log.csv)
 perdure_tool_run(year "\"year\": \"2025\".*\"down_seconds\": 780,.*\"maintenance_seconds\": 3900,"
   --json --objective 99.9 --year 2025 --except Monitor=blog --maintenance Reason=Service* ${tool_availability_models}/monitor_log.csv)
+perdure_tool_run(checks "with 10\\.0 min down.*; 75 % reached.*samples       8, each for 5 minutes"
+  --objective 99.9 --month 2026-11 ${tool_availability_models}/checks.csv)
+perdure_tool_run(budget "9\\.40 min overspent.*</svg>"
+  --objective 99.95 --month 2026-11 --svg budget ${tool_availability_models}/incidents.csv)
+perdure_tool_run(last "is met in the last 36 hours" --objective 99.9 --last 36h ${tool_availability_models}/incidents.csv)
+perdure_tool_run(last_unclear "--last is '3m'" --objective 99.9 --last 3m ${tool_availability_models}/incidents.csv)
+
+perdure_tool_run(design "yes: 99\\.95 % is met on average, with 70\\.5 min.*in a month    8\\.19 %.*44\\.3 min   halve[^\n]*balancer"
+  --objective 99.95 ${tool_availability_models}/three_zones.txt)
+perdure_tool_run(design_json "\"met\": false.*\"chance_of_miss\": null.*halve the probability of"
+  --json --objective 99 ${tool_availability_models}/two_sets.xml)
+perdure_tool_run(probability_only "0\\.074\n.*in 30 days\n$" --probability-only ${tool_availability_models}/two_sets.xml)
+perdure_tool_run(order "cut sets 4 up to order 1\n" --cut-set-order 1 ${tool_availability_models}/three_zones.txt)
+
+# Only --fail-on-miss makes a miss the exit status.
+add_test(NAME tools/availability_miss COMMAND tool_availability --objective 99.99 ${tool_availability_models}/three_zones.txt)
+add_test(NAME tools/availability_no_miss COMMAND tool_availability --fail-on-miss --objective 99.9 ${tool_availability_models}/three_zones.txt)
+add_test(NAME tools/availability_miss_fails COMMAND tool_availability --fail-on-miss --objective 99.99 ${tool_availability_models}/three_zones.txt)
+set_tests_properties(tools/availability_miss tools/availability_no_miss tools/availability_miss_fails PROPERTIES LABELS tools TIMEOUT 60)
+set_tests_properties(tools/availability_miss_fails PROPERTIES WILL_FAIL ON)
+
+if(Python3_FOUND AND PERDURE_BUILD_EXAMPLES AND PERDURE_BUILD_TESTS AND NOT PERDURE_SANITIZER)
+  add_test(NAME tools/availability_prometheus COMMAND Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/availability_prometheus.py
+    $<TARGET_FILE:tool_availability> $<TARGET_FILE:example_1_tutorial_cache>)
+  set_tests_properties(tools/availability_prometheus PROPERTIES LABELS services TIMEOUT 300 SKIP_RETURN_CODE 77)
+endif()
 
 # A file that is there outlives a report that cannot be made, and is never both input and output.
 set(tool_availability_kept ${CMAKE_CURRENT_BINARY_DIR}/availability_kept.txt)

@@ -152,11 +152,28 @@ private:
         falling_line(r_.outages, 1, end, std::string("stroke='") + budget_colour + "' stroke-width='2.2'");
         c_.line(legend_x_, legend, legend_x_ + 22, legend, budget_colour, 2.2);
         name_in_legend("budget left");
+        label_outages();
         availability::duration const rest = r_.budget - r_.down;
         c_.text(right, top - 12,
                 r_.met() ? availability::to_text(rest) + " left"
                          : availability::to_text(-rest) + " overspent",
                 "end", 12, r_.met() ? budget_colour : accent, "font-weight='bold'");
+    }
+
+    /// A label stands beside the drop of its outage, so labels cannot overlap.
+    void label_outages()
+    {
+        auto budget = r_.budget;
+        for (auto const& [from, until] : r_.outages) {
+            double const before = y(ms(budget));
+            budget -= until - from;
+            if (double const after = y(ms(budget)); after - before >= 14) {
+                bool const fits = x(until) + 64 < right;
+                c_.text(fits ? x(until) + 6 : x(from) - 6, (before + after) / 2 + 4,
+                        availability::to_text(availability::duration(until - from)),
+                        fits ? "start" : "end", 11, accent);
+            }
+        }
     }
 
     /// Starts at the whole budget, and loses `slope` times the length of each span.

@@ -90,8 +90,9 @@ inline std::optional<double> result_of(table_row const& row, std::size_t c,
         return 0;
     if (selection.has_filter(action::except, c) || says_down(cell))
         return 1;
-    if ((is_set(cell) || is_clear(cell)) && has_flags_for_up(title))
-        return is_set(cell) ? 0 : 1;
+    auto const flag = cell.substr(0, cell.size() - (cell.ends_with(".0") ? 2 : 0));
+    if ((is_set(flag) || is_clear(flag)) && has_flags_for_up(title))
+        return is_set(flag) ? 0 : 1;
     throw text_error(row.line, in_quotes(cell) + " in the column " + in_quotes(title.written) +
                                    " may or may not be downtime; name the values that are with "
                                    "--only '" + title.written +
@@ -181,8 +182,9 @@ inline incident_list read_checks(std::string_view text, date_order order = date_
         ++(down > 0. ? tally.counted : tally.not_counted)[std::string(row.cell(columns.result))];
         samples.push_back({t->at, down, &row, planned});
     }
-    if (samples.empty())
-        throw std::invalid_argument("the table has no checks, or the filters leave none");
+    if (std::ranges::none_of(samples, [](sample const& s) { return s.down.has_value(); }))
+        throw std::invalid_argument("no check has a result in the column " + in_quotes(tally.title) +
+                                    (filters.empty() ? "" : ", among those that the filters leave"));
     order_samples(samples, table, columns.result);
     auto list = list_of(samples, sample_side::after, interval);
     list.zoned = zoned.value_or(false);

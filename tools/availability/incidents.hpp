@@ -529,6 +529,10 @@ inline incident_list read_incidents(std::string_view text, date_order order = da
             "the rows leave gaps, which count as uptime; if each row is one check, say "
             "--columns time=TITLE,result=TITLE");
     }
+    if (log.watched && log.unclear_line != 0) {
+        list.warnings.push_back("line " + std::to_string(log.unclear_line) +
+                                " has no readable start or end, so its time is not judged");
+    }
     list.watched = std::move(log.watched);
     return list;
 }

@@ -69,6 +69,7 @@ For a history:
   --columns <roles>      the titles, as start=Opened,end=Fixed. Other roles are duration, seconds,
                          minutes, hours, start-day and end-day. Checks have time and result
   --interval <5min>      how long a sample counts; by default, their usual distance
+  --gaps-are-up          time that a log or samples do not cover is uptime, and not left out
 
 Exit status: 0 done, 1 the input is wrong (the message says where), 2 wrong usage,
 3 a miss with --fail-on-miss.
@@ -99,10 +100,11 @@ struct options {
     bool json = false;
     bool probability_only = false;
     bool fails_on_miss = false;
+    bool gaps_are_up = false;
 
     [[nodiscard]] bool needs_history() const
     {
-        return !period.empty() || last || interval || dates != tool::date_order::unknown ||
+        return !period.empty() || last || interval || gaps_are_up || dates != tool::date_order::unknown ||
                columns || !filters.empty() || !maintenance_files.empty() || picture == "budget";
     }
     [[nodiscard]] bool needs_model() const
@@ -142,7 +144,7 @@ void check_options(options const& o)
         throw wrong_usage{"--windows belongs to --maintenance-file"};
     }
     if (o.objective.empty() && (o.needs_history() || o.fails_on_miss)) {
-        throw wrong_usage{"periods, filters, maintenance, --dates, --columns, --interval, "
+        throw wrong_usage{"periods, filters, maintenance, --dates, --columns, --interval, --gaps-are-up, "
                           "--svg budget and --fail-on-miss belong to --objective"};
     }
     if (o.last && !o.period.empty()) {
@@ -207,6 +209,8 @@ options read_options(int argc, char** argv)
             o.interval = length_option(word, value(), "5min");
         } else if (word == "--fail-on-miss") {
             o.fails_on_miss = true;
+        } else if (word == "--gaps-are-up") {
+            o.gaps_are_up = true;
         } else if (word == "--probability-only") {
             o.probability_only = true;
         } else if (word == "--cut-set-order") {
@@ -295,6 +299,7 @@ outcome judge_period(options const& o, std::string text, std::ostream& out)
     }
     q.incidents = std::move(text);
     q.last = o.last;
+    q.gaps_are_up = o.gaps_are_up;
     q.interval = o.interval;
     q.dates = o.dates;
     q.columns = o.columns.value_or(tool::column_names());

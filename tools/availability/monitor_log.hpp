@@ -22,6 +22,7 @@ struct log_coverage {
     bool has_uptime = false;                       ///< Some row says that the service was up.
     std::optional<std::vector<time_span>> watched; ///< Nothing if the rows do not show it.
     bool zoned = false;
+    std::size_t unclear_line = 0; ///< A row whose time is missing from `watched`, because it is unreadable.
 };
 
 struct log_row {
@@ -30,65 +31,77 @@ struct log_row {
     std::chrono::milliseconds rounding = std::chrono::minutes(1);
     bool zoned = false;
     bool is_up = false;
+    bool is_unclear = false; ///< Its end is unreadable, and not just missing.
+    std::size_t line = 0;
     bool is_watched = true;
 };
 
-/// Rows that are no downtime may have any text, so an unreadable end only makes the row cover nothing.
+/// Rows that are no downtime may have any text, so this function refuses none. Returns nothing without a start.
 inline std::optional<log_row> read_log_row(incident_table const& table, table_row const& row,
                                            date_order order)
 {
     auto const begin = read_time(table.begin_of(row), order);
     if (!begin)
         return {};
-    log_row x{.begin = begin->at, .end = {}, .zoned = begin->zoned || table.columns.is_in_utc()};
+    log_row x{.begin = begin->at, .end = {}, .zoned = begin->zoned || table.columns.is_in_utc(), .line = row.line};
+    auto const end = table.end_of(row);
     auto const length = row.cell(table.columns.duration);
-    if (auto const end = table.end_of(row); !end.empty()) {
+    if (!end.empty()) {
         auto t = read_time(end, order);
         t = t ? t : read_clock_after(end, x.begin);
-        x.end = std::max(x.begin, t ? t->at : x.begin);
-    } else if (!length.empty()) {
-        x.end = x.begin;
-        if (auto const read = try_length(length, table.columns.unit)) {
-            *x.end += *read;
-            x.rounding = rounding_of(length, table.columns.unit);
-        }
+        if (t && t->at >= x.begin)
+            x.end = t->at;
+    } else if (auto const read = try_length(length, table.columns.unit)) {
+        x.end = x.begin + *read;
+        x.rounding = rounding_of(length, table.columns.unit);
     }
+    x.is_unclear = !x.end && !(end.empty() && length.empty());
     return x;
 }
 
 /// The rows show their coverage if most of them last until the next one. Otherwise "up" only marks
-/// the end of an outage, or the file is an excerpt.
+/// the end of an outage, or the file is an excerpt, and only its pauses are known to be unwatched.
 inline log_coverage coverage_of(incident_table const& table, row_selection const& selection,
                                 date_order order)
 {
+    using action = row_filter::action;
     auto const columns = selection.status_columns();
     auto const status = std::ranges::find_if(columns, [&](std::size_t c) {
-        return selection.understands_status() || selection.has_filter(row_filter::action::only, c) ||
-               selection.has_filter(row_filter::action::except, c);
+        return selection.understands_status() || selection.has_filter(action::only, c) ||
+               selection.has_filter(action::except, c);
     });
     if (status == columns.end())
         return {};
     log_coverage result;
     std::vector<log_row> rows;
-    bool has_other_rows = false;
+    std::vector<time_span> pauses;
     for (auto const& row : table.rows) {
-        auto x = read_log_row(table, row, order);
-        if (!x || selection.is_filtered_by_other_than(*status, row))
+        if (selection.is_filtered_by_other_than(*status, row))
             continue;
+        auto x = read_log_row(table, row, order);
+        if (!x) {
+            result.unclear_line = row.line;
+            continue;
+        }
         auto const cell = row.cell(*status);
         x->is_watched = !says_unwatched(cell);
-        // The user's filter says what is downtime, if the tool does not know the words.
-        x->is_up = selection.understands_status()
-                       ? says_up(cell)
-                       : x->is_watched && selection.kind_of(row) == row_kind::filtered;
-        has_other_rows = has_other_rows || x->is_up || !x->is_watched;
-        result.has_uptime = result.has_uptime || (x->is_up && selection.understands_status());
+        x->is_up = x->is_watched &&
+                   (selection.has_filter(action::only, *status)
+                        ? !selection.matches(action::only, row, *status)
+                        : says_up(cell) || selection.matches(action::except, row, *status));
+        result.has_uptime = result.has_uptime || (x->is_up && says_up(cell));
+        if (is_one_of(cell, {"paused"}) && x->end && selection.understands_status())
+            pauses.emplace_back(x->begin, *x->end);
         result.zoned = result.zoned || x->zoned;
         rows.push_back(*x);
     }
-    if (!has_other_rows)
+    if (rows.empty())
         return result;
     std::ranges::stable_sort(rows, {}, &log_row::begin);
+    if (auto& last = rows.back(); last.is_unclear) {
+        last.end = last.begin;
+        result.unclear_line = last.line;
+    }
 
     std::size_t adjoining = 0, ups = 0, adjoining_ups = 0;
     std::vector<time_span> watched;
@@ -109,9 +122,11 @@ inline log_coverage coverage_of(incident_table const& table, row_selection const
     // Without an "up" between two rows, only a last "up" with a length shows a log.
     bool const has_lasting_uptime =
         ups != 0 ? 2 * adjoining_ups > ups
-                 : selection.understands_status() && rows.back().end != rows.back().begin;
+                 : result.has_uptime && rows.back().end != rows.back().begin;
     if (has_lasting_uptime && 2 * adjoining >= rows.size() - 1)
         result.watched = merged(std::move(watched));
+    else if (!pauses.empty())
+        result.watched = without({{time_point::min(), time_point::max()}}, merged(std::move(pauses)));
     return result;
 }
 

@@ -35,6 +35,7 @@ struct period_question {
     window_choice windows = window_choice::unknown;
     std::optional<std::chrono::milliseconds> last{};     ///< a rolling period, in place of `when`
     std::optional<std::chrono::milliseconds> interval{}; ///< of samples
+    bool gaps_are_up = false;                            ///< in place of being left out
 
     [[nodiscard]] period period_at(time_point now) const
     {
@@ -48,6 +49,8 @@ namespace detail {
 
 inline incident_list read_any_list(period_question const& q, time_span const& period)
 {
+    if (trimmed(q.incidents).empty())
+        throw std::invalid_argument("the input is empty");
     if (is_json(q.incidents))
         return read_range_query(q.incidents, q.filters, q.interval);
     if (has_checks(q.incidents, q.columns))
@@ -90,6 +93,8 @@ inline period_report judge(period_question const& q, time_point utc_now, time_po
     time_span const by_either_clock(q.period_at(std::min(utc_now, local_now)).span().first,
                                     q.period_at(std::max(utc_now, local_now)).span().second);
     auto list = detail::read_any_list(q, by_either_clock);
+    if (q.gaps_are_up)
+        list.watched.reset();
     auto const now = list.zoned ? utc_now : local_now;
     auto when = q.period_at(now);
     detail::skip_future(list, when, now);

@@ -109,7 +109,7 @@ inline std::string iso_time(time_point t)
     throw std::invalid_argument(
         "the file covers none of the " + when.kind() + " " +
         range(when.span().first, when.span().second) +
-        (watched.empty() ? ""
+        (watched.empty() || watched.front().first == time_point::min() ? ""
                          : "; it reaches " + range(watched.front().first,
                                                    watched.back().second == time_point::max() ? now : watched.back().second) +
                                ". Choose a period with --month, --quarter, --year or --last"));

@@ -71,7 +71,7 @@ private:
     {
         has_result_ = true;
         in_.array([this] {
-            if (in_.peek() != '{')
+            if (in_.peek() != '{' && !in_.done())
                 refuse_instant();
             auto& series = all_.emplace_back();
             in_.object([&](std::string const& key) {

@@ -57,7 +57,8 @@ constexpr unavailability failover_pair(two_state node, failover_time failover)
  *  This is leader_based() for independent nodes, with elections that may fail. That function also
  *  gives the results with common causes.
  *
- *  @par Accuracy   as failover_pair(), while a majority is up most of the time.
+ *  @par Accuracy   above the exact Markov chain by at most n u, relative, for the same reason as in
+ *                  failover_pair().
  *  @throws std::invalid_argument if `n` is 0, or as failover_time::mean()
  */
 constexpr unavailability majority_with_election(std::size_t n, two_state node,
