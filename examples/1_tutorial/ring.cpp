@@ -57,4 +57,12 @@ int main()
     for (auto n : ring.indexes())
         std::printf("%s, weight %.0f: %.1f %% of the keys\n", ring.node(n).c_str(), ring.weight(n),
                     100 * shares[n]);
+
+    // A server is to leave. Its keys must first reach their new owners.
+    //[ drain
+    auto drained = ring;
+    drained.remove("cache-a");
+    auto const ranges = perdure::moved_ranges(ring, drained); // each has its new owner in .to
+    //]
+    std::printf("cache-a hands over %.1f %% of the keys\n", 100 * perdure::share(ranges));
 }

@@ -50,7 +50,8 @@ TEST_CASE("failover: closed forms", "[availability]")
     auto const seconds_a_year = [](unavailability u) { return u.downtime(days(365)).count(); };
     CHECK_THAT(seconds_a_year(failover_pair(database, {0s})), WithinAbs(27, 0.5));
     CHECK_THAT(seconds_a_year(failover_pair(database, {60s})) / 60, WithinAbs(4.5, 0.05));
-    CHECK_THAT(seconds_a_year(failover_pair(database, {60s, 0.05, 30min})) / 60, WithinAbs(10.4, 0.05));
+    CHECK_THAT(seconds_a_year(failover_pair(database, {60s, 0.05, 30min})) / 60,
+               WithinAbs(10.4, 0.05));
 
     // Nodes are down 1 % of the time, and a leader of 99 h is followed by 1 h without one.
     constexpr two_state node(mtbf(99h), mttr(1h));
@@ -61,10 +62,12 @@ TEST_CASE("failover: closed forms", "[availability]")
     static_assert(failover_pair(database, {60s}) > parallel({database, database}));
 }
 
-TEST_CASE("failover: the formulas are as close to the exact chain as they promise", "[availability]")
+TEST_CASE("failover: the formulas are as close to the exact chain as they promise",
+          "[availability]")
 {
-    for (two_state const node : {two_state(mtbf(days(90)), mttr(2h)), two_state(mtbf(100h), mttr(5h)),
-                                 two_state(mtbf(days(30)), mttr(1min))}) {
+    for (two_state const node :
+         {two_state(mtbf(days(90)), mttr(2h)), two_state(mtbf(100h), mttr(5h)),
+          two_state(mtbf(days(30)), mttr(1min))}) {
         for (failover_time const time : {failover_time{2s}, {60s, 0.05, 30min}, {3h, 0.5, 9h}}) {
             double const u = node.steady_state().value();
             auto const check = [&](unavailability formula, double exact, double margin) {
@@ -86,7 +89,8 @@ TEST_CASE("failover: a simulation with fixed failover times agrees", "[availabil
     auto const simulated = [](std::size_t n, std::ptrdiff_t needed) {
         constexpr double hours = 1e7;
         random_numbers random(1);
-        simulated_failover group{std::vector<simulated_failover::node>(n, {100, 1}), needed, 1. / 60, 0.05, 0.5};
+        simulated_failover group{std::vector<simulated_failover::node>(n, {100, 1}), needed,
+                                 1. / 60, 0.05, 0.5};
         return group.downtime(hours, random) / hours;
     };
     CHECK_THAT(failover_pair(node, time).value(), WithinRel(simulated(2, 1), 0.03));

@@ -39,7 +39,9 @@ struct simulated_failover {
         node const* leader = &nodes.front();
         double down = 0, failover_ends = 0;
         for (double now = 0; now < length;) {
-            auto const has_quorum = [&] { return std::ranges::count(nodes, true, &node::up) >= needed; };
+            auto const has_quorum = [&] {
+                return std::ranges::count(nodes, true, &node::up) >= needed;
+            };
             auto& next = *std::ranges::min_element(nodes, {}, &node::changes_at);
             bool const is_failing_over = now < failover_ends;
             if (leader == nullptr && !is_failing_over && has_quorum())

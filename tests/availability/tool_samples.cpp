@@ -31,7 +31,8 @@ tool::period_report report(tool::period_question q, tool::time_point now = decem
         q.when = tool::period{year(2026) / 11};
     return tool::judge(q, now, now);
 }
-tool::period_report report(std::string const& text, std::vector<tool::row_filter> const& filters = {})
+tool::period_report report(std::string const& text,
+                           std::vector<tool::row_filter> const& filters = {})
 {
     return report({.incidents = text, .filters = filters});
 }
@@ -39,7 +40,8 @@ std::string not_judged(std::string const& text)
 {
     return message_of<std::invalid_argument>([&] { (void)report(text); });
 }
-std::string printed(tool::period_report const& r, decltype(tool::print_period)* print = tool::print_period)
+std::string printed(tool::period_report const& r,
+                    decltype(tool::print_period)* print = tool::print_period)
 {
     std::ostringstream out;
     print(r, out);
@@ -89,13 +91,15 @@ TEST_CASE("history: the availability that was reached", "[availability]")
     CHECK(has(printed(met, tool::print_period_json), "\"reached_percent\": 99.92824074"));
     // A miss by one second is not rounded up to the objective.
     CHECK(has(printed(report("start,duration\n2026-11-03 14:00,0:43:13\n")), "; 99.899 % reached"));
-    CHECK(has(printed(report("start,duration\n2026-11-03 14:00,0:00:01\n")), "; 99.999961 % reached"));
+    CHECK(has(printed(report("start,duration\n2026-11-03 14:00,0:00:01\n")),
+              "; 99.999961 % reached"));
     CHECK(has(printed(report("start,end\n")), "; 100 % reached\n"));
 }
 
 TEST_CASE("history: a monitor's log is judged only where it has watched", "[availability]")
 {
-    std::string const rows = "Up,2026-11-22 11:40,13700\nDown,2026-11-22 11:20,20\nUp,2026-11-21 00:00,2120\n";
+    std::string const rows =
+        "Up,2026-11-22 11:40,13700\nDown,2026-11-22 11:20,20\nUp,2026-11-21 00:00,2120\n";
     auto const late = report("event,start,minutes\n" + rows + "Paused,2026-11-11 00:00,14400\n");
     CHECK(late.watched == 240h);
     CHECK(late.budget == 14min + 24s);
@@ -107,15 +111,23 @@ TEST_CASE("history: a monitor's log is judged only where it has watched", "[avai
     CHECK(report({.incidents = "event,start,minutes\n" + rows, .gaps_are_up = true}).met());
     // An unreadable length reaches to the next row. The last row has none, so it gets a note.
     CHECK(report("event,start,minutes\n" + rows + "Up,2026-10-31 00:00,long\n").unwatched.empty());
-    CHECK(has(printed(report("event,start,minutes\n" + rows + "Up,2026-12-02 00:00,long\n")), "note: line 5 has no readable"));
+    CHECK(has(printed(report("event,start,minutes\n" + rows + "Up,2026-12-02 00:00,long\n")),
+              "note: line 5 has no readable"));
     // A filter on the status changes what is down, and not what was watched.
-    CHECK(report("event,start,minutes\n" + rows, {tool::read_filter(action::only, "event=down")}).watched == 240h);
-    CHECK(report("status,start,minutes\n1,2026-11-03 14:00,60\n0,2026-11-03 15:00,5\n1,2026-11-03 15:05,55\n",
-                 {tool::read_filter(action::only, "status=0")}).watched == 2h);
+    CHECK(report("event,start,minutes\n" + rows, {tool::read_filter(action::only, "event=down")})
+              .watched == 240h);
+    CHECK(report("status,start,minutes\n1,2026-11-03 14:00,60\n0,2026-11-03 15:00,5\n1,2026-11-03 "
+                 "15:05,55\n",
+                 {tool::read_filter(action::only, "status=0")})
+              .watched == 2h);
     // Rounded lengths leave no gaps, and the last row lasts.
-    CHECK(report("event,start,minutes\nUp,2026-11-30 22:00,59\nDown,2026-11-30 22:59:40,1\nUp,2026-11-30 23:01,\n").watched == 2h);
-    CHECK(report("event,start,minutes\nDown,2026-11-03 14:00,5\nPaused,2026-11-03 14:05,1440\n").watched == 696h);
-    CHECK(has(not_judged("event,start,minutes\nUp,2026-10-03 14:00,60\n"), "the file covers none of the month"));
+    CHECK(report("event,start,minutes\nUp,2026-11-30 22:00,59\nDown,2026-11-30 "
+                 "22:59:40,1\nUp,2026-11-30 23:01,\n")
+              .watched == 2h);
+    CHECK(report("event,start,minutes\nDown,2026-11-03 14:00,5\nPaused,2026-11-03 14:05,1440\n")
+              .watched == 696h);
+    CHECK(has(not_judged("event,start,minutes\nUp,2026-10-03 14:00,60\n"),
+              "the file covers none of the month"));
 }
 
 TEST_CASE("history: a list of incidents covers the whole period", "[availability]")
@@ -125,39 +137,51 @@ TEST_CASE("history: a list of incidents covers the whole period", "[availability
           "event,start,minutes\nDown,2026-11-03 14:00,5\nDown,2026-11-03 14:05,5\n",
           // Here "up" only marks an outage's end.
           "event,start,minutes\nDown,2026-11-03 14:00,10\nUp,2026-11-03 14:10,0\n",
-          "event,start,minutes\nDown,2026-11-03 14:00,5\nUp,2026-11-03 14:05,5\nDown,2026-11-09 14:00,5\nUp,2026-11-09 14:05,5\n"}) {
+          "event,start,minutes\nDown,2026-11-03 14:00,5\nUp,2026-11-03 14:05,5\nDown,2026-11-09 "
+          "14:00,5\nUp,2026-11-09 14:05,5\n"}) {
         CAPTURE(list);
         CHECK(report(list).watched == 720h);
         CHECK(report(list).down == 10min);
     }
-    CHECK(report("status,start,end\nresolved,2026-11-03 14:00,2026-11-03 14:10\nopen,2026-11-03 14:10,\n",
-                 {tool::read_filter(action::only, "status=resolved")}).watched == 720h);
+    CHECK(report("status,start,end\nresolved,2026-11-03 14:00,2026-11-03 14:10\nopen,2026-11-03 "
+                 "14:10,\n",
+                 {tool::read_filter(action::only, "status=resolved")})
+              .watched == 720h);
 }
 
 TEST_CASE("history: several statuses that count are named at the top", "[availability]")
 {
-    std::string const list = "start,minutes,status\n2026-11-03 14:00,5,Outage\n2026-11-05 14:00,9,Degraded\n";
-    CHECK(has(printed(report(list)), " reached\nnote: several values of 'status' count as downtime: 'Degraded' in 1 row, "
-                                     "'Outage' in 1 row; choose with --only 'status=VALUE'\n"));
-    CHECK_FALSE(has(printed(report(list, {tool::read_filter(action::only, "status=outage")})), "note"));
+    std::string const list =
+        "start,minutes,status\n2026-11-03 14:00,5,Outage\n2026-11-05 14:00,9,Degraded\n";
+    CHECK(has(printed(report(list)),
+              " reached\nnote: several values of 'status' count as downtime: 'Degraded' in 1 row, "
+              "'Outage' in 1 row; choose with --only 'status=VALUE'\n"));
+    CHECK_FALSE(
+        has(printed(report(list, {tool::read_filter(action::only, "status=outage")})), "note"));
 }
 
 TEST_CASE("history: a table of checks", "[availability]")
 {
-    auto const r = report(checks("Time,Result", {"up", "up", "down", "down", "up", nullptr, nullptr, "up", "", "down"}));
+    auto const r = report(checks(
+        "Time,Result", {"up", "up", "down", "down", "up", nullptr, nullptr, "up", "", "down"}));
     CHECK(r.down == 15min);
     CHECK(r.incidents == 2);
     CHECK(r.watched == 35min);
     CHECK(r.unwatched.size() == 4);
     CHECK(report(checks("timestamp,success", {"1", "1.0", "0.0"})).down == 5min);
     CHECK(report(checks(R"("Time","up{job=""shop""}")", {"1", "1", "0"})).down == 5min);
-    CHECK(report("Date;Time;Status\n3.11.2026;14:02;down\n3.11.2026;14:01;up\n3.11.2026;14:00;up\n").down == 1min);
+    CHECK(report("Date;Time;Status\n3.11.2026;14:02;down\n3.11.2026;14:01;up\n3.11.2026;14:00;up\n")
+              .down == 1min);
     CHECK(report({.incidents = checks("seen,duration,outcome", {"1 s,up", "1 s,up", "9 s,down"}),
-                  .columns = {.start = "seen", .result = "outcome"}}).down == 5min);
-    CHECK(has(printed(report(checks("timestamp,duration,status", {"1 s,up", "1 s,up", "9 s,down"}))), "if each row is one check"));
+                  .columns = {.start = "seen", .result = "outcome"}})
+              .down == 5min);
+    CHECK(
+        has(printed(report(checks("timestamp,duration,status", {"1 s,up", "1 s,up", "9 s,down"}))),
+            "if each row is one check"));
 
     auto const codes = checks("time,status", {"200", "204", "503", "timeout", "200", "200"});
-    CHECK(has(not_judged(codes), "line 2: '200' in the column 'status' may or may not be downtime"));
+    CHECK(
+        has(not_judged(codes), "line 2: '200' in the column 'status' may or may not be downtime"));
     CHECK(has(not_judged(checks("time,result", {"0", "0", "1"})), "may or may not be downtime"));
     CHECK(report(codes, {tool::read_filter(action::except, "status=2*")}).down == 10min);
     auto const chosen = report(codes, {tool::read_filter(action::only, "status=5*")});
@@ -168,12 +192,15 @@ TEST_CASE("history: a table of checks", "[availability]")
     CHECK(planned.down == 5min);
     CHECK(planned.maintenance.value_or(0min) == 5min);
 
-    auto const two = checks("time,site,status", {"shop,up", "shop,up", "shop,down"}) + checks("", {"blog,up", "blog,up", "blog,up"});
-    CHECK(has(not_judged(two), "the lines 4 and 7 have different results for one time; choose one service, as with --only 'site=shop'"));
+    auto const two = checks("time,site,status", {"shop,up", "shop,up", "shop,down"}) +
+                     checks("", {"blog,up", "blog,up", "blog,up"});
+    CHECK(has(not_judged(two), "the lines 4 and 7 have different results for one time; choose one "
+                               "service, as with --only 'site=shop'"));
     CHECK(report(two, {tool::read_filter(action::only, "site=blog")}).down == 0min);
 
     // These rows are changes, so a gap is no missing check.
-    std::string const changes = "time,status\n2026-10-01 00:00,up\n2026-11-03 14:00,down\n2026-11-03 14:07,up\n";
+    std::string const changes =
+        "time,status\n2026-10-01 00:00,up\n2026-11-03 14:00,down\n2026-11-03 14:07,up\n";
     CHECK(has(not_judged(changes), "--interval 365d"));
     auto const held = report({.incidents = changes, .interval = 365 * 24h});
     CHECK(held.down == 7min);
@@ -182,7 +209,8 @@ TEST_CASE("history: a table of checks", "[availability]")
 
 TEST_CASE("history: a range query of Prometheus", "[availability]")
 {
-    auto const up = series(R"("instance":"a")", {"1", "1", "0", "0", nullptr, nullptr, "1", "NaN", "1"});
+    auto const up =
+        series(R"("instance":"a")", {"1", "1", "0", "0", nullptr, nullptr, "1", "NaN", "1"});
     for (auto const& text : {answer(up), "[" + up + "]", answer(up) + "\n" + answer(up)}) {
         auto const r = report(text);
         CHECK(r.down == 2min);
@@ -192,17 +220,26 @@ TEST_CASE("history: a range query of Prometheus", "[availability]")
     auto const means = report(answer(series("", {"1", "1", "0.75", "0", "0.5", "1", "0.9"})));
     CHECK(means.down == 111s);
     CHECK(means.incidents == 2);
+    auto const coarse = [](char const* value) {
+        return printed(report({.incidents = answer(series("", {"1", value})), .interval = 15min}));
+    };
+    CHECK(has(coarse("0"), "note: each point seems to be one scrape"));
+    CHECK_FALSE(has(coarse("0.5"), "note"));
 
     auto const two = answer(up + "," + series(R"("instance":"caf\u00e9 \"b\"")", {"1", "1", "1"}));
     CHECK(has(not_judged(two), "--only 'instance=a', or combine them in the query"));
-    CHECK(report(two, {tool::read_filter(action::only, "instance=caf\u00e9 \"b\"")}).watched == 3min);
+    CHECK(report(two, {tool::read_filter(action::only, "instance=caf\u00e9 \"b\"")}).watched ==
+          3min);
     // A new pod continues the series of the old one.
-    CHECK(report(answer(series(R"("pod":"a")", {"1", "0"}) + "," + series(R"("pod":"b")", {nullptr, nullptr, "0", "1"}))).down == 2min);
+    CHECK(report(answer(series(R"("pod":"a")", {"1", "0"}) + "," +
+                        series(R"("pod":"b")", {nullptr, nullptr, "0", "1"})))
+              .down == 2min);
 
     CHECK(has(not_judged(answer(series("", {"3", "2"}))), "sum(up) >= bool 2"));
     CHECK(has(not_judged(answer("")), "found no series"));
     CHECK(has(not_judged(answer(R"({"metric":{},"value":[1793714400,"1"]})")), "query_range"));
-    CHECK(has(not_judged(R"({"status":"error","errorType":"bad_data","error":"too many points"})"), "refused the query: too many points"));
+    CHECK(has(not_judged(R"({"status":"error","errorType":"bad_data","error":"too many points"})"),
+              "refused the query: too many points"));
     CHECK(has(not_judged(R"({"incidents":[]})"), "has no 'result'"));
     CHECK(has(not_judged("{\"a\":" + std::string(100'000, '[')), "nested more than 100 deep"));
     for (std::size_t n = 2; n < two.size(); ++n) {
@@ -219,15 +256,18 @@ TEST_CASE("history: a rolling period ends now", "[availability]")
     CHECK(r.budget == 43min + 12s);
     CHECK(printed(r).starts_with("yes: 99.9 % is met in the last 30 days, with 12.0 min down"));
     // The list's clock is two hours ahead of this one.
-    CHECK(report({.incidents = list, .last = 24h}, sys_days(year(2026) / 12 / 10) + 6h).down == 7min);
+    CHECK(report({.incidents = list, .last = 24h}, sys_days(year(2026) / 12 / 10) + 6h).down ==
+          7min);
 }
 
 TEST_CASE("history: the picture's line falls by the downtime", "[availability]")
 {
-    auto const picture = printed(report("start,minutes\n2026-11-16 00:00,21.6\n"), tool::draw_budget);
+    auto const picture =
+        printed(report("start,minutes\n2026-11-16 00:00,21.6\n"), tool::draw_budget);
     // Half of the budget goes in the middle of the month.
     CHECK(has(picture, "points='72,108 446,108 446.374,233 820,233 '"));
     CHECK(has(picture, ">21.6 min</text>"));
     CHECK_FALSE(has(picture, "not watched"));
-    CHECK(has(printed(report(checks("time,up", {"1", "1", "0"})), tool::draw_budget), "not watched"));
+    CHECK(
+        has(printed(report(checks("time,up", {"1", "1", "0"})), tool::draw_budget), "not watched"));
 }

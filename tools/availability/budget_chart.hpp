@@ -93,12 +93,13 @@ private:
     void budget_axis()
     {
         double const range = highest_ - lowest_;
-        auto const [unit, name] = range > 6e8     ? std::pair{864e5, "days"}
-                                  : range > 2e7   ? std::pair{36e5, "hours"}
-                                  : range > 3e5   ? std::pair{6e4, "minutes"}
-                                                  : std::pair{1e3, "seconds"};
+        auto const [unit, name] = range > 6e8   ? std::pair{864e5, "days"}
+                                  : range > 2e7 ? std::pair{36e5, "hours"}
+                                  : range > 3e5 ? std::pair{6e4, "minutes"}
+                                                : std::pair{1e3, "seconds"};
         double const step = round_step(range / unit, 7) * unit;
-        for (auto i = std::lround(std::ceil(lowest_ / step)); static_cast<double>(i) * step <= highest_; ++i) {
+        for (auto i = std::lround(std::ceil(lowest_ / step));
+             static_cast<double>(i) * step <= highest_; ++i) {
             double const budget = static_cast<double>(i) * step;
             c_.line(left, y(budget), right, y(budget), line_colour, i == 0 ? 1.2 : 0.2);
             c_.text(left - 8, y(budget) + 4, short_number(budget / unit, "%.6g"), "end", 11);
@@ -122,7 +123,8 @@ private:
         if (r_.length > 130 * 24h) {
             months const step(r_.length / (200 * 24h) + 1);
             year_month_day const first(floor<days>(begin_));
-            for (auto month = first.year() / first.month(); sys_days(month / 1) <= end; month += step)
+            for (auto month = first.year() / first.month(); sys_days(month / 1) <= end;
+                 month += step)
                 tick(sys_days(month / 1), iso_time(sys_days(month / 1)).substr(0, 7));
             return;
         }
@@ -149,7 +151,8 @@ private:
     void budget_left()
     {
         auto const end = begin_ + r_.gone;
-        falling_line(r_.outages, 1, end, std::string("stroke='") + budget_colour + "' stroke-width='2.2'");
+        falling_line(r_.outages, 1, end,
+                     std::string("stroke='") + budget_colour + "' stroke-width='2.2'");
         c_.line(legend_x_, legend, legend_x_ + 22, legend, budget_colour, 2.2);
         name_in_legend("budget left");
         label_outages();

@@ -50,7 +50,8 @@ struct check_columns {
         auto const flags = std::ranges::find_if(titles, has_flags_for_up);
         result = names.result.empty() && flags != titles.end()
                      ? static_cast<std::size_t>(flags - titles.begin())
-                     : find(names.result, {"result", "status", "state", "status code", "event", "value"});
+                     : find(names.result,
+                            {"result", "status", "state", "status code", "event", "value"});
     }
     [[nodiscard]] bool complete() const { return time != none && result != none && time != result; }
 
@@ -95,8 +96,8 @@ inline std::optional<double> result_of(table_row const& row, std::size_t c,
         return is_set(flag) ? 0 : 1;
     throw text_error(row.line, in_quotes(cell) + " in the column " + in_quotes(title.written) +
                                    " may or may not be downtime; name the values that are with "
-                                   "--only '" + title.written +
-                                   "=VALUE', or those that are not with --except");
+                                   "--only '" +
+                                   title.written + "=VALUE', or those that are not with --except");
 }
 
 inline std::pair<incident_table, check_columns> find_checks(std::string_view text,
@@ -177,14 +178,16 @@ inline incident_list read_checks(std::string_view text, date_order order = date_
             throw text_error(row.line, "the row has more cells than there are titles; put quotes "
                                        "around cells that contain the separator");
         bool const planned = selection.matches(row_filter::action::maintenance, row);
-        auto const down = planned ? std::optional(0.)
-                                  : result_of(row, columns.result, titles[columns.result], selection);
+        auto const down = planned
+                              ? std::optional(0.)
+                              : result_of(row, columns.result, titles[columns.result], selection);
         ++(down > 0. ? tally.counted : tally.not_counted)[std::string(row.cell(columns.result))];
         samples.push_back({t->at, down, &row, planned});
     }
     if (std::ranges::none_of(samples, [](sample const& s) { return s.down.has_value(); }))
-        throw std::invalid_argument("no check has a result in the column " + in_quotes(tally.title) +
-                                    (filters.empty() ? "" : ", among those that the filters leave"));
+        throw std::invalid_argument(
+            "no check has a result in the column " + in_quotes(tally.title) +
+            (filters.empty() ? "" : ", among those that the filters leave"));
     order_samples(samples, table, columns.result);
     auto list = list_of(samples, sample_side::after, interval);
     list.zoned = zoned.value_or(false);
@@ -192,8 +195,10 @@ inline incident_list read_checks(std::string_view text, date_order order = date_
     for (std::size_t c = 0; c != titles.size(); ++c) {
         auto const& title = titles[c].written;
         if (c == columns.day || c == columns.time || c == columns.result)
-            list.columns.emplace_back(
-                c == columns.day ? "start-day" : c == columns.time ? "time" : "result", title);
+            list.columns.emplace_back(c == columns.day    ? "start-day"
+                                      : c == columns.time ? "time"
+                                                          : "result",
+                                      title);
         else if (!selection.uses(c))
             list.unused.push_back("the column " + in_quotes(title));
     }

@@ -26,7 +26,7 @@ struct column_names {
     std::string duration{};
     std::string start_day{};
     std::string end_day{};
-    double unit = 0; ///< Of `duration`, in seconds; 0: as its title or cells say.
+    double unit = 0;      ///< Of `duration`, in seconds; 0: as its title or cells say.
     std::string result{}; ///< Of a table of checks, whose time is `start`.
 
     /// The user has said when incidents end, so no other column counts.
@@ -55,9 +55,10 @@ inline void read_column_names(std::string_view text, column_names& names)
         auto const comma = next == std::string_view::npos ? text.size() : text.rfind(',', next);
         if (place == nullptr || equals == std::string_view::npos ||
             comma == std::string_view::npos || comma <= equals + 1) {
-            throw std::invalid_argument("--columns has '" + std::string(text) +
-                                        "'; write start=TITLE,end=TITLE. Other roles are duration, "
-                                        "seconds, minutes, hours, start-day and end-day, or time and result");
+            throw std::invalid_argument(
+                "--columns has '" + std::string(text) +
+                "'; write start=TITLE,end=TITLE. Other roles are duration, "
+                "seconds, minutes, hours, start-day and end-day, or time and result");
         }
         *place = detail::trimmed(text.substr(equals + 1, comma - equals - 1));
         text.remove_prefix(std::min(comma + 1, text.size()));

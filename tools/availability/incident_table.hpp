@@ -79,7 +79,8 @@ inline incident_table find_table(std::string_view text, column_names const& name
     for (char const separator : separators) {
         std::optional<std::size_t> open_quote;
         auto rows = read_table(text, separator, open_quote);
-        for (auto titles = rows.begin(); titles != rows.end() && std::cmp_less(titles - rows.begin(), title_rows_max);
+        for (auto titles = rows.begin();
+             titles != rows.end() && std::cmp_less(titles - rows.begin(), title_rows_max);
              ++titles) {
             if (incident_columns found(*titles, names); found.complete()) {
                 if (open_quote) {
@@ -99,7 +100,8 @@ inline incident_table find_table(std::string_view text, column_names const& name
     message +=
         names.has_end()
             ? ""
-            : ", and one 'end' or 'duration'. Name others with --columns start=TITLE,end=TITLE, or those of a table of checks with --columns time=TITLE,result=TITLE";
+            : ", and one 'end' or 'duration'. Name others with --columns start=TITLE,end=TITLE, or "
+              "those of a table of checks with --columns time=TITLE,result=TITLE";
     if (first_open_quote) {
         message += "; or the cause is the quote in line " + std::to_string(*first_open_quote) +
                    ", which never ends";

@@ -43,8 +43,8 @@ struct incident_list {
     std::vector<status_tally> statuses{};
     /// The times that the file covers, merged. Nothing for a list of incidents, which covers all.
     std::optional<std::vector<time_span>> watched{};
-    std::vector<std::string> warnings{}; ///< readings that the user should check
-    std::size_t samples = 0;             ///< if the file has samples
+    std::vector<std::string> warnings{};  ///< readings that the user should check
+    std::size_t samples = 0;              ///< if the file has samples
     std::chrono::milliseconds interval{}; ///< between samples
 };
 
@@ -552,7 +552,8 @@ inline incident_list read_maintenance(std::string_view text, date_order order = 
  */
 inline void add_maintenance(incident_list& list, incident_list const& windows)
 {
-    if ((!list.incidents.empty() || list.watched) && !windows.incidents.empty() && list.zoned != windows.zoned) {
+    if ((!list.incidents.empty() || list.watched) && !windows.incidents.empty() &&
+        list.zoned != windows.zoned) {
         throw std::invalid_argument(std::string("its times ") + (windows.zoned ? "have" : "lack") +
                                     " a distance from UTC, unlike those of the incidents");
     }

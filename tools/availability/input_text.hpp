@@ -259,8 +259,8 @@ inline input_text read_input(std::string const& path, std::string_view encoding 
         }
         if (bytes.size() > most) {
             throw std::runtime_error("'" + path + "' is too large: of " +
-                                     (most == xml_bytes_max ? "XML " : "text ") + std::to_string(most >> 20) +
-                                     " MiB are read at most");
+                                     (most == xml_bytes_max ? "XML " : "text ") +
+                                     std::to_string(most >> 20) + " MiB are read at most");
         }
     }
     if (in.bad()) {

@@ -130,7 +130,8 @@ private:
                 out += c;
             } else if (c = next(); c == 'u') {
                 auto code = code_unit();
-                if (code >> 10 == 0x36 && text_.substr(at_).starts_with("\\u")) { // a surrogate pair
+                if (code >> 10 == 0x36 &&
+                    text_.substr(at_).starts_with("\\u")) { // a surrogate pair
                     at_ += 2;
                     code = 0x10000 + ((code & 0x3ff) << 10) + (code_unit() & 0x3ff);
                 }

@@ -114,7 +114,9 @@ private:
             throw text_error(line, "a failover or an election needs at least two members; list "
                                    "them, or give the component a count");
         }
-        formula group{model_.works ? formula::kind::any_of : formula::kind::all_of, {}, 0,
+        formula group{model_.works ? formula::kind::any_of : formula::kind::all_of,
+                      {},
+                      0,
                       std::move(f.parts)};
         auto const& how = model_.failovers[f.failover.value()];
         if (how.needs_majority) {

@@ -107,9 +107,9 @@ inline std::vector<improvement> improvements_of(model const& m,
                 all.push_back({"halve the time of " + f.name,
                                down_with([i](model& x) { x.failovers[i].time.usual /= 2; })});
             else if (events[e] == f.name_if_failed())
-                all.push_back({"halve the chance that " + f.name + " fails", down_with([i](model& x) {
-                                   x.failovers[i].time.failure_chance /= 2;
-                               })});
+                all.push_back(
+                    {"halve the chance that " + f.name + " fails",
+                     down_with([i](model& x) { x.failovers[i].time.failure_chance /= 2; })});
             else
                 continue;
             tried.insert(events[e]);

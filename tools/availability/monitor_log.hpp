@@ -22,7 +22,8 @@ struct log_coverage {
     bool has_uptime = false;                       ///< Some row says that the service was up.
     std::optional<std::vector<time_span>> watched; ///< Nothing if the rows do not show it.
     bool zoned = false;
-    std::size_t unclear_line = 0; ///< A row whose time is missing from `watched`, because it is unreadable.
+    std::size_t unclear_line =
+        0; ///< A row whose time is missing from `watched`, because it is unreadable.
 };
 
 struct log_row {
@@ -43,7 +44,10 @@ inline std::optional<log_row> read_log_row(incident_table const& table, table_ro
     auto const begin = read_time(table.begin_of(row), order);
     if (!begin)
         return {};
-    log_row x{.begin = begin->at, .end = {}, .zoned = begin->zoned || table.columns.is_in_utc(), .line = row.line};
+    log_row x{.begin = begin->at,
+              .end = {},
+              .zoned = begin->zoned || table.columns.is_in_utc(),
+              .line = row.line};
     auto const end = table.end_of(row);
     auto const length = row.cell(table.columns.duration);
     if (!end.empty()) {
@@ -120,13 +124,14 @@ inline log_coverage coverage_of(incident_table const& table, row_selection const
             watched.emplace_back(x.begin, end);
     }
     // Without an "up" between two rows, only a last "up" with a length shows a log.
-    bool const has_lasting_uptime =
-        ups != 0 ? 2 * adjoining_ups > ups
-                 : result.has_uptime && rows.back().end != rows.back().begin;
+    bool const has_lasting_uptime = ups != 0
+                                        ? 2 * adjoining_ups > ups
+                                        : result.has_uptime && rows.back().end != rows.back().begin;
     if (has_lasting_uptime && 2 * adjoining >= rows.size() - 1)
         result.watched = merged(std::move(watched));
     else if (!pauses.empty())
-        result.watched = without({{time_point::min(), time_point::max()}}, merged(std::move(pauses)));
+        result.watched =
+            without({{time_point::min(), time_point::max()}}, merged(std::move(pauses)));
     return result;
 }
 

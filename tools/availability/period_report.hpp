@@ -34,7 +34,7 @@ namespace tool {
 /// A month, quarter or year of the calendar, or a rolling period, by the clock of the list.
 struct period {
     std::chrono::year_month first;
-    int months = 1; ///< 1, 3 or 12
+    int months = 1;                     ///< 1, 3 or 12
     std::optional<time_span> rolling{}; ///< ends now, and replaces the months
 
     [[nodiscard]] std::string kind() const
@@ -45,7 +45,8 @@ struct period {
     {
         using std::chrono::sys_days;
         return rolling ? *rolling
-                       : time_span(sys_days(first / 1), sys_days((first + std::chrono::months(months)) / 1));
+                       : time_span(sys_days(first / 1),
+                                   sys_days((first + std::chrono::months(months)) / 1));
     }
 };
 
@@ -101,7 +102,8 @@ inline std::string iso_time(time_point t)
     return text;
 }
 
-[[noreturn]] inline void refuse_unwatched(std::vector<time_span> const& watched, period when, time_point now)
+[[noreturn]] inline void refuse_unwatched(std::vector<time_span> const& watched, period when,
+                                          time_point now)
 {
     auto const range = [](time_point from, time_point until) {
         return "from " + iso_time(from) + " to " + iso_time(until);
@@ -109,10 +111,12 @@ inline std::string iso_time(time_point t)
     throw std::invalid_argument(
         "the file covers none of the " + when.kind() + " " +
         range(when.span().first, when.span().second) +
-        (watched.empty() || watched.front().first == time_point::min() ? ""
-                         : "; it reaches " + range(watched.front().first,
-                                                   watched.back().second == time_point::max() ? now : watched.back().second) +
-                               ". Choose a period with --month, --quarter, --year or --last"));
+        (watched.empty() || watched.front().first == time_point::min()
+             ? ""
+             : "; it reaches " +
+                   range(watched.front().first,
+                         watched.back().second == time_point::max() ? now : watched.back().second) +
+                   ". Choose a period with --month, --quarter, --year or --last"));
 }
 
 inline text_error starts_in_future(incident const& x)
@@ -199,7 +203,8 @@ inline period_report report_period(incident_list const& list, double percent, pe
         r.maintenance = detail::covered_by(windows);
     }
     if (list.watched) {
-        r.unwatched = detail::without(detail::without({{begin, begin + r.gone}}, *list.watched), r.outages);
+        r.unwatched =
+            detail::without(detail::without({{begin, begin + r.gone}}, *list.watched), r.outages);
     }
     auto const unwatched = detail::covered_by(r.unwatched);
     r.watched = r.gone - unwatched;
@@ -255,10 +260,13 @@ namespace detail {
 /// "30 days", "90 minutes": in the largest unit that divides the length.
 inline std::string length_text(std::chrono::milliseconds length)
 {
-    for (auto const& [name, unit] : {std::pair{" day", 86'400'000}, {" hour", 3'600'000},
-                                     {" minute", 60'000}, {" second", 1000}}) {
+    for (auto const& [name, unit] : {std::pair{" day", 86'400'000},
+                                     {" hour", 3'600'000},
+                                     {" minute", 60'000},
+                                     {" second", 1000}}) {
         if (length.count() % unit == 0) {
-            return std::to_string(length.count() / unit) + name + (length.count() == unit ? "" : "s");
+            return std::to_string(length.count() / unit) + name +
+                   (length.count() == unit ? "" : "s");
         }
     }
     return std::to_string(length.count()) + " ms";
@@ -323,7 +331,8 @@ inline std::string watched_share(period_report const& r)
 {
     double const percent = 100 * static_cast<double>(r.watched.count()) /
                            std::max(static_cast<double>(r.gone.count()), 1.);
-    return percent < 0.1 ? "less than 0.1 %" : rounded_down(std::min(percent, r.unwatched.empty() ? 100 : 99.9), 1);
+    return percent < 0.1 ? percentage(percent, "%.2g %%")
+                         : rounded_down(std::min(percent, r.unwatched.empty() ? 100 : 99.9), 1);
 }
 
 inline std::string verdict(period_report const& r)
@@ -342,7 +351,8 @@ inline std::string reached_text(period_report const& r)
     double const least = r.down.count() == 0 ? 1 : std::min(100 - r.reached(), 100 - r.percent);
     int const decimals = std::clamp(static_cast<int>(std::ceil(1 - std::log10(least))), 3, 9);
     return rounded_down(r.reached(), decimals) + " reached" +
-           (r.unwatched.empty() ? "" : " in the " + watched_share(r) + " of the time that was watched");
+           (r.unwatched.empty() ? ""
+                                : " in the " + watched_share(r) + " of the time that was watched");
 }
 
 inline std::vector<std::string> warnings_of(incident_list const& list)
@@ -354,9 +364,9 @@ inline std::vector<std::string> warnings_of(incident_list const& list)
             values.insert(lower(counted.first));
         }
         if (values.size() > 1) {
-            all.push_back("several values of " + in_quotes(status.title) + " count as downtime: " +
-                          tally_text(status.counted) + "; choose with --only '" + status.title +
-                          "=VALUE'");
+            all.push_back("several values of " + in_quotes(status.title) +
+                          " count as downtime: " + tally_text(status.counted) +
+                          "; choose with --only '" + status.title + "=VALUE'");
         }
     }
     return all;
@@ -365,7 +375,8 @@ inline std::vector<std::string> warnings_of(incident_list const& list)
 inline void print_reading(incident_list const& list, std::ostream& out)
 {
     if (list.samples != 0) {
-        out << "samples       " << list.samples << ", each for " << length_text(list.interval) << "\n";
+        out << "samples       " << list.samples << ", each for " << length_text(list.interval)
+            << "\n";
     }
     char const* separator = "columns       ";
     for (auto const& [role, title] : list.columns) {
@@ -440,12 +451,14 @@ inline void print_period(period_report const& r, std::ostream& out)
                            : days(r.gone) + " of " + days(r.length) + " days gone")
         << "\n";
     if (r.source.watched) {
-        out << "watched       " << to_text(duration(r.watched)) << " of " << to_text(duration(r.gone));
+        out << "watched       " << to_text(duration(r.watched)) << " of "
+            << to_text(duration(r.gone));
         if (auto const gaps = r.unwatched.size(); gaps != 0) {
+            auto const longest = std::ranges::max(
+                r.unwatched, {}, [](time_span const& gap) { return gap.second - gap.first; });
             out << "; " << to_text(duration(r.gone - r.watched)) << " in " << gaps
-                << (gaps == 1 ? " gap" : " gaps") << " not judged, first from "
-                << detail::iso_time(r.unwatched.front().first) << " to "
-                << detail::iso_time(r.unwatched.front().second);
+                << (gaps == 1 ? " gap" : " gaps") << " not judged, the longest from "
+                << detail::iso_time(longest.first) << " to " << detail::iso_time(longest.second);
         }
         out << "\n";
     }
@@ -463,8 +476,9 @@ inline void print_period(period_report const& r, std::ostream& out)
         << "\n";
     if (auto const& x = r.longest) {
         out << "longest       " << to_text(duration(*x->end - x->begin)) << ", from "
-            << detail::iso_time(x->begin) << " to " << detail::iso_time(*x->end) 
-            << (x->line == 0 ? "" : ", in line " + std::to_string(x->line)) << (r.incidents == 0 ? ", not counted\n" : "\n");
+            << detail::iso_time(x->begin) << " to " << detail::iso_time(*x->end)
+            << (x->line == 0 ? "" : ", in line " + std::to_string(x->line))
+            << (r.incidents == 0 ? ", not counted\n" : "\n");
     }
     detail::print_reading(r.source, out);
 }

@@ -44,7 +44,8 @@ public:
             throw std::invalid_argument("the JSON has no 'result'; the tool reads the answers of "
                                         "Prometheus's /api/v1/query_range");
         if (all_.empty())
-            throw std::invalid_argument("the query found no series; check its labels and its times");
+            throw std::invalid_argument(
+                "the query found no series; check its labels and its times");
         return std::move(all_);
     }
 
@@ -76,7 +77,8 @@ private:
             auto& series = all_.emplace_back();
             in_.object([&](std::string const& key) {
                 if (key == "metric")
-                    in_.object([&](std::string const& label) { series.labels[label] = in_.scalar(); });
+                    in_.object(
+                        [&](std::string const& label) { series.labels[label] = in_.scalar(); });
                 else if (key == "values")
                     in_.array([&] { series.values.push_back(read_point()); });
                 else
@@ -136,8 +138,9 @@ inline bool is_json(std::string_view text)
 {
     auto const rest = detail::trimmed(text);
     auto const inner = detail::trimmed(rest.substr(rest.empty() ? 0 : 1));
-    return rest.starts_with('{') ? inner.starts_with('"') || inner.starts_with('}')
-                                 : rest.starts_with('[') && (inner.starts_with('{') || inner == "]");
+    return rest.starts_with('{')
+               ? inner.starts_with('"') || inner.starts_with('}')
+               : rest.starts_with('[') && (inner.starts_with('{') || inner == "]");
 }
 
 /** Reads series whose values are the share of each step that was up. Filters select by labels.
@@ -153,7 +156,8 @@ inline incident_list read_range_query(std::string_view text,
     auto const table = table_of_labels(all);
     row_selection const selection(table, filters);
     if (std::ranges::count(filters, row_filter::action::maintenance, &row_filter::does) != 0)
-        throw std::invalid_argument("a series has no rows for --maintenance; use --maintenance-file");
+        throw std::invalid_argument(
+            "a series has no rows for --maintenance; use --maintenance-file");
     std::vector<sample> samples;
     for (std::size_t i = 0; i != all.size(); ++i) {
         if (selection.is_filtered_by_other_than(incident_columns::none, table.rows[i]))
@@ -165,7 +169,8 @@ inline incident_list read_range_query(std::string_view text,
                     "a series has the value " + std::to_string(up) +
                     "; allowed are 0 for down to 1 for up. Compare in the query, as in "
                     "sum(up) >= bool 2");
-            samples.push_back({at, std::isnan(up) ? std::nullopt : std::optional(std::max(1 - up, 0.)),
+            samples.push_back({at,
+                               std::isnan(up) ? std::nullopt : std::optional(std::max(1 - up, 0.)),
                                &table.rows[i]});
         }
     }
@@ -174,11 +179,15 @@ inline incident_list read_range_query(std::string_view text,
     order_samples(samples, table, incident_columns::none);
     auto list = list_of(samples, sample_side::before, interval);
     list.zoned = true;
-    // Functions drop the metric's name, so a series with a name has single scrapes.
-    if (list.interval > std::chrono::minutes(1) && all.front().labels.contains("__name__"))
+    // Functions drop the metric's name, and the mean of a step with an outage is rarely just 0.
+    bool const has_means =
+        std::ranges::any_of(samples, [](sample const& s) { return s.down > 0. && s.down < 1.; });
+    if (list.interval > std::chrono::minutes(1) && !has_means &&
+        (all.front().labels.contains("__name__") || !list.incidents.empty()))
         list.warnings.emplace_back(
-            "each point is one scrape, so outages shorter than the step may be missing or count "
-            "as a whole step; query avg_over_time(METRIC[STEP]) instead");
+            "each point seems to be one scrape, so outages shorter than the step may be missing or "
+            "count "
+            "as a whole step; with a step of 15m, query avg_over_time((QUERY)[15m:1m])");
     return list;
 }
 

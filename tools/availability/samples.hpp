@@ -35,9 +35,8 @@ inline void order_samples(std::vector<sample>& samples, incident_table const& ta
                           std::size_t result_column)
 {
     std::ranges::stable_sort(samples, {}, &sample::at);
-    auto const clash = std::ranges::adjacent_find(samples, [](sample const& a, sample const& b) {
-        return a.at == b.at && a.down != b.down;
-    });
+    auto const clash = std::ranges::adjacent_find(
+        samples, [](sample const& a, sample const& b) { return a.at == b.at && a.down != b.down; });
     if (clash != samples.end()) {
         auto const &a = *clash[0].row, &b = *clash[1].row;
         std::string remedy;
@@ -75,7 +74,8 @@ inline std::chrono::milliseconds interval_of(std::vector<sample> const& samples)
     }
     throw std::invalid_argument(
         "the samples show no regular interval; name it, as with --interval 5min. If each row is a "
-        "change that holds until the next one, name the longest such time, as with --interval 365d");
+        "change that holds until the next one, name the longest such time, as with --interval "
+        "365d");
 }
 
 /// A sample reaches to its neighbour, unless that is over 1.5 intervals away, so that one is missing.
