@@ -24,7 +24,7 @@ using action = tool::row_filter::action;
 constexpr tool::time_point december = sys_days(year(2026) / 12 / 18);
 
 /// Judges November 2026, unless the question has a rolling period.
-tool::period_report report(tool::period_question q, tool::time_point now = december)
+tool::period_report judged(tool::period_question q, tool::time_point now = december)
 {
     q.percent = 99.9;
     if (!q.last)
@@ -34,7 +34,7 @@ tool::period_report report(tool::period_question q, tool::time_point now = decem
 tool::period_report report(std::string const& text,
                            std::vector<tool::row_filter> const& filters = {})
 {
-    return report({.incidents = text, .filters = filters});
+    return judged({.incidents = text, .filters = filters});
 }
 std::string not_judged(std::string const& text)
 {
@@ -108,7 +108,7 @@ TEST_CASE("history: a monitor's log is judged only where it has watched", "[avai
     auto const whole = report("event,start,minutes\n" + rows + "Up,2026-10-31 00:00,30240\n");
     CHECK(whole.unwatched.empty());
     CHECK(whole.met());
-    CHECK(report({.incidents = "event,start,minutes\n" + rows, .gaps_are_up = true}).met());
+    CHECK(judged({.incidents = "event,start,minutes\n" + rows, .gaps_are_up = true}).met());
     // An unreadable length reaches to the next row. The last row has none, so it gets a note.
     CHECK(report("event,start,minutes\n" + rows + "Up,2026-10-31 00:00,long\n").unwatched.empty());
     CHECK(has(printed(report("event,start,minutes\n" + rows + "Up,2026-12-02 00:00,long\n")),
@@ -172,7 +172,7 @@ TEST_CASE("history: a table of checks", "[availability]")
     CHECK(report(checks(R"("Time","up{job=""shop""}")", {"1", "1", "0"})).down == 5min);
     CHECK(report("Date;Time;Status\n3.11.2026;14:02;down\n3.11.2026;14:01;up\n3.11.2026;14:00;up\n")
               .down == 1min);
-    CHECK(report({.incidents = checks("seen,duration,outcome", {"1 s,up", "1 s,up", "9 s,down"}),
+    CHECK(judged({.incidents = checks("seen,duration,outcome", {"1 s,up", "1 s,up", "9 s,down"}),
                   .columns = {.start = "seen", .result = "outcome"}})
               .down == 5min);
     CHECK(
@@ -202,7 +202,7 @@ TEST_CASE("history: a table of checks", "[availability]")
     std::string const changes =
         "time,status\n2026-10-01 00:00,up\n2026-11-03 14:00,down\n2026-11-03 14:07,up\n";
     CHECK(has(not_judged(changes), "--interval 365d"));
-    auto const held = report({.incidents = changes, .interval = 365 * 24h});
+    auto const held = judged({.incidents = changes, .interval = 365 * 24h});
     CHECK(held.down == 7min);
     CHECK(held.unwatched.empty());
 }
@@ -221,7 +221,7 @@ TEST_CASE("history: a range query of Prometheus", "[availability]")
     CHECK(means.down == 111s);
     CHECK(means.incidents == 2);
     auto const coarse = [](char const* value) {
-        return printed(report({.incidents = answer(series("", {"1", value})), .interval = 15min}));
+        return printed(judged({.incidents = answer(series("", {"1", value})), .interval = 15min}));
     };
     CHECK(has(coarse("0"), "note: each point seems to be one scrape"));
     CHECK_FALSE(has(coarse("0.5"), "note"));
@@ -251,12 +251,12 @@ TEST_CASE("history: a range query of Prometheus", "[availability]")
 TEST_CASE("history: a rolling period ends now", "[availability]")
 {
     std::string const list = "start,minutes\n2026-11-17 23:50,15\n2026-12-10 08:00,7\n";
-    auto const r = report({.incidents = list, .last = 30 * 24h});
+    auto const r = judged({.incidents = list, .last = 30 * 24h});
     CHECK(r.down == 12min);
     CHECK(r.budget == 43min + 12s);
     CHECK(printed(r).starts_with("yes: 99.9 % is met in the last 30 days, with 12.0 min down"));
     // The list's clock is two hours ahead of this one.
-    CHECK(report({.incidents = list, .last = 24h}, sys_days(year(2026) / 12 / 10) + 6h).down ==
+    CHECK(judged({.incidents = list, .last = 24h}, sys_days(year(2026) / 12 / 10) + 6h).down ==
           7min);
 }
 

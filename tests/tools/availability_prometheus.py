@@ -53,10 +53,9 @@ def http_front(port: int) -> Iterator[str]:
     class Handler(http.server.BaseHTTPRequestHandler):
         def do_GET(self) -> None:
             text = b""
-            with contextlib.suppress(OSError):
-                with socket.create_connection(("127.0.0.1", port), timeout=10) as cache:
-                    cache.sendall(b"metrics\n")
-                    text = cache.makefile("rb").read()
+            with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", port), timeout=10) as cache:
+                cache.sendall(b"metrics\n")
+                text = cache.makefile("rb").read()
             with contextlib.suppress(OSError):
                 self.send_response(200 if text else 502)
                 self.send_header("Content-Type", "text/plain; version=0.0.4")

@@ -120,10 +120,10 @@ inline std::pair<incident_table, check_columns> find_checks(std::string_view tex
     columns.begin = found.time;
     columns.begin_day = found.day;
     columns.end = columns.end_day = columns.duration = incident_columns::none;
-    auto const title_row = *titles;
+    auto const title_cells = std::move(titles->cells);
     rows.erase(rows.begin(), titles + 1);
     // Exports that were joined repeat their titles.
-    std::erase_if(rows, [&](table_row const& row) { return row.cells == title_row.cells; });
+    std::erase_if(rows, [&](table_row const& row) { return row.cells == title_cells; });
     return {{std::move(columns), {}, std::move(rows), *separator}, found};
 }
 

@@ -155,6 +155,7 @@ inline objective_forecast forecast(double percent, availability::diagram const& 
         all.push_back({built.events()[e].name, down - importances[e].improvement / 2});
     std::ranges::stable_sort(all, {}, &improvement::down);
     std::vector<std::string> events;
+    events.reserve(all.size());
     for (auto& x : all)
         events.push_back(std::exchange(x.change, "halve the probability of " + x.change));
     if (text != nullptr)

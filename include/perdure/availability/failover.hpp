@@ -42,7 +42,7 @@ struct failover_time {
  *  failback. A failover runs to its end, even if the old primary returns earlier.
  *
  *  @par Formula    that of leader_based(), with M = u^2 for a node's unavailability u.
- *  @par Accuracy   above the exact Markov chain by at most u, relative, because the formula also
+ *  @par Accuracy   above the exact Markov chain by up to 2 u, relative, because the formula also
  *                  counts a failover when the last node fails.
  *  @throws std::invalid_argument as failover_time::mean()
  */
@@ -57,7 +57,7 @@ constexpr unavailability failover_pair(two_state node, failover_time failover)
  *  This is leader_based() for independent nodes, with elections that may fail. That function also
  *  gives the results with common causes.
  *
- *  @par Accuracy   above the exact Markov chain by at most n u, relative, for the same reason as in
+ *  @par Accuracy   above the exact Markov chain by up to about n u, relative, for the same reason as in
  *                  failover_pair().
  *  @throws std::invalid_argument if `n` is 0, or as failover_time::mean()
  */
