@@ -301,6 +301,11 @@ TEST_CASE("model text: the chance of missing an objective", "[availability]")
     CHECK(result.met);
     CHECK_FALSE(forecast(99.999, pair).met);
 
+    // Of 780 pairs, only some are listed. The rest must not count as outages of the long kind.
+    std::string const many = "component a mtbf 1 h mttr 2 s count 40\ncomponent b mtbf 100000 h mttr 50 h\n"
+                             "system = 39 of (a) & b";
+    CHECK_THAT(forecast(99.9, many).periods.at(0).missed, WithinRel(720 / 1e5, 0.03));
+
     auto const quoted = forecast(99.95, "component a availability 99.95%\nsystem = a");
     CHECK(quoted.met);
     CHECK(quoted.periods.empty());

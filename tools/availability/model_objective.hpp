@@ -43,23 +43,26 @@ struct objective_forecast {
 
 namespace detail {
 
-/// An outage is a minimal cut set that is down, and it ends with the first repair in that set. The
-/// most probable sets stand for all, so their shares are scaled to the exact unavailability.
+/// An outage is a minimal cut set that is down, and it ends with the first repair in that set. Only
+/// the most probable sets are listed, and the last of them stands for the rest.
 inline void add_risks(objective_forecast& forecast, availability::diagram const& built,
                       availability::cut_sets const& sets)
 {
     using namespace availability;
     auto const whole = built.evaluate();
-    auto const causes = sets.most_probable(500);
+    constexpr std::size_t listed_max = 500;
+    auto const causes = sets.most_probable(listed_max);
     double sum = 0;
     for (auto const& set : causes)
         sum += set.probability;
-    if (!built.monotone() || whole.no == 0 || (sum == 0 && whole.yes > 0)) {
-        forecast.unknown = !built.monotone() ? "the model has negations"
-                           : whole.no == 0   ? "the system is always down"
-                                             : "no cut set has so few events";
+    if (!built.monotone())
+        forecast.unknown = "the model has negations";
+    else if (whole.no == 0)
+        forecast.unknown = "the system is always down";
+    else if (causes.size() < listed_max && sum < 0.9 * whole.yes)
+        forecast.unknown = "--cut-set-order leaves out causes that matter";
+    if (!forecast.unknown.empty())
         return;
-    }
     outage_mix outages;
     for (auto const& set : causes) {
         if (set.probability == 0)
@@ -74,7 +77,10 @@ inline void add_risks(objective_forecast& forecast, availability::diagram const&
             }
             ends = ends + rate::per_hour(event.repairs);
         }
-        outages.add(set.probability / sum * whole.yes / whole.no * ends, ends);
+        // Sets overlap, so their sum may exceed the exact unavailability.
+        double const rest = &set == &causes.back() ? std::max(whole.yes - sum, 0.) : 0;
+        double const down = set.probability * std::min(whole.yes / sum, 1.) + rest;
+        outages.add(down / whole.no * ends, ends);
     }
     for (auto const& [name, length] : {std::pair{"month", sre_calendar.month},
                                        {"quarter", sre_calendar.quarter},
