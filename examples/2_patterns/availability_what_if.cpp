@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: BSL-1.0
 
 // Live availability and what would help it most. A service of a switch, three stores of which two
-// are needed, and a coordinator pair is fed with the up and down events of a failure detector
+// are needed, and two gateways is fed with the up and down events of a failure detector
 // (here from a small script). Prints the report with intervals and single points of failure, what
 // changed since last week, changes ranked by the nines they buy, and shows that the evidence
 // survives a restart.
@@ -17,7 +17,9 @@ using namespace perdure::availability;
 
 int main()
 {
-    // What the whole needs of its parts, as one function of their unavailabilities.
+    // What the whole needs of its parts, as one function of their unavailabilities. Both gateways
+    // serve all the time, so they are parallel. A standby is not, because it takes time to take over:
+    // use failover_pair() for that.
     auto const service = [](std::span<unavailability const> u) {
         return series({u[0], k_of_n(2, u.subspan(1, 3)), parallel(u.subspan(4, 2))});
     };
@@ -25,7 +27,7 @@ int main()
     assumption const process{two_state(mtbf(days(30)), mttr(5min))};
     std::vector<live_unit> const units = {{"switch", network},  {"store-1", process},
                                           {"store-2", process}, {"store-3", process},
-                                          {"lead-1", process},  {"lead-2", process}};
+                                          {"gate-1", process},  {"gate-2", process}};
     // The detector needs 3 s to notice, and 1 s to notice that all is well again.
     detector_quality const detector{3s, 1s, {}, {}};
     auto const at = [](auto t) { return std::chrono::steady_clock::time_point(t); };

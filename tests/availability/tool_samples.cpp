@@ -11,6 +11,7 @@
 #include <sstream>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 using namespace perdure::tests;
@@ -109,10 +110,8 @@ TEST_CASE("history: a monitor's log is judged only where it has watched", "[avai
     CHECK(whole.unwatched.empty());
     CHECK(whole.met());
     CHECK(judged({.incidents = "event,start,minutes\n" + rows, .gaps_are_up = true}).met());
-    // An unreadable length reaches to the next row. The last row has none, so it gets a note.
+    // An unreadable length reaches to the next row.
     CHECK(report("event,start,minutes\n" + rows + "Up,2026-10-31 00:00,long\n").unwatched.empty());
-    CHECK(has(printed(report("event,start,minutes\n" + rows + "Up,2026-12-02 00:00,long\n")),
-              "note: line 5 has no readable"));
     // A filter on the status changes what is down, and not what was watched.
     CHECK(report("event,start,minutes\n" + rows, {tool::read_filter(action::only, "event=down")})
               .watched == 240h);
@@ -128,6 +127,53 @@ TEST_CASE("history: a monitor's log is judged only where it has watched", "[avai
               .watched == 696h);
     CHECK(has(not_judged("event,start,minutes\nUp,2026-10-03 14:00,60\n"),
               "the file covers none of the month"));
+}
+
+TEST_CASE("history: time is left out only if the log shows that nobody watched", "[availability]")
+{
+    std::string const titles = "event,start,minutes\n", before = "Up,2026-10-31 00:00,36000\n",
+                      down = "Down,2026-11-25 00:00,20\n", after = "Up,2026-11-25 00:20,\n";
+    for (auto const& [rows, note] : std::vector<std::pair<std::string, std::string>>{
+             {down + after, "note: line 2 begins the log with an outage"},
+             {before + down, "note: line 3 ends the log with an outage"},
+             {before + down + "Up,2026-11-25 00:20,ongoing\n", "note: line 4 has no readable end"},
+             {before + down + "Up,2026-11-25 00:20,0\n", "or a length of 0"},
+             {"Up,2026-10-31,36000\n" + down + after, "note: line 2 has no readable start"},
+             {"Started,2026-10-31 00:00,36000\n" + down + after, " reached\n\n"},
+             {"Down,2026-10-30 23:00,60\n" + before + down + after, " reached\n\n"},
+             {"Paused,2026-11-02 00:00,40000\n" + down, " reached\n\n"}}) {
+        CAPTURE(rows);
+        auto const r = report(titles + rows);
+        CHECK(r.budget == 43min + 12s);
+        CHECK(r.down == 20min);
+        CHECK(has(printed(r), note));
+    }
+    // Without downtime, the clock of the windows does not matter.
+    CHECK(judged({.incidents = titles + before,
+                  .maintenance = {{"windows", "start,minutes\n2026-11-05T01:00Z,60\n"}}})
+              .met());
+}
+
+TEST_CASE("history: filters choose a monitor's rows, or its outages", "[availability]")
+{
+    std::string const log = "event,start,minutes,monitor,reason\n"
+                            "Up,2026-10-01 00:00,90000,blog,OK\n"
+                            "Up,2026-11-21 00:00,1440,shop,OK\n"
+                            "Down,2026-11-22 00:00,1440,shop,Slow\n"
+                            "Up,2026-11-23 00:00,1440,shop,OK\n"
+                            "Down,2026-11-24 00:00,10,shop,Timeout\n"
+                            "Up,2026-11-24 00:10,,shop,OK\n";
+    for (auto const& outages : {tool::read_filter(action::except, "reason=slow"),
+                                tool::read_filter(action::only, "reason=timeout")}) {
+        auto const r = report(log, {tool::read_filter(action::only, "monitor=shop"), outages});
+        CHECK(r.watched == 240h);
+        CHECK(r.down == 10min);
+    }
+    // A status that is left out does not turn a list of incidents into a log.
+    std::string const list = "start,minutes,status\n2026-11-03 14:00,30,degraded\n"
+                             "2026-11-03 14:30,10,outage\n2026-11-03 14:40,30,degraded\n";
+    CHECK(report(list, {tool::read_filter(action::only, "status=outage")}).watched == 720h);
+    CHECK(report(list, {tool::read_filter(action::except, "status=degraded")}).watched == 720h);
 }
 
 TEST_CASE("history: a list of incidents covers the whole period", "[availability]")
@@ -178,6 +224,10 @@ TEST_CASE("history: a table of checks", "[availability]")
     CHECK(
         has(printed(report(checks("timestamp,duration,status", {"1 s,up", "1 s,up", "9 s,down"}))),
             "if each row is one check"));
+
+    CHECK(has(printed(report("timestamp,duration,status\n2026-11-03 14:00,1 s,up\n"
+                             "2026-11-03 14:01,1 s,down\n2026-11-03 14:02,1 s,up\n")),
+              "if each row is one check"));
 
     auto const codes = checks("time,status", {"200", "204", "503", "timeout", "200", "200"});
     CHECK(

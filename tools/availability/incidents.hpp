@@ -519,20 +519,13 @@ inline incident_list read_incidents(std::string_view text, date_order order = da
     auto const table = detail::find_table(text, names);
     detail::row_selection const selection(table, filters);
     auto list = detail::read_list(table, selection, order, names.has_end(), period);
-    auto log = detail::coverage_of(table, selection,
-                                   order == date_order::unknown ? detail::order_of(table) : order);
+    auto log = detail::coverage_of(
+        table, selection, order == date_order::unknown ? detail::order_of(table) : order,
+        period.value_or(time_span(time_point::min(), time_point::max())));
     if (log.watched && list.incidents.empty()) {
         list.zoned = log.zoned;
     }
-    if (!log.watched && log.has_uptime) {
-        list.warnings.emplace_back(
-            "the rows leave gaps, which count as uptime; if each row is one check, say "
-            "--columns time=TITLE,result=TITLE");
-    }
-    if (log.watched && log.unclear_line != 0) {
-        list.warnings.push_back("line " + std::to_string(log.unclear_line) +
-                                " has no readable start or end, so its time is not judged");
-    }
+    list.warnings = std::move(log.warnings);
     list.watched = std::move(log.watched);
     return list;
 }
@@ -552,8 +545,7 @@ inline incident_list read_maintenance(std::string_view text, date_order order = 
  */
 inline void add_maintenance(incident_list& list, incident_list const& windows)
 {
-    if ((!list.incidents.empty() || list.watched) && !windows.incidents.empty() &&
-        list.zoned != windows.zoned) {
+    if (!list.incidents.empty() && !windows.incidents.empty() && list.zoned != windows.zoned) {
         throw std::invalid_argument(std::string("its times ") + (windows.zoned ? "have" : "lack") +
                                     " a distance from UTC, unlike those of the incidents");
     }

@@ -168,7 +168,7 @@ inline incident_list read_range_query(std::string_view text,
                 throw std::invalid_argument(
                     "a series has the value " + std::to_string(up) +
                     "; allowed are 0 for down to 1 for up. Compare in the query, as in "
-                    "sum(up) >= bool 2");
+                    "sum(up) >= bool 2, or divide a percentage by 100");
             samples.push_back({at,
                                std::isnan(up) ? std::nullopt : std::optional(std::max(1 - up, 0.)),
                                &table.rows[i]});
@@ -186,8 +186,7 @@ inline incident_list read_range_query(std::string_view text,
         (all.front().labels.contains("__name__") || !list.incidents.empty()))
         list.warnings.emplace_back(
             "each point seems to be one scrape, so outages shorter than the step may be missing or "
-            "count "
-            "as a whole step; with a step of 15m, query avg_over_time((QUERY)[15m:1m])");
+            "count as a whole step; with a step of 15m, query avg_over_time((QUERY)[15m:1m])");
     return list;
 }
 

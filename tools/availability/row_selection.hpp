@@ -185,6 +185,10 @@ public:
             return f.does == does && (c == incident_columns::none || f.column == c) && f(row);
         });
     }
+    [[nodiscard]] bool is_filtered_by(std::size_t c, table_row const& row) const
+    {
+        return any_filter([&](filter const& f) { return f.column == c && rejects(f, row); });
+    }
     [[nodiscard]] bool is_filtered_by_other_than(std::size_t c, table_row const& row) const
     {
         return any_filter([&](filter const& f) { return f.column != c && rejects(f, row); });
