@@ -141,6 +141,7 @@ TEST_CASE("history: time is left out only if the log shows that nobody watched",
              {"Up,2026-10-31,36000\n" + down + after, "note: line 2 has no readable start"},
              {"Started,2026-10-31 00:00,36000\n" + down + after, " reached\n\n"},
              {"Down,2026-10-30 23:00,60\n" + before + down + after, " reached\n\n"},
+             {before + down + after + "Paused,2026-11-26 00:00,\n", " reached\n\n"},
              {"Paused,2026-11-02 00:00,40000\n" + down, " reached\n\n"}}) {
         CAPTURE(rows);
         auto const r = report(titles + rows);

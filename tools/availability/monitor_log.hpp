@@ -127,11 +127,15 @@ inline bool is_log(std::vector<log_row> const& rows)
 /// that are over, so it does not show what lies beyond that row.
 inline log_coverage coverage_of_log(std::vector<log_row> const& rows, time_span const& period)
 {
+    // If uptime has ends, a row without one still lasts, and later rows are another monitor's.
+    bool const has_ends = std::ranges::any_of(
+        rows, [](log_row const& x) { return x.state == log_state::up && x.end; });
     std::vector<time_span> watched;
     for (std::size_t i = 0; i != rows.size(); ++i) {
         auto const& x = rows[i];
         auto end = x.end.value_or(time_point::max());
-        if (i + 1 != rows.size() && reaches(x, rows[i + 1].begin))
+        bool const lasts = has_ends && x.state == log_state::up && !x.end && !x.is_unclear;
+        if (!lasts && i + 1 != rows.size() && reaches(x, rows[i + 1].begin))
             end = std::max(x.end.value_or(x.begin), rows[i + 1].begin);
         if (x.state != log_state::paused)
             watched.emplace_back(x.begin, end);
