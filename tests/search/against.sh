@@ -19,6 +19,7 @@ services=${*:3}
 services=${services:-group}
 if [[ $services == *slow_links* ]]; then # The links of older simulators have no rate.
     cp -R include/perdure/simulation "$build/include/perdure"
+    tar -c include/perdure/detail | tar -x --skip-old-files -C "$build" # Its newer helpers.
 fi
 cmake "-DOUTPUT=$build/search.cpp" "-DSOURCES=$(printf "$PWD/tests/search/%s.cpp\n" $services | paste -sd ,)" -P tests/support/together.cmake
 printf '%s\n' "$build/search.cpp" "$build/cmake/perdure.cpp" tests/support/main.cpp | xargs -P "$(nproc)" -I{} bash -c '
