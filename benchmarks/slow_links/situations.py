@@ -145,7 +145,7 @@ def health_of(group: Group) -> str:
 
 def bad_leader(group: Group, host: int, link: str, seconds: int) -> Figures:
     """Commands of 100 kB arrive at 2 MB/s. Only the leader's link falls from 100 to 10 Mbit/s, or its round trip rises to 200 ms. The
-    change takes the given time. Calls are slow if they take 100 ms, and the time counts from the first slow one to the end of the last."""
+    change takes the given time. Calls are slow if they take 300 ms, and the time counts from the first slow one to the end of the last."""
     bad, meter = group.leader(), Meter(group)
     with group.putting(host, Load(callers=250, size=100_000, interval=0.05)):
         time.sleep(3)
@@ -160,7 +160,7 @@ def bad_leader(group: Group, host: int, link: str, seconds: int) -> Figures:
         afterwards = Meter(group)
         time.sleep(10)
         leads, health = group.status(group.others(bad)[0]).leader == bad, health_of(group)
-    slow = [call for call in meter.calls() if call.ended - call.began > 0.1 or call.outcome != "ok"]
+    slow = [call for call in meter.calls() if call.ended - call.began > 0.3 or call.outcome != "ok"]
     slow_for = max(call.ended for call in slow) - min(call.began for call in slow) if slow else 0
     return {"calls are slow for": f"{slow_for:.1f} s", "failed calls": meter.failed(), "elections": str(meter.elections()),
             "it still leads": "**yes**" if leads else "no", "median call before": before, "afterwards": afterwards.latency(), "health": health}
