@@ -208,6 +208,27 @@ TEST_CASE("tailer: a group that is replaced before its proof is never passed", "
     CHECK(!t.error);
 }
 
+TEST_CASE("tailer: the tool's kind passes unsynced records, and notices their loss", "[wal][sim]")
+{
+    namespace detail = perdure::detail;
+    tailed_log t;
+    t.append_singly(2);
+    auto const path = "log/" + perdure::wal_format::segment_name(1);
+    auto const before = t.disk.contents(path);
+    t.append(3, durability::os);
+
+    detail::log_tail tail({"log", ""}, {}, {}, 3, detail::tail_records::written);
+    simulation::disk_files files(t.disk);
+    error_code ec;
+    CHECK(tail.advance(files, false, ec));
+    CHECK(tail.next_position() == 6);
+    CHECK(!tail.advance(files, false, ec));
+    CHECK(!ec);
+    t.disk.put(path, before);
+    CHECK(!tail.advance(files, false, ec));
+    CHECK(ec == errc::acknowledged_data_lost);
+}
+
 TEST_CASE("tailer: an idle log costs only a look", "[wal][sim]")
 {
     tailed_log t;
@@ -288,6 +309,30 @@ TEST_CASE("tailer: reports a truncation of what it has passed, and only that", "
     // The old file still has records that were cut off.
     t.tail();
     CHECK(t.read() == up_to_cut(1));
+}
+
+TEST_CASE("tailer: reports a deeper truncation that comes before any new record", "[wal][sim]")
+{
+    tailed_log t;
+    for (int group = 0; group != 10; ++group)
+        t.append(4);
+    t.idle();
+    t.tail();
+    REQUIRE(t.read() == from_to(1, 40));
+    auto const cuts = GENERATE(positions{30, 10}, positions{32, 31, 0});
+    for (position const last : cuts) {
+        t.truncate(last);
+        CHECK(t.read().empty());
+        CHECK(t.error == errc::log_truncated);
+        REQUIRE(t.tailer->cut_at() == last);
+        t.tailer->resume_at(last + 1);
+        t.open(); // An opening cuts nothing.
+        CHECK(t.read().empty());
+        CHECK(!t.error);
+    }
+    t.append_singly(2);
+    CHECK(t.read() == from_to(41, 42));
+    CHECK(!t.error);
 }
 
 TEST_CASE("tailer: notices that a closed log was cut, and its positions were reused", "[wal][sim]")

@@ -15,7 +15,7 @@
 #include <perdure/replicated/lone_member.hpp>
 #include <perdure/wal/basic_wal.hpp>
 #include <perdure/wal/closed_log_copy.hpp>
-#include <perdure/wal/log_tailer.hpp>
+#include <perdure/wal/detail/log_tail.hpp>
 
 #include <boost/asio/io_context.hpp>
 
@@ -516,38 +516,51 @@ private:
                      follow(log.last + 1, time));
     }
 
+    // A log_tailer would show nothing of a log that is seldom synced.
     int follow(position from, std::chrono::seconds time)
     {
-        boost::asio::io_context io;
-        perdure::log_tailer tailer(io, {.directory = *at_.log,
-                                        .from = from,
-                                        .poll_interval = std::chrono::milliseconds(50),
-                                        .packing = packing(),
-                                        .second_directory = at_.second});
-        auto const end = std::chrono::steady_clock::now() + time;
-        for (;;) {
-            std::optional<error_code> result;
-            tailer.async_next([&](error_code ec) { result = ec; });
-            io.restart();
-            io.run_until(end);
-            if (!result)
-                return clean;
-            auto const next = tailer.next_position();
-            if (*result == perdure::errc::log_truncated) {
-                out_.row("gap", {{"position", tailer.cut_at() + 1}, {"to", next - 1}, {"what", "cut off"}});
-                tailer.resume_at(tailer.cut_at() + 1);
-            } else if (*result == perdure::errc::position_out_of_range &&
-                       next < tailer.first_position()) {
-                out_.row("gap", {{"position", next}, {"to", tailer.first_position() - 1}, {"what", "trimmed"}});
-                tailer.resume_at(tailer.first_position());
-            } else if (*result) {
-                return failed(*at_.log + ", position " + std::to_string(next), *result);
+        using perdure::errc;
+        using perdure::detail::log_tail;
+        using clock = std::chrono::steady_clock;
+        auto const tail_from = [&](position p) {
+            return log_tail({*at_.log, at_.second}, packing(), {}, p,
+                            perdure::detail::tail_records::written);
+        };
+        auto tail = tail_from(from);
+        files disk;
+        auto const end = clock::now() + time;
+        for (std::uint64_t looks = 0, failures = 0; clock::now() < end; ++looks) {
+            error_code ec;
+            auto const next = tail.next_position();
+            bool const has_records = tail.advance(disk, looks % 5 == 0, ec);
+            bool const is_out_of_range = ec == errc::position_out_of_range;
+            if (ec == errc::log_truncated) {
+                out_.row("gap",
+                         {{"position", tail.cut_at() + 1}, {"to", next - 1}, {"what", "cut off"}});
+                tail.resume_at(tail.cut_at() + 1);
+            } else if (is_out_of_range && next < tail.first_position()) {
+                out_.row(
+                    "gap",
+                    {{"position", next}, {"to", tail.first_position() - 1}, {"what", "trimmed"}});
+                tail.resume_at(tail.first_position());
+            } else if (ec) {
+                // A writer may take back unsynced records, and give their positions to others.
+                if (!is_out_of_range && ++failures == attempts_max)
+                    return failed(*at_.log + ", position " + std::to_string(next), ec);
+                tail = tail_from(next);
+            } else {
+                failures = 0;
             }
-            tailer.visit([&](position p, std::span<std::byte const> b, std::uint64_t ms) {
-                print_record(p, perdure::as_text(b), ms);
-            });
+            for (auto const& group : tail.groups())
+                for_each_record(group, [&](position p, std::span<std::byte const> b) {
+                    if (p >= tail.first_new())
+                        print_record(p, perdure::as_text(b), group.seal.written_ms);
+                });
             output::flush();
+            if (!has_records)
+                std::this_thread::sleep_for(std::chrono::milliseconds(200));
         }
+        return clean;
     }
 
     int copy(copy_range range, bool with_snapshots)

@@ -19,11 +19,17 @@
 
 namespace perdure::detail {
 
+/// Which records of the newest segment are read. Only a tool that watches a log wants unsynced ones.
+enum class tail_records : std::uint8_t { durable, written };
+
 /* Finds how far the newest segment of a log is durable, while another process writes to it.
  *
  * Being readable proves nothing: a group may be in the system's cache only, and after a failed write
  * another one may take its place. A group counts once a later seal or the footer calls it durable.
  * Bad bytes at the end are a write in progress, or the remains of one, so they only stop the scan.
+ *
+ * With tail_records::written, each intact group counts at once. If such a group is replaced, the scan
+ * reports acknowledged_data_lost for good.
  *
  * Invariants:
  *   1. proven() only moves forward, and only to the end of a group that brought positions;
@@ -31,8 +37,12 @@ namespace perdure::detail {
  */
 class head_scan {
 public:
-    head_scan(wal_format::segment_header const& header, wal_format::link const& link)
-        : header_(header), proven_{wal_format::page_bytes, link.last, link.digest}, end_(proven_)
+    head_scan(wal_format::segment_header const& header, wal_format::link const& link,
+              tail_records records)
+        : header_(header),
+          records_(records),
+          proven_{wal_format::page_bytes, link.last, link.digest},
+          end_(proven_)
     {
     }
 
@@ -99,11 +109,15 @@ private:
         std::array<std::byte, seal_frame_bytes + wal_format::frame_bytes> bytes{};
         source.read(header_.sequence, end_.offset - seal_frame_bytes, bytes, ec);
         auto const seal = seal_in(std::span(bytes).template first<seal_frame_bytes>(), header_);
-        if (!ec && end_.offset != proven_.offset && (!seal || seal->digest != end_.digest)) {
+        bool const is_replaced = !ec && (!seal || seal->digest != end_.digest);
+        if (is_replaced && end_.offset != proven_.offset) {
             end_ = proven_;
             unproven_.clear();
             return true;
         }
+        if (is_replaced && records_ == tail_records::written &&
+            end_.offset != wal_format::page_bytes)
+            ec = errc::acknowledged_data_lost;
         return !all_zero(std::span(bytes).subspan(seal_frame_bytes));
     }
 
@@ -113,7 +127,7 @@ private:
         end_ = {group.end(), group.last, group.seal.digest};
         if (brings_positions)
             unproven_.push_back(end_);
-        prove(group.seal.durable);
+        prove(records_ == tail_records::written ? group.last : group.seal.durable);
     }
     void prove(position durable)
     {
@@ -122,6 +136,7 @@ private:
     }
 
     wal_format::segment_header header_;
+    tail_records records_;
     log_mark proven_;
     log_mark end_;
     fifo<log_mark> unproven_;

@@ -31,7 +31,8 @@ namespace perdure::detail {
  * A log_reader then reads this chain, and verifies it again.
  *
  * Invariants:
- *   1. the reader's chain has only records that a seal, a footer or a link calls durable;
+ *   1. the reader's chain has only records that a seal, a footer or a link calls durable, unless
+ *      tail_records::written is chosen;
  *   2. no position is passed over, except in a gap that the log declares;
  *   3. if a new segment links to a place before the last passed record, that record is found again,
  *      or the truncation is reported;
@@ -41,8 +42,11 @@ class log_tail {
 public:
     /// Without `from`, it begins with the oldest segment.
     log_tail(log_directories directories, log_packing packing, std::string type,
-             std::optional<position> from)
-        : in_(std::move(directories)), packing_(std::move(packing)), type_(std::move(type))
+             std::optional<position> from, tail_records records = tail_records::durable)
+        : in_(std::move(directories)),
+          packing_(std::move(packing)),
+          type_(std::move(type)),
+          records_(records)
     {
         if (from)
             resume_at(*from);
@@ -81,7 +85,10 @@ public:
     void resume_at(position p)
     {
         reader_ = log_reader({}, p, packing_);
-        passed_ = {};
+        // Another truncation may cut deeper before any new record is passed.
+        auto const head = std::exchange(cut_found_in_, 0);
+        passed_ =
+            head != 0 && p == cut_at_ + 1 ? passed_record{cut_at_, {}, head} : passed_record();
         has_records_ = false;
         has_start_ = is_outdated_ = true;
     }
@@ -90,7 +97,7 @@ private:
     /// The last record that was passed.
     struct passed_record {
         position at = 0; ///< 0: none.
-        std::uint32_t checksum = 0;
+        std::optional<std::uint32_t> checksum;
         std::uint64_t head = 0; ///< The record is part of the log that ends with this segment.
     };
 
@@ -157,7 +164,7 @@ private:
             resume_at(first_);
         chain_ = std::move(chain);
         if (!head_ || head_->header() != chain_.back().header)
-            head_.emplace(chain_.back().header, chain_.back().link);
+            head_.emplace(chain_.back().header, chain_.back().link, records_);
         needs_scan_ = true;
         if (next_position() < first_)
             ec = errc::position_out_of_range;
@@ -242,11 +249,13 @@ private:
                 if (p != kept + 1 || p > kept_max)
                     return;
                 kept = p;
-                is_same = p != passed_.at || crc32c(record) == passed_.checksum;
+                is_same =
+                    p != passed_.at || !passed_.checksum || crc32c(record) == passed_.checksum;
             });
         if (ec || (kept == passed_.at && is_same))
             return;
         cut_at_ = is_same ? kept : common;
+        cut_found_in_ = head_->header().sequence;
         ec = errc::log_truncated;
     }
 
@@ -294,6 +303,7 @@ private:
     log_directories in_;
     log_packing packing_;
     std::string type_;
+    tail_records records_;
     std::optional<wal_format::log_id> log_;
 
     std::vector<stored_segment> listed_; // At the last survey, as the next two.
@@ -310,6 +320,7 @@ private:
     position first_new_ = 1;
     passed_record passed_;
     position cut_at_ = 0;
+    std::uint64_t cut_found_in_ = 0; // The newest segment then; 0 after resume_at().
 };
 
 } // namespace perdure::detail
