@@ -109,6 +109,12 @@ public:
         return ec ? std::vector<chain_segment>() : finish_opening().chain;
     }
 
+    /// The free bytes where the next segment is made.
+    std::uint64_t free_space(Files& fs)
+    {
+        std::lock_guard lock(next_mutex_);
+        return fs.free_space(segments_.directory());
+    }
     /// Makes the next segment ready, unless it is. An earlier one that was never used gives way.
     void prepare(Files& fs, wal_format::segment_header const& header, error_code& ec)
     {

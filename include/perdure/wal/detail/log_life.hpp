@@ -89,7 +89,8 @@ void accept_appends(Log& log, opened_log& found, completion_batch& at_once)
         return log.collector.refuse(log.core.failure(), at_once);
     if (!writing.is_begun())
         return;
-    prepare_next_segment(log);
+    // On a tiny volume, other logs may still need that space for their first segments.
+    prepare_next_segment(log, has_default_segments(log.options) ? 4 * segment_bytes_min : 0);
     seal_if_trimmed(log);
 }
 

@@ -12,6 +12,7 @@
 #include <algorithm>
 #include <chrono>
 #include <cstddef>
+#include <cstdint>
 #include <mutex>
 #include <utility>
 
@@ -21,13 +22,17 @@ namespace perdure::detail {
 
 /// Creates the next segment in advance. If that fails now, the switch to it tries again and reports
 /// the error.
+/// @param free_min  with less free space than this, it leaves the segment to the switch
 template <class Log>
-void prepare_next_segment(Log& log)
+void prepare_next_segment(Log& log, std::uint64_t free_min = 0)
 {
     log.world().file_job(
-        [disk = log.disk, header = log.core.name_next(log.world().entropy(), log.now_ms())](
-            any_files& fs, error_code& ec) mutable {
-            std::exchange(disk, {})->prepare(fs, header, ec);
+        [disk = log.disk, free_min,
+         header = log.core.name_next(log.world().entropy(), log.now_ms())](any_files& fs,
+                                                                           error_code& ec) mutable {
+            auto const files = std::exchange(disk, {});
+            if (free_min == 0 || files->free_space(fs) >= free_min)
+                files->prepare(fs, header, ec);
         },
         [alive = log.shared_from_this()](error_code) {});
 }
