@@ -591,7 +591,7 @@ TEST_CASE("slow links: equally thin links cause few elections, and are named as 
     auto const before = applied();
     g.machines.run_for(2min);
     CHECK(applied() - before >
-          120 * 100'000); // The leader can send 125 kB a second to each follower.
+          std::size_t{120} * 100'000); // The leader can send 125 kB a second to each follower.
     CHECK(g.leaders.size() == early);
     CHECK((names_the_leader(1) || names_the_leader(2) || names_the_leader(3)));
 
