@@ -114,7 +114,7 @@ struct options {
     }
 };
 
-/// What remains after the output.
+/// The notes and the verdict that follow the output.
 struct outcome {
     std::vector<std::string> unread{}; ///< parts of the input
     std::vector<std::string> notes{};

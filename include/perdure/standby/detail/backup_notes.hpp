@@ -55,7 +55,7 @@ public:
         return history;
     }
 
-    /// What the directory knows about a holder of a lock.
+    /// The directory's knowledge of a lock's holder.
     struct known_holder {
         bool is_listed = false; ///< It ran in this directory, or in the original of this copy.
         bool is_same_directory = false; ///< So the directory's own lock proves its end.
