@@ -162,8 +162,8 @@ template std::shared_ptr<peer_engine> make_peer_engine(any_world, peer_link_opti
 #if defined(PERDURE_COMPILE_PART_REPLICATED)
 #include <perdure/replicated/clients/detail/make_client_engine.hpp>
 #include <perdure/replicated/coordination/detail/coordination_driver.hpp>
-#include <perdure/replicated/group/detail/make_group_founding.hpp>
 #include <perdure/replicated/group/detail/make_replicated_engine.hpp>
+#include <perdure/replicated/group/detail/membership/make_group_founding.hpp>
 
 namespace perdure::detail {
 

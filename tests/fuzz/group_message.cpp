@@ -11,10 +11,10 @@
 #include <perdure/durable/detail/commands/command_forms.hpp>
 #include <perdure/durable/record.hpp>
 #include <perdure/replicated/clients/detail/client_message.hpp>
-#include <perdure/replicated/group/detail/admin_message.hpp>
-#include <perdure/replicated/group/detail/group_message.hpp>
-#include <perdure/replicated/group/detail/group_settings.hpp>
-#include <perdure/replicated/group/detail/hash_comparison.hpp>
+#include <perdure/replicated/group/detail/admin/admin_message.hpp>
+#include <perdure/replicated/group/detail/health/hash_comparison.hpp>
+#include <perdure/replicated/group/detail/network/group_message.hpp>
+#include <perdure/replicated/group/detail/versions/group_settings.hpp>
 #include <perdure/replicated/log_record.hpp>
 #include <perdure/replicated/message_codec.hpp>
 

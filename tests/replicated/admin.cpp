@@ -7,7 +7,7 @@
 #include "replicated/site.hpp"
 #include "support/catch.hpp"
 #include <perdure/durable/durable.hpp>
-#include <perdure/replicated/group/detail/admin_message.hpp>
+#include <perdure/replicated/group/detail/admin/admin_message.hpp>
 #include <perdure/replicated/metrics.hpp>
 #include <perdure/replicated/peer_link.hpp>
 #include <perdure/snapshot/faulty_backend.hpp>

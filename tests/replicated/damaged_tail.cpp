@@ -4,7 +4,7 @@
 #include "support/catch.hpp"
 #include <perdure/replicated/consensus/detail/tail_recovery.hpp>
 #include <perdure/replicated/consensus/replica.hpp>
-#include <perdure/replicated/group/detail/released_members.hpp>
+#include <perdure/replicated/group/detail/versions/released_members.hpp>
 
 #include <cstddef>
 #include <cstdint>

@@ -5,7 +5,7 @@
 #define PERDURE_TESTS_REPLICATED_GROUP_HPP
 
 #include "replicated/group_options.hpp"
-#include <perdure/replicated/group/detail/entry_scan.hpp>
+#include <perdure/replicated/group/detail/log/entry_scan.hpp>
 #include <perdure/replicated/message_codec.hpp>
 #include <perdure/replicated/replica.hpp>
 #include <perdure/simulation/random.hpp>

@@ -6,7 +6,7 @@
 #include "replicated/core_group.hpp"
 #include "support/catch.hpp"
 #include <perdure/replicated/group/detail/group_core.hpp>
-#include <perdure/replicated/group/detail/member_links.hpp>
+#include <perdure/replicated/group/detail/network/member_links.hpp>
 
 #include <algorithm>
 #include <chrono>

@@ -8,9 +8,9 @@
 #include <perdure/durable/archive_command_codec.hpp>
 #include <perdure/durable/detail/durable_image.hpp>
 #include <perdure/durable/detail/durable_types_of.hpp>
-#include <perdure/replicated/group/detail/admin_message.hpp>
-#include <perdure/replicated/group/detail/group_message.hpp>
-#include <perdure/replicated/group/detail/group_settings.hpp>
+#include <perdure/replicated/group/detail/admin/admin_message.hpp>
+#include <perdure/replicated/group/detail/network/group_message.hpp>
+#include <perdure/replicated/group/detail/versions/group_settings.hpp>
 #include <perdure/replicated/log_point.hpp>
 #include <perdure/replicated/log_record.hpp>
 #include <perdure/replicated/message_codec.hpp>

@@ -9,8 +9,8 @@
 #include <perdure/replicated/client.hpp>
 #include <perdure/replicated/consensus/detail/catch_up.hpp>
 #include <perdure/replicated/consensus/detail/transit.hpp>
-#include <perdure/replicated/group/detail/member_links.hpp>
-#include <perdure/replicated/group/detail/tail_exchange.hpp>
+#include <perdure/replicated/group/detail/network/member_links.hpp>
+#include <perdure/replicated/group/detail/network/tail_exchange.hpp>
 #include <perdure/replicated/replicated.hpp>
 #include <perdure/replicated/shared_connections.hpp>
 #include <perdure/simulation/cluster.hpp>

@@ -4,7 +4,7 @@
 #include "support/catch.hpp"
 #include "support/temporary_directory.hpp"
 #include <perdure/replicated/client.hpp>
-#include <perdure/replicated/group/detail/group_message.hpp>
+#include <perdure/replicated/group/detail/network/group_message.hpp>
 #include <perdure/replicated/link/detail/peer_rights.hpp>
 #include <perdure/replicated/metrics.hpp>
 #include <perdure/replicated/peer_link.hpp>

@@ -85,7 +85,7 @@ pure_parts = {"bytes", "ring", "placement", "availability"}
 # The layers of replicated/, from the lowest. ballot.hpp declares member_id, and coordination_lease.hpp only an interface.
 may_include = {
     "replicated/consensus": "consensus/",
-    "replicated/link": "link/|consensus/ballot|consensus/detail/adaptive_timeout|group/detail/link_share|group/options",  # The engine of shared_connections.hpp.
+    "replicated/link": "link/|consensus/ballot|consensus/detail/adaptive_timeout|group/detail/network/link_share|group/options",  # The engine of shared_connections.hpp.
     "standby": "link/|consensus/ballot|coordination/coordination_lease",
     "replicated/group": "consensus/|link/|group/|clients/detail/client_service",
     "replicated/clients": "consensus/|link/|group/|clients/",

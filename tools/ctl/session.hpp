@@ -6,8 +6,8 @@
 
 #include "arguments.hpp"
 #include "probe.hpp"
-#include <perdure/replicated/group/detail/admin_message.hpp>
-#include <perdure/replicated/group/detail/link_share.hpp>
+#include <perdure/replicated/group/detail/admin/admin_message.hpp>
+#include <perdure/replicated/group/detail/network/link_share.hpp>
 #include <perdure/replicated/group/options.hpp>
 #include <perdure/replicated/link/detail/peer_rights.hpp>
 #include <perdure/replicated/peer_link.hpp>

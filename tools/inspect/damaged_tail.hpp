@@ -5,7 +5,7 @@
 #define PERDURE_TOOLS_INSPECT_DAMAGED_TAIL_HPP
 
 #include "places.hpp"
-#include <perdure/replicated/group/detail/damaged_tail.hpp>
+#include <perdure/replicated/group/detail/log/damaged_tail.hpp>
 #include <perdure/replicated/log.hpp>
 
 #include <cstddef>

@@ -6,7 +6,7 @@
 // Their settings and identities outlive the change of builds.
 
 #include "ledger_members.hpp"
-#include <perdure/replicated/group/detail/admin_message.hpp>
+#include <perdure/replicated/group/detail/admin/admin_message.hpp>
 #include <perdure/replicated/peer_link.hpp>
 #include <perdure/replicated/shared_log.hpp>
 

@@ -9,7 +9,7 @@
 
 #include <perdure/durable/durable.hpp>
 #include <perdure/error.hpp>
-#include <perdure/replicated/group/detail/group_founding.hpp>
+#include <perdure/replicated/group/detail/membership/group_founding.hpp>
 #include <perdure/replicated/group/options.hpp>
 #include <perdure/world/detail/ask.hpp>
 #include <perdure/world/detail/world_edge.hpp>
@@ -72,7 +72,7 @@ template <class Source, class State, class Command, class World, class Codec,
 } // namespace perdure
 
 #if !defined(PERDURE_SEPARATE_COMPILATION)
-#include <perdure/replicated/group/detail/make_group_founding.hpp>
+#include <perdure/replicated/group/detail/membership/make_group_founding.hpp>
 #include <perdure/world/detail/make_system_world.hpp>
 #endif
 

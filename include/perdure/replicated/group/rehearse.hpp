@@ -22,8 +22,8 @@
 #include <perdure/replicated/consensus/log_point.hpp>
 #include <perdure/replicated/consensus/log_record.hpp>
 #include <perdure/replicated/consensus/lone_member.hpp>
-#include <perdure/replicated/group/detail/log_place.hpp>
-#include <perdure/replicated/group/detail/restored_log.hpp>
+#include <perdure/replicated/group/detail/log/log_place.hpp>
+#include <perdure/replicated/group/detail/log/restored_log.hpp>
 #include <perdure/snapshot/store.hpp>
 #include <perdure/wal/closed_log_copy.hpp>
 #include <perdure/world/detail/explained.hpp>

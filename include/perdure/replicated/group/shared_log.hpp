@@ -5,7 +5,7 @@
 #define PERDURE_REPLICATED_GROUP_SHARED_LOG_HPP
 
 #include <perdure/detail/bad_value.hpp>
-#include <perdure/replicated/group/detail/shared_log_engine.hpp>
+#include <perdure/replicated/group/detail/shared_log/shared_log_engine.hpp>
 #include <perdure/wal/options.hpp>
 
 #include <memory>
@@ -90,7 +90,7 @@ private:
 
 // The file that constructs one compiles its engine.
 #if !defined(PERDURE_SEPARATE_COMPILATION)
-#include <perdure/replicated/group/detail/log_share.hpp>
+#include <perdure/replicated/group/detail/shared_log/log_share.hpp>
 #include <perdure/replicated/group/options.hpp> // The engine reads them.
 #endif
 

@@ -68,7 +68,7 @@ detail::link_options_of(shared_connections const& c) noexcept
 
 // The file that constructs one compiles its engine.
 #if !defined(PERDURE_SEPARATE_COMPILATION)
-#include <perdure/replicated/group/detail/link_share.hpp>
+#include <perdure/replicated/group/detail/network/link_share.hpp>
 #include <perdure/replicated/group/options.hpp> // The engine reads them.
 #endif
 

@@ -9,7 +9,7 @@
 #include <perdure/durable/detail/commands/command_forms.hpp>
 #include <perdure/durable/detail/commands/command_limit.hpp>
 #include <perdure/error.hpp>
-#include <perdure/replicated/group/detail/group_message.hpp>
+#include <perdure/replicated/group/detail/network/group_message.hpp>
 #include <perdure/replicated/link/peer_link_options.hpp>
 
 #include <cstddef>

@@ -18,8 +18,8 @@
 #include <perdure/replicated/clients/detail/client_message.hpp>
 #include <perdure/replicated/clients/detail/client_queries.hpp>
 #include <perdure/replicated/consensus/detail/replica_core.hpp>
-#include <perdure/replicated/group/detail/group_settings.hpp>
-#include <perdure/replicated/group/detail/group_status.hpp>
+#include <perdure/replicated/group/detail/health/group_status.hpp>
+#include <perdure/replicated/group/detail/versions/group_settings.hpp>
 #include <perdure/replicated/link/detail/peer_engine.hpp>
 #include <perdure/snapshot/codec.hpp>
 #include <perdure/world/detail/waiter.hpp>

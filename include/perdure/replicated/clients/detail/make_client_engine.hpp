@@ -23,7 +23,7 @@
 #include <perdure/replicated/clients/detail/client_message.hpp>
 #include <perdure/replicated/clients/detail/member_probes.hpp>
 #include <perdure/replicated/consensus/detail/burst.hpp>
-#include <perdure/replicated/group/detail/link_share.hpp>
+#include <perdure/replicated/group/detail/network/link_share.hpp>
 #include <perdure/replicated/group/options.hpp>
 #include <perdure/replicated/group/report.hpp>
 #include <perdure/replicated/group/status.hpp>

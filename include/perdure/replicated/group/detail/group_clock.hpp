@@ -12,7 +12,7 @@
 #include <perdure/replicated/consensus/ballot.hpp>
 #include <perdure/replicated/consensus/configuration.hpp>
 #include <perdure/replicated/group/detail/group_effects.hpp>
-#include <perdure/replicated/group/detail/group_message.hpp>
+#include <perdure/replicated/group/detail/network/group_message.hpp>
 #include <perdure/time.hpp>
 
 #include <algorithm>

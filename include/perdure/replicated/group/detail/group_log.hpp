@@ -8,13 +8,13 @@
 #include <perdure/durable/detail/directory/state_directory.hpp>
 #include <perdure/durable/detail/log/command_log.hpp>
 #include <perdure/error.hpp>
-#include <perdure/replicated/group/detail/backup_feed.hpp>
-#include <perdure/replicated/group/detail/damaged_tail.hpp>
-#include <perdure/replicated/group/detail/founding_mark.hpp>
 #include <perdure/replicated/group/detail/group_runner.hpp>
 #include <perdure/replicated/group/detail/ignored_options.hpp>
-#include <perdure/replicated/group/detail/log_place.hpp>
+#include <perdure/replicated/group/detail/log/backup_feed.hpp>
+#include <perdure/replicated/group/detail/log/damaged_tail.hpp>
+#include <perdure/replicated/group/detail/log/log_place.hpp>
 #include <perdure/replicated/group/detail/member_parts.hpp>
+#include <perdure/replicated/group/detail/membership/founding_mark.hpp>
 #include <perdure/world/detail/run_on.hpp>
 #include <perdure/world/detail/small_file.hpp>
 

@@ -11,8 +11,8 @@
 #include <perdure/detail/shared_function.hpp>
 #include <perdure/durable/detail/state_engine.hpp>
 #include <perdure/replicated/group/detail/group_effects.hpp>
-#include <perdure/replicated/group/detail/leader_watch.hpp>
-#include <perdure/replicated/group/detail/member_health.hpp>
+#include <perdure/replicated/group/detail/health/leader_watch.hpp>
+#include <perdure/replicated/group/detail/health/member_health.hpp>
 #include <perdure/replicated/group/detail/member_parts.hpp>
 #include <perdure/replicated/group/detail/replicated_engine.hpp>
 #include <perdure/world/detail/ask.hpp>

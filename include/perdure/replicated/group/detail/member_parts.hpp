@@ -10,11 +10,11 @@
 #include <perdure/durable/detail/log/command_log.hpp>
 #include <perdure/durable/detail/log/durable_log.hpp>
 #include <perdure/durable/detail/state_engine.hpp>
-#include <perdure/replicated/group/detail/forms_file.hpp>
 #include <perdure/replicated/group/detail/group_core.hpp>
-#include <perdure/replicated/group/detail/group_replay.hpp>
-#include <perdure/replicated/group/detail/link_share.hpp>
-#include <perdure/replicated/group/detail/log_share.hpp>
+#include <perdure/replicated/group/detail/log/group_replay.hpp>
+#include <perdure/replicated/group/detail/network/link_share.hpp>
+#include <perdure/replicated/group/detail/shared_log/log_share.hpp>
+#include <perdure/replicated/group/detail/versions/forms_file.hpp>
 #include <perdure/replicated/group/options.hpp>
 #include <perdure/replicated/link/detail/peer_engine.hpp>
 #include <perdure/wal/basic_wal.hpp>

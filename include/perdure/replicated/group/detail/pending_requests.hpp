@@ -12,7 +12,7 @@
 #include <perdure/error.hpp>
 #include <perdure/replicated/consensus/detail/replica_core.hpp>
 #include <perdure/replicated/group/detail/group_effects.hpp>
-#include <perdure/replicated/group/detail/group_status.hpp>
+#include <perdure/replicated/group/detail/health/group_status.hpp>
 #include <perdure/time.hpp>
 #include <perdure/world/detail/explained.hpp>
 

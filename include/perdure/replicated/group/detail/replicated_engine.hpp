@@ -7,8 +7,8 @@
 #include <perdure/durable/detail/durable_types.hpp>
 #include <perdure/durable/detail/state_engine.hpp>
 #include <perdure/replicated/consensus/configuration.hpp>
-#include <perdure/replicated/group/detail/change_request.hpp>
-#include <perdure/replicated/group/detail/leader_watch.hpp>
+#include <perdure/replicated/group/detail/health/leader_watch.hpp>
+#include <perdure/replicated/group/detail/membership/change_request.hpp>
 #include <perdure/replicated/group/options.hpp>
 #include <perdure/replicated/group/report.hpp>
 #include <perdure/replicated/group/status.hpp>
