@@ -5,11 +5,11 @@
 // and how much does a restore download? The default sizes and keep_for are scaled down with the load.
 
 #include "support/measure.hpp"
+#include <perdure/backup/backup.hpp>
+#include <perdure/backup/restore_backup.hpp>
 #include <perdure/simulation/cluster.hpp>
 #include <perdure/simulation/disk_files.hpp>
 #include <perdure/snapshot/memory_backend.hpp>
-#include <perdure/standby/backup.hpp>
-#include <perdure/standby/restore_backup.hpp>
 
 #include <algorithm>
 #include <chrono>

@@ -9,8 +9,8 @@
 #include "../support/comparison.hpp"
 #include "../support/measure.hpp"
 #include "../support/summary.hpp"
+#include <perdure/backup/backup.hpp>
 #include <perdure/snapshot/s3.hpp>
-#include <perdure/standby/backup.hpp>
 
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/steady_timer.hpp>

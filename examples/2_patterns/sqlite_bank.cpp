@@ -3,10 +3,10 @@
 
 // A bank in SQLite, on three processes. sqlite_bank.sh kills, wipes and restores them.
 
+#include <perdure/backup/backup.hpp>
 #include <perdure/durable/sqlite.hpp>
 #include <perdure/replicated.hpp>
 #include <perdure/snapshot/directory_backend.hpp>
-#include <perdure/standby/backup.hpp>
 #include <perdure/world/posix_files.hpp>
 
 #include <boost/asio/co_spawn.hpp>

@@ -10,9 +10,9 @@
  *   the new machine: 1001
  */
 
+#include <perdure/backup/backup.hpp>
+#include <perdure/backup/restore_backup.hpp>
 #include <perdure/snapshot/directory_backend.hpp>
-#include <perdure/standby/backup.hpp>
-#include <perdure/standby/restore_backup.hpp>
 
 #include <boost/asio/awaitable.hpp>
 #include <boost/asio/co_spawn.hpp>

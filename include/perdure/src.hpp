@@ -123,7 +123,7 @@ template std::shared_ptr<state_engine> make_durable_engine(any_world const&, dur
 #endif
 
 #if defined(PERDURE_COMPILE_PART_STANDBY)
-#include <perdure/standby/detail/backup_runner.hpp>
+#include <perdure/backup/detail/backup_runner.hpp>
 #include <perdure/standby/detail/make_standby_engines.hpp>
 
 #if !defined(PERDURE_COMPILE_PART_WAL) // A standby cuts and repairs closed logs.

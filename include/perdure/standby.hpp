@@ -6,13 +6,13 @@
 
 // Primary and standby: a durable state with copies on other machines that can take over.
 
-#include <perdure/standby/backup.hpp>
+#include <perdure/backup/backup.hpp>
+#include <perdure/backup/restore_backup.hpp>
 #include <perdure/standby/copy_count.hpp>
 #include <perdure/standby/epochs.hpp>
 #include <perdure/standby/options.hpp>
 #include <perdure/standby/primary.hpp>
 #include <perdure/standby/report.hpp>
-#include <perdure/standby/restore_backup.hpp>
 #include <perdure/standby/standby.hpp>
 
 #endif

@@ -6,10 +6,10 @@
 // Input: a part, a manifest or the catalogue of an object store, without its checksum.
 
 #include "fuzz/fuzz.hpp"
+#include <perdure/backup/detail/backup_manifest.hpp>
+#include <perdure/backup/detail/backup_part.hpp>
+#include <perdure/backup/detail/lease_watch.hpp>
 #include <perdure/snapshot/object_catalogue.hpp>
-#include <perdure/standby/detail/backup_manifest.hpp>
-#include <perdure/standby/detail/backup_part.hpp>
-#include <perdure/standby/detail/lease_watch.hpp>
 
 #include <vector>
 

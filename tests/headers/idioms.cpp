@@ -267,7 +267,7 @@ void standby_operations(standby<account, long>& second)
     TRY(second.async_close(token));
 }
 
-// Tries standby/backup.hpp
+// Tries backup/backup.hpp
 void backup_operations(backup& copy)
 {
     TRY(copy.async_open(token));

@@ -6,13 +6,13 @@
 #include "replicated/group_examples.hpp"
 #include "replicated/site.hpp"
 #include "support/catch.hpp"
+#include <perdure/backup/backup.hpp>
 #include <perdure/durable/durable.hpp>
 #include <perdure/replicated/group/detail/admin/admin_message.hpp>
 #include <perdure/replicated/metrics.hpp>
 #include <perdure/replicated/peer_link.hpp>
 #include <perdure/snapshot/faulty_backend.hpp>
 #include <perdure/snapshot/memory_backend.hpp>
-#include <perdure/standby/backup.hpp>
 
 #include <algorithm>
 #include <cstddef>

@@ -9,6 +9,7 @@
 #include "support/model_database.hpp"
 #include "support/simulated_group.hpp"
 #include "support/temporary_directory.hpp"
+#include <perdure/backup/backup.hpp>
 #include <perdure/durable.hpp>
 #include <perdure/replicated.hpp>
 #include <perdure/replicated/clients/detail/client_calls.hpp>
@@ -17,7 +18,6 @@
 #include <perdure/replicated/peer_link.hpp>
 #include <perdure/simulation/disk_files.hpp>
 #include <perdure/snapshot/memory_backend.hpp>
-#include <perdure/standby/backup.hpp>
 #include <perdure/world/posix_files.hpp>
 
 #include <boost/asio/executor_work_guard.hpp>

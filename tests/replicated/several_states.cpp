@@ -5,14 +5,14 @@
 #include "coordination_suite.hpp"
 #include "support/catch.hpp"
 #include "support/local_objects.hpp"
+#include <perdure/backup/backup.hpp>
+#include <perdure/backup/restore_backup.hpp>
 #include <perdure/replicated/coordination.hpp>
 #include <perdure/replicated/replicated.hpp>
 #include <perdure/simulation/cluster.hpp>
 #include <perdure/simulation/disk_files.hpp>
 #include <perdure/snapshot/object_backend.hpp>
 #include <perdure/snapshot/slices.hpp>
-#include <perdure/standby/backup.hpp>
-#include <perdure/standby/restore_backup.hpp>
 #include <perdure/workflow/replicated_workflows.hpp>
 
 #include <algorithm>

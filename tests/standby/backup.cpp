@@ -6,17 +6,17 @@
 #include "support/local_objects.hpp"
 #include "support/model_database.hpp"
 #include "support/temporary_directory.hpp"
+#include <perdure/backup/detail/backup_contents.hpp>
+#include <perdure/backup/detail/backup_core.hpp>
+#include <perdure/backup/detail/backup_manifest.hpp>
+#include <perdure/backup/detail/commit_times.hpp>
+#include <perdure/backup/detail/lease_watch.hpp>
 #include <perdure/simulation/disk_files.hpp>
 #include <perdure/snapshot/directory_backend.hpp>
 #include <perdure/snapshot/faulty_backend.hpp>
 #include <perdure/snapshot/memory_backend.hpp>
 #include <perdure/snapshot/object_backend.hpp>
 #include <perdure/snapshot/writer.hpp>
-#include <perdure/standby/detail/backup_contents.hpp>
-#include <perdure/standby/detail/backup_core.hpp>
-#include <perdure/standby/detail/backup_manifest.hpp>
-#include <perdure/standby/detail/commit_times.hpp>
-#include <perdure/standby/detail/lease_watch.hpp>
 #include <perdure/world/detail/small_file.hpp>
 
 #include <boost/asio/executor_work_guard.hpp>

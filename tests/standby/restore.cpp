@@ -4,12 +4,12 @@
 #include "standby/backups.hpp"
 #include "support/temporary_directory.hpp"
 #include "tools/inspect/backup_end.hpp"
+#include <perdure/backup/detail/backup_contents.hpp>
 #include <perdure/simulation/crash_search.hpp>
 #include <perdure/simulation/disk_files.hpp>
 #include <perdure/snapshot/directory_backend.hpp>
 #include <perdure/snapshot/memory_backend.hpp>
 #include <perdure/snapshot/writer.hpp>
-#include <perdure/standby/detail/backup_contents.hpp>
 
 #include <algorithm>
 #include <cstddef>

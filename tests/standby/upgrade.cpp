@@ -9,13 +9,13 @@
 #include "support/catch.hpp"
 #include "support/depth.hpp"
 #include "support/test_data.hpp"
+#include <perdure/backup/detail/backup_manifest.hpp>
 #include <perdure/replicated/replicated.hpp>
 #include <perdure/simulation/cluster.hpp>
 #include <perdure/simulation/crash_search.hpp>
 #include <perdure/simulation/disk_world.hpp>
 #include <perdure/snapshot/directory_backend.hpp>
 #include <perdure/standby.hpp>
-#include <perdure/standby/detail/backup_manifest.hpp>
 
 #include <boost/asio/io_context.hpp>
 

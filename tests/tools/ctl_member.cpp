@@ -9,11 +9,11 @@
 // reads ID.pem, ID.key and authority.pem. `continuous` sends a backup to the directory `continuous`,
 // and adds each count that is safe there to the file `safe`. The member ends with the script that has started it.
 
+#include <perdure/backup/backup.hpp>
 #include <perdure/replicated/coordination.hpp>
 #include <perdure/replicated/replicated.hpp>
 #include <perdure/replicated/tls.hpp>
 #include <perdure/snapshot/directory_backend.hpp>
-#include <perdure/standby/backup.hpp>
 #include <perdure/wal/aes_gcm.hpp>
 #include <perdure/world/posix_files.hpp>
 

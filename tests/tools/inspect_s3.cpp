@@ -3,8 +3,8 @@
 
 #include "checking.hpp"
 #include "support/s3_front.hpp"
+#include <perdure/backup/backup.hpp>
 #include <perdure/snapshot/s3.hpp>
-#include <perdure/standby/backup.hpp>
 
 #include <boost/asio/awaitable.hpp>
 #include <boost/asio/co_spawn.hpp>

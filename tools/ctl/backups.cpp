@@ -6,13 +6,13 @@
 #include "../inspect/asked_time.hpp"
 #include "../inspect/backup_end.hpp"
 #include "../inspect/log_keys.hpp"
+#include <perdure/backup/detail/backup_manifest.hpp>
+#include <perdure/backup/detail/backup_names.hpp>
+#include <perdure/backup/restore_backup.hpp>
 #include <perdure/durable/detail/problem_list.hpp>
 #include <perdure/snapshot/directory_backend.hpp>
 #include <perdure/snapshot/object_backend.hpp>
 #include <perdure/snapshot/s3.hpp>
-#include <perdure/standby/detail/backup_manifest.hpp>
-#include <perdure/standby/detail/backup_names.hpp>
-#include <perdure/standby/restore_backup.hpp>
 #include <perdure/world/posix_files.hpp>
 
 #include <boost/system/errc.hpp>

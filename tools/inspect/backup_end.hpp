@@ -4,10 +4,10 @@
 #ifndef PERDURE_TOOLS_INSPECT_BACKUP_END_HPP
 #define PERDURE_TOOLS_INSPECT_BACKUP_END_HPP
 
-#include <perdure/standby/detail/backup_manifest.hpp>
-#include <perdure/standby/detail/backup_names.hpp>
-#include <perdure/standby/detail/backup_reading.hpp>
-#include <perdure/standby/restore_backup.hpp>
+#include <perdure/backup/detail/backup_manifest.hpp>
+#include <perdure/backup/detail/backup_names.hpp>
+#include <perdure/backup/detail/backup_reading.hpp>
+#include <perdure/backup/restore_backup.hpp>
 
 #include <algorithm>
 #include <cstdint>

@@ -6,9 +6,9 @@
 #include "arguments.hpp"
 #include "backup_end.hpp"
 #include "log_keys.hpp"
+#include <perdure/backup/restore_backup.hpp>
 #include <perdure/snapshot/object_backend.hpp>
 #include <perdure/snapshot/s3.hpp>
-#include <perdure/standby/restore_backup.hpp>
 
 #include <boost/system/errc.hpp>
 

@@ -6,11 +6,11 @@
 
 #include "log_directory.hpp"
 #include "snapshots.hpp"
+#include <perdure/backup/detail/backup_draft.hpp>
 #include <perdure/durable/detail/directory/recoverable.hpp>
 #include <perdure/durable/detail/directory/state_directory.hpp>
 #include <perdure/replicated/group/detail/log/log_place.hpp>
 #include <perdure/replicated/log.hpp>
-#include <perdure/standby/detail/backup_draft.hpp>
 #include <perdure/standby/detail/standby_disk.hpp>
 
 #include <cstddef>

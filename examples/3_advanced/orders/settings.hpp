@@ -8,8 +8,8 @@
 // events. docs/operations.md lists the environment variables.
 
 #include "shop.hpp"
+#include <perdure/backup/backup.hpp>
 #include <perdure/replicated.hpp>
-#include <perdure/standby/backup.hpp>
 
 #include <boost/asio/io_context.hpp>
 

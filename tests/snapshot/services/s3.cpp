@@ -13,10 +13,10 @@
  *     s3 large ENDPOINT GIB     saves so much, reads it back, and prints how much memory that took at most
  */
 
+#include <perdure/backup/backup.hpp>
+#include <perdure/backup/restore_backup.hpp>
 #include <perdure/snapshot/conformance.hpp>
 #include <perdure/snapshot/s3.hpp>
-#include <perdure/standby/backup.hpp>
-#include <perdure/standby/restore_backup.hpp>
 
 #include <boost/asio/executor_work_guard.hpp>
 #include <boost/asio/io_context.hpp>

@@ -1,14 +1,14 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-#ifndef PERDURE_STANDBY_DETAIL_BACKUP_UPLOAD_HPP
-#define PERDURE_STANDBY_DETAIL_BACKUP_UPLOAD_HPP
+#ifndef PERDURE_BACKUP_DETAIL_BACKUP_UPLOAD_HPP
+#define PERDURE_BACKUP_DETAIL_BACKUP_UPLOAD_HPP
 
+#include <perdure/backup/detail/backup_contents.hpp>
+#include <perdure/backup/detail/backup_reading.hpp>
+#include <perdure/backup/detail/backup_storage.hpp>
+#include <perdure/backup/detail/sent_bytes.hpp>
 #include <perdure/durable/detail/snapshots/snapshot_files.hpp>
-#include <perdure/standby/detail/backup_contents.hpp>
-#include <perdure/standby/detail/backup_reading.hpp>
-#include <perdure/standby/detail/backup_storage.hpp>
-#include <perdure/standby/detail/sent_bytes.hpp>
 #include <perdure/world/any_files.hpp>
 
 #include <algorithm>

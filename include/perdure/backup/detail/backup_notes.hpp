@@ -1,14 +1,14 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-#ifndef PERDURE_STANDBY_DETAIL_BACKUP_NOTES_HPP
-#define PERDURE_STANDBY_DETAIL_BACKUP_NOTES_HPP
+#ifndef PERDURE_BACKUP_DETAIL_BACKUP_NOTES_HPP
+#define PERDURE_BACKUP_DETAIL_BACKUP_NOTES_HPP
 
+#include <perdure/backup/detail/backup_storage.hpp>
+#include <perdure/backup/detail/lease_watch.hpp>
 #include <perdure/bytes/codec.hpp>
 #include <perdure/detail/directory_identity.hpp>
 #include <perdure/error.hpp>
-#include <perdure/standby/detail/backup_storage.hpp>
-#include <perdure/standby/detail/lease_watch.hpp>
 #include <perdure/world/any_files.hpp>
 #include <perdure/world/detail/explained.hpp>
 #include <perdure/world/detail/small_file.hpp>

@@ -1,15 +1,15 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-#ifndef PERDURE_STANDBY_DETAIL_BACKUP_READING_HPP
-#define PERDURE_STANDBY_DETAIL_BACKUP_READING_HPP
+#ifndef PERDURE_BACKUP_DETAIL_BACKUP_READING_HPP
+#define PERDURE_BACKUP_DETAIL_BACKUP_READING_HPP
 
+#include <perdure/backup/detail/backup_contents.hpp>
+#include <perdure/backup/detail/backup_manifest.hpp>
+#include <perdure/backup/detail/backup_part.hpp>
+#include <perdure/backup/detail/backup_storage.hpp>
 #include <perdure/durable/detail/snapshots/snapshot_files.hpp>
 #include <perdure/snapshot/reader.hpp>
-#include <perdure/standby/detail/backup_contents.hpp>
-#include <perdure/standby/detail/backup_manifest.hpp>
-#include <perdure/standby/detail/backup_part.hpp>
-#include <perdure/standby/detail/backup_storage.hpp>
 
 #include <algorithm>
 #include <array>

@@ -1,17 +1,17 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-#ifndef PERDURE_STANDBY_DETAIL_BACKUP_STORAGE_HPP
-#define PERDURE_STANDBY_DETAIL_BACKUP_STORAGE_HPP
+#ifndef PERDURE_BACKUP_DETAIL_BACKUP_STORAGE_HPP
+#define PERDURE_BACKUP_DETAIL_BACKUP_STORAGE_HPP
 
 #include <perdure/detail/hide_qt_macros.hpp>
 // Qt's macros are hidden until the end of this file.
 
+#include <perdure/backup/detail/backup_names.hpp>
 #include <perdure/detail/shared_function.hpp>
 #include <perdure/snapshot/backend.hpp>
 #include <perdure/snapshot/directory_backend.hpp>
 #include <perdure/snapshot/object_client.hpp>
-#include <perdure/standby/detail/backup_names.hpp>
 #include <perdure/world/detail/call_cancellation.hpp>
 
 #include <boost/asio/error.hpp>

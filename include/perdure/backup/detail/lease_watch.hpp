@@ -1,8 +1,8 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-#ifndef PERDURE_STANDBY_DETAIL_LEASE_WATCH_HPP
-#define PERDURE_STANDBY_DETAIL_LEASE_WATCH_HPP
+#ifndef PERDURE_BACKUP_DETAIL_LEASE_WATCH_HPP
+#define PERDURE_BACKUP_DETAIL_LEASE_WATCH_HPP
 
 #include <perdure/time.hpp>
 

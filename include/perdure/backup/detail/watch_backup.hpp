@@ -1,8 +1,8 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-#ifndef PERDURE_STANDBY_DETAIL_WATCH_BACKUP_HPP
-#define PERDURE_STANDBY_DETAIL_WATCH_BACKUP_HPP
+#ifndef PERDURE_BACKUP_DETAIL_WATCH_BACKUP_HPP
+#define PERDURE_BACKUP_DETAIL_WATCH_BACKUP_HPP
 
 #include <perdure/durable/detail/problem_list.hpp>
 #include <perdure/durable/detail/state_engine.hpp>

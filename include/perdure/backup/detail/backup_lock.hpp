@@ -1,13 +1,13 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-#ifndef PERDURE_STANDBY_DETAIL_BACKUP_LOCK_HPP
-#define PERDURE_STANDBY_DETAIL_BACKUP_LOCK_HPP
+#ifndef PERDURE_BACKUP_DETAIL_BACKUP_LOCK_HPP
+#define PERDURE_BACKUP_DETAIL_BACKUP_LOCK_HPP
 
+#include <perdure/backup/detail/backup_notes.hpp>
+#include <perdure/backup/detail/backup_storage.hpp>
+#include <perdure/backup/detail/lease_watch.hpp>
 #include <perdure/error.hpp>
-#include <perdure/standby/detail/backup_notes.hpp>
-#include <perdure/standby/detail/backup_storage.hpp>
-#include <perdure/standby/detail/lease_watch.hpp>
 #include <perdure/time.hpp>
 #include <perdure/world/detail/explained.hpp>
 

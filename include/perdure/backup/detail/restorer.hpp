@@ -1,23 +1,23 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-#ifndef PERDURE_STANDBY_DETAIL_RESTORER_HPP
-#define PERDURE_STANDBY_DETAIL_RESTORER_HPP
+#ifndef PERDURE_BACKUP_DETAIL_RESTORER_HPP
+#define PERDURE_BACKUP_DETAIL_RESTORER_HPP
 
+#include <perdure/backup/detail/backup_draft.hpp>
+#include <perdure/backup/detail/backup_manifest.hpp>
+#include <perdure/backup/detail/backup_names.hpp>
+#include <perdure/backup/detail/backup_notes.hpp>
+#include <perdure/backup/detail/backup_part.hpp>
+#include <perdure/backup/detail/backup_reading.hpp>
+#include <perdure/backup/detail/backup_storage.hpp>
+#include <perdure/backup/restore_options.hpp>
 #include <perdure/bytes/hash128.hpp>
 #include <perdure/durable/detail/directory/state_directory.hpp>
 #include <perdure/durable/detail/log/committed_log.hpp>
 #include <perdure/durable/detail/snapshots/snapshot_cipher.hpp>
 #include <perdure/snapshot/backend.hpp>
-#include <perdure/standby/detail/backup_draft.hpp>
-#include <perdure/standby/detail/backup_manifest.hpp>
-#include <perdure/standby/detail/backup_names.hpp>
-#include <perdure/standby/detail/backup_notes.hpp>
-#include <perdure/standby/detail/backup_part.hpp>
-#include <perdure/standby/detail/backup_reading.hpp>
-#include <perdure/standby/detail/backup_storage.hpp>
 #include <perdure/standby/detail/standby_disk.hpp>
-#include <perdure/standby/restore_options.hpp>
 #include <perdure/wal/closed_log.hpp>
 #include <perdure/world/detail/explained.hpp>
 

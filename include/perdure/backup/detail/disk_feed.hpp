@@ -1,8 +1,8 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-#ifndef PERDURE_STANDBY_DETAIL_DISK_FEED_HPP
-#define PERDURE_STANDBY_DETAIL_DISK_FEED_HPP
+#ifndef PERDURE_BACKUP_DETAIL_DISK_FEED_HPP
+#define PERDURE_BACKUP_DETAIL_DISK_FEED_HPP
 
 #include <perdure/detail/hide_qt_macros.hpp>
 // Qt's macros are hidden until the end of this file.

@@ -1,13 +1,13 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-#ifndef PERDURE_STANDBY_RESTORE_BACKUP_HPP
-#define PERDURE_STANDBY_RESTORE_BACKUP_HPP
+#ifndef PERDURE_BACKUP_RESTORE_BACKUP_HPP
+#define PERDURE_BACKUP_RESTORE_BACKUP_HPP
 
+#include <perdure/backup/detail/backup_draft.hpp>
+#include <perdure/backup/detail/restorer.hpp>
+#include <perdure/backup/restore_options.hpp>
 #include <perdure/snapshot/backend.hpp>
-#include <perdure/standby/detail/backup_draft.hpp>
-#include <perdure/standby/detail/restorer.hpp>
-#include <perdure/standby/restore_options.hpp>
 #include <perdure/world/posix_files.hpp>
 
 #include <algorithm>

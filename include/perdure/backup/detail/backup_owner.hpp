@@ -1,14 +1,14 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-#ifndef PERDURE_STANDBY_DETAIL_BACKUP_OWNER_HPP
-#define PERDURE_STANDBY_DETAIL_BACKUP_OWNER_HPP
+#ifndef PERDURE_BACKUP_DETAIL_BACKUP_OWNER_HPP
+#define PERDURE_BACKUP_DETAIL_BACKUP_OWNER_HPP
 
+#include <perdure/backup/detail/backup_names.hpp>
+#include <perdure/backup/detail/backup_storage.hpp>
 #include <perdure/bytes/codec.hpp>
 #include <perdure/durable/detail/directory/state_directory.hpp>
 #include <perdure/error.hpp>
-#include <perdure/standby/detail/backup_names.hpp>
-#include <perdure/standby/detail/backup_storage.hpp>
 #include <perdure/world/any_files.hpp>
 #include <perdure/world/detail/explained.hpp>
 #include <perdure/world/detail/small_file.hpp>

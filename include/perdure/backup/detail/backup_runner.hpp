@@ -1,26 +1,26 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-#ifndef PERDURE_STANDBY_DETAIL_BACKUP_RUNNER_HPP
-#define PERDURE_STANDBY_DETAIL_BACKUP_RUNNER_HPP
+#ifndef PERDURE_BACKUP_DETAIL_BACKUP_RUNNER_HPP
+#define PERDURE_BACKUP_DETAIL_BACKUP_RUNNER_HPP
 
 #include <perdure/detail/hide_qt_macros.hpp>
 // Qt's macros are hidden until the end of this file.
 
+#include <perdure/backup/detail/backup_archive.hpp>
+#include <perdure/backup/detail/backup_closing.hpp>
+#include <perdure/backup/detail/backup_core.hpp>
+#include <perdure/backup/detail/backup_engine.hpp>
+#include <perdure/backup/detail/backup_lock.hpp>
+#include <perdure/backup/detail/commit_times.hpp>
+#include <perdure/backup/detail/disk_feed.hpp>
+#include <perdure/backup/detail/lease_watch.hpp>
+#include <perdure/backup/detail/watch_backup.hpp>
 #include <perdure/detail/life_cycle.hpp>
 #include <perdure/durable/detail/directory/manifest.hpp>
 #include <perdure/durable/detail/log/command_log.hpp>
 #include <perdure/durable/detail/log/committed_log.hpp>
 #include <perdure/durable/detail/thrown.hpp>
-#include <perdure/standby/detail/backup_archive.hpp>
-#include <perdure/standby/detail/backup_closing.hpp>
-#include <perdure/standby/detail/backup_core.hpp>
-#include <perdure/standby/detail/backup_engine.hpp>
-#include <perdure/standby/detail/backup_lock.hpp>
-#include <perdure/standby/detail/commit_times.hpp>
-#include <perdure/standby/detail/disk_feed.hpp>
-#include <perdure/standby/detail/lease_watch.hpp>
-#include <perdure/standby/detail/watch_backup.hpp>
 #include <perdure/world/detail/attached.hpp>
 #include <perdure/world/detail/background_alarm.hpp>
 #include <perdure/world/detail/call_cancellation.hpp>

@@ -1,20 +1,20 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-#ifndef PERDURE_STANDBY_DETAIL_BACKUP_CORE_HPP
-#define PERDURE_STANDBY_DETAIL_BACKUP_CORE_HPP
+#ifndef PERDURE_BACKUP_DETAIL_BACKUP_CORE_HPP
+#define PERDURE_BACKUP_DETAIL_BACKUP_CORE_HPP
 
+#include <perdure/backup/backup_options.hpp>
+#include <perdure/backup/detail/backup_part.hpp>
+#include <perdure/backup/detail/commit_times.hpp>
+#include <perdure/backup/detail/lease_watch.hpp>
+#include <perdure/backup/restore_options.hpp>
 #include <perdure/bytes/codec.hpp>
 #include <perdure/bytes/crc32c.hpp>
 #include <perdure/detail/invariant.hpp>
 #include <perdure/detail/life_cycle.hpp>
 #include <perdure/durable/detail/directory/recoverable.hpp>
 #include <perdure/error.hpp>
-#include <perdure/standby/backup_options.hpp>
-#include <perdure/standby/detail/backup_part.hpp>
-#include <perdure/standby/detail/commit_times.hpp>
-#include <perdure/standby/detail/lease_watch.hpp>
-#include <perdure/standby/restore_options.hpp>
 #include <perdure/time.hpp>
 
 #include <algorithm>

@@ -1,22 +1,22 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-#ifndef PERDURE_STANDBY_DETAIL_BACKUP_ARCHIVE_HPP
-#define PERDURE_STANDBY_DETAIL_BACKUP_ARCHIVE_HPP
+#ifndef PERDURE_BACKUP_DETAIL_BACKUP_ARCHIVE_HPP
+#define PERDURE_BACKUP_DETAIL_BACKUP_ARCHIVE_HPP
 
+#include <perdure/backup/detail/backup_contents.hpp>
+#include <perdure/backup/detail/backup_core.hpp>
+#include <perdure/backup/detail/backup_lock.hpp>
+#include <perdure/backup/detail/backup_manifest.hpp>
+#include <perdure/backup/detail/backup_notes.hpp>
+#include <perdure/backup/detail/backup_owner.hpp>
+#include <perdure/backup/detail/backup_reading.hpp>
+#include <perdure/backup/detail/backup_storage.hpp>
+#include <perdure/backup/detail/backup_upload.hpp>
 #include <perdure/detail/invariant.hpp>
 #include <perdure/durable/detail/directory/state_directory.hpp>
 #include <perdure/durable/detail/snapshots/snapshot_cipher.hpp>
 #include <perdure/durable/detail/state_engine.hpp>
-#include <perdure/standby/detail/backup_contents.hpp>
-#include <perdure/standby/detail/backup_core.hpp>
-#include <perdure/standby/detail/backup_lock.hpp>
-#include <perdure/standby/detail/backup_manifest.hpp>
-#include <perdure/standby/detail/backup_notes.hpp>
-#include <perdure/standby/detail/backup_owner.hpp>
-#include <perdure/standby/detail/backup_reading.hpp>
-#include <perdure/standby/detail/backup_storage.hpp>
-#include <perdure/standby/detail/backup_upload.hpp>
 #include <perdure/standby/detail/standby_disk.hpp>
 #include <perdure/time.hpp>
 #include <perdure/world/detail/explained.hpp>

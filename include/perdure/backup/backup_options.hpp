@@ -1,8 +1,8 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-#ifndef PERDURE_STANDBY_BACKUP_OPTIONS_HPP
-#define PERDURE_STANDBY_BACKUP_OPTIONS_HPP
+#ifndef PERDURE_BACKUP_BACKUP_OPTIONS_HPP
+#define PERDURE_BACKUP_BACKUP_OPTIONS_HPP
 
 #include <perdure/detail/bad_value.hpp>
 #include <perdure/error.hpp>

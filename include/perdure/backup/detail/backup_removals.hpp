@@ -1,8 +1,8 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-#ifndef PERDURE_STANDBY_DETAIL_BACKUP_REMOVALS_HPP
-#define PERDURE_STANDBY_DETAIL_BACKUP_REMOVALS_HPP
+#ifndef PERDURE_BACKUP_DETAIL_BACKUP_REMOVALS_HPP
+#define PERDURE_BACKUP_DETAIL_BACKUP_REMOVALS_HPP
 
 #include <perdure/error.hpp>
 

@@ -1,14 +1,14 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-#ifndef PERDURE_STANDBY_DETAIL_BACKUP_CONTENTS_HPP
-#define PERDURE_STANDBY_DETAIL_BACKUP_CONTENTS_HPP
+#ifndef PERDURE_BACKUP_DETAIL_BACKUP_CONTENTS_HPP
+#define PERDURE_BACKUP_DETAIL_BACKUP_CONTENTS_HPP
 
+#include <perdure/backup/detail/backup_names.hpp>
+#include <perdure/backup/detail/backup_part.hpp>
+#include <perdure/backup/detail/backup_removals.hpp>
+#include <perdure/backup/restore_options.hpp>
 #include <perdure/error.hpp>
-#include <perdure/standby/detail/backup_names.hpp>
-#include <perdure/standby/detail/backup_part.hpp>
-#include <perdure/standby/detail/backup_removals.hpp>
-#include <perdure/standby/restore_options.hpp>
 #include <perdure/wal/position.hpp>
 
 #include <boost/assert.hpp>

@@ -1,8 +1,8 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-#ifndef PERDURE_STANDBY_DETAIL_BACKUP_DRAFT_HPP
-#define PERDURE_STANDBY_DETAIL_BACKUP_DRAFT_HPP
+#ifndef PERDURE_BACKUP_DETAIL_BACKUP_DRAFT_HPP
+#define PERDURE_BACKUP_DETAIL_BACKUP_DRAFT_HPP
 
 #include <perdure/durable/detail/directory/state_directory.hpp>
 #include <perdure/error.hpp>

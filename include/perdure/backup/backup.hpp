@@ -1,16 +1,16 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-#ifndef PERDURE_STANDBY_BACKUP_HPP
-#define PERDURE_STANDBY_BACKUP_HPP
+#ifndef PERDURE_BACKUP_BACKUP_HPP
+#define PERDURE_BACKUP_BACKUP_HPP
 
 #include <perdure/detail/hide_qt_macros.hpp>
 // Qt's macros are hidden until the end of this file.
 
+#include <perdure/backup/backup_options.hpp>
+#include <perdure/backup/detail/backup_engine.hpp>
 #include <perdure/durable/durable.hpp>
 #include <perdure/fwd.hpp>
-#include <perdure/standby/backup_options.hpp>
-#include <perdure/standby/detail/backup_engine.hpp>
 #include <perdure/world/detail/ask.hpp>
 #include <perdure/world/detail/owned_engine.hpp>
 #include <perdure/world/detail/world_edge.hpp>
@@ -172,7 +172,7 @@ private:
 } // namespace perdure
 
 #if !defined(PERDURE_SEPARATE_COMPILATION)
-#include <perdure/standby/detail/backup_runner.hpp>
+#include <perdure/backup/detail/backup_runner.hpp>
 #include <perdure/world/detail/make_system_world.hpp>
 #endif
 

@@ -1,12 +1,12 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-#ifndef PERDURE_STANDBY_DETAIL_BACKUP_ENGINE_HPP
-#define PERDURE_STANDBY_DETAIL_BACKUP_ENGINE_HPP
+#ifndef PERDURE_BACKUP_DETAIL_BACKUP_ENGINE_HPP
+#define PERDURE_BACKUP_DETAIL_BACKUP_ENGINE_HPP
 
+#include <perdure/backup/backup_options.hpp>
+#include <perdure/backup/detail/backup_storage.hpp>
 #include <perdure/durable/detail/state_engine.hpp>
-#include <perdure/standby/backup_options.hpp>
-#include <perdure/standby/detail/backup_storage.hpp>
 #include <perdure/world/any_world.hpp>
 #include <perdure/world/detail/ask.hpp>
 

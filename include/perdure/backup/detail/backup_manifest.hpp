@@ -1,16 +1,16 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-#ifndef PERDURE_STANDBY_DETAIL_BACKUP_MANIFEST_HPP
-#define PERDURE_STANDBY_DETAIL_BACKUP_MANIFEST_HPP
+#ifndef PERDURE_BACKUP_DETAIL_BACKUP_MANIFEST_HPP
+#define PERDURE_BACKUP_DETAIL_BACKUP_MANIFEST_HPP
 
+#include <perdure/backup/detail/backup_names.hpp>
+#include <perdure/backup/detail/retention_clock.hpp>
 #include <perdure/bytes/codec.hpp>
 #include <perdure/bytes/crc32c.hpp>
 #include <perdure/durable/detail/directory/manifest.hpp>
 #include <perdure/error.hpp>
 #include <perdure/snapshot/backend.hpp>
-#include <perdure/standby/detail/backup_names.hpp>
-#include <perdure/standby/detail/retention_clock.hpp>
 #include <perdure/standby/epochs.hpp>
 #include <perdure/wal/position.hpp>
 
