@@ -89,6 +89,7 @@ perdure_part(durable_sqlite OPTIONAL PARTS durable EXTERNAL perdure::sqlite_libr
   HEADERS durable/sqlite.hpp durable/sqlite_options.hpp durable/detail/sqlite)
 perdure_part(durable_rocksdb OPTIONAL PARTS durable EXTERNAL perdure::rocksdb_library
   HEADERS durable/rocksdb.hpp durable/detail/database/rocksdb_database.hpp)
+perdure_part(backup PARTS durable)
 perdure_part(replicated PARTS durable)
 perdure_part(replicated_tls OPTIONAL PARTS replicated EXTERNAL OpenSSL::SSL OpenSSL::Crypto
   HEADERS replicated/tls.hpp replicated/link/tls.hpp)
@@ -96,7 +97,7 @@ perdure_part(replicated_etcd OPTIONAL PARTS replicated EXTERNAL Boost::json
   HEADERS replicated/etcd.hpp replicated/coordination/etcd.hpp replicated/coordination/detail/etcd_engine.hpp
     replicated/coordination/detail/etcd_gateway.hpp replicated/coordination/detail/etcd_text.hpp
     replicated/coordination/detail/request_slot.hpp)
-perdure_part(standby PARTS replicated)
+perdure_part(standby PARTS replicated backup) # Released programs get the backup from this target.
 perdure_part(workflow PARTS replicated retry)
 perdure_part(transaction PARTS replicated)
 perdure_part(transaction_postgresql OPTIONAL PARTS transaction EXTERNAL PostgreSQL::PostgreSQL

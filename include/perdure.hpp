@@ -7,6 +7,7 @@
 // Every part that needs no optional library. For small programs; a service includes the parts it uses,
 // which compiles several times faster.
 #include <perdure/availability.hpp>
+#include <perdure/backup.hpp>
 #include <perdure/detector.hpp>
 #include <perdure/durable.hpp>
 #include <perdure/durable/checkpointer.hpp>

@@ -25,7 +25,7 @@
     !defined(PERDURE_COMPILE_STORAGE) && !defined(PERDURE_COMPILE_LOG) &&                          \
     !defined(PERDURE_COMPILE_SNAPSHOT) && !defined(PERDURE_COMPILE_STATE) &&                       \
     !defined(PERDURE_COMPILE_GROUP) && !defined(PERDURE_COMPILE_WORKFLOW) &&                       \
-    !defined(PERDURE_COMPILE_CALLS)
+    !defined(PERDURE_COMPILE_CALLS) && !defined(PERDURE_COMPILE_PART_BACKUP)
 #define PERDURE_COMPILE_STORAGE
 #define PERDURE_COMPILE_STATE
 #define PERDURE_COMPILE_GROUP
@@ -55,6 +55,11 @@
 #if defined(PERDURE_COMPILE_CALLS)
 #define PERDURE_COMPILE_PART_DETECTOR
 #define PERDURE_COMPILE_PART_RETRY
+#endif
+// The standby's macro was released with the backup in it. CMake's targets have a file for each.
+#if defined(PERDURE_COMPILE_PART_STANDBY) && !defined(PERDURE_COMPILE_PART_BACKUP) &&              \
+    !defined(PERDURE_DETAIL_ONE_ENGINE)
+#define PERDURE_COMPILE_PART_BACKUP
 #endif
 
 // All engines need this part: the system's World, and the functions under PERDURE_BODIES.
@@ -122,8 +127,23 @@ template std::shared_ptr<state_engine> make_durable_engine(any_world const&, dur
 } // namespace perdure::detail
 #endif
 
-#if defined(PERDURE_COMPILE_PART_STANDBY)
+#if defined(PERDURE_COMPILE_PART_BACKUP)
 #include <perdure/backup/detail/backup_runner.hpp>
+
+namespace perdure::detail {
+
+template std::shared_ptr<backup_engine> make_backup_engine(any_world const&,
+                                                           std::shared_ptr<state_engine> const&,
+                                                           std::unique_ptr<backup_storage>&,
+                                                           backup_options&);
+template std::shared_ptr<backup_engine> make_backup_engine(any_world const&,
+                                                           std::shared_ptr<state_engine> const&,
+                                                           storage_factory&, backup_options&);
+
+} // namespace perdure::detail
+#endif
+
+#if defined(PERDURE_COMPILE_PART_STANDBY)
 #include <perdure/standby/detail/make_standby_engines.hpp>
 
 #if !defined(PERDURE_COMPILE_PART_WAL) // A standby cuts and repairs closed logs.
@@ -137,13 +157,6 @@ template std::shared_ptr<primary_engine>
 make_primary_engine(any_world const&, std::shared_ptr<state_engine> const&, primary_options&);
 template std::shared_ptr<standby_engine> make_standby_engine(any_world const&, standby_options&,
                                                              durable_types const&);
-template std::shared_ptr<backup_engine> make_backup_engine(any_world const&,
-                                                           std::shared_ptr<state_engine> const&,
-                                                           std::unique_ptr<backup_storage>&,
-                                                           backup_options&);
-template std::shared_ptr<backup_engine> make_backup_engine(any_world const&,
-                                                           std::shared_ptr<state_engine> const&,
-                                                           storage_factory&, backup_options&);
 
 } // namespace perdure::detail
 #endif

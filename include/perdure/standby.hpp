@@ -6,8 +6,7 @@
 
 // Primary and standby: a durable state with copies on other machines that can take over.
 
-#include <perdure/backup/backup.hpp>
-#include <perdure/backup/restore_backup.hpp>
+#include <perdure/backup.hpp> // Released programs get it from here.
 #include <perdure/standby/copy_count.hpp>
 #include <perdure/standby/epochs.hpp>
 #include <perdure/standby/options.hpp>

@@ -25,7 +25,7 @@
 #else
 #define PERDURE_SEARCH_AFTER_0_4 0
 #endif
-#if __has_include(<perdure/standby/detail/backup_closing.hpp>)
+#if __has_include(<perdure/backup.hpp>) || __has_include(<perdure/standby/detail/backup_closing.hpp>)
 #define PERDURE_SEARCH_AFTER_0_6 1
 #else
 #define PERDURE_SEARCH_AFTER_0_6 0

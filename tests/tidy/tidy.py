@@ -65,9 +65,9 @@ def check_includes(path, text):
         other = re.match(r"perdure/(\w+)/detail/", what)
         if other and other[1] != part and not what.startswith("perdure/detail/"):
             # Exceptions: the seam's own building blocks for drivers, the header that compiles the engines of all parts, and
-            # replicated states, which are durable ones on several machines, standbys, which have copies of them, workflows, whose journals
+            # replicated states, which are durable ones on several machines, standbys and backups, which have copies of them, workflows, whose journals
             # are either, and transactions, whose participants are durable states. Durable and replicated states call the engines of snapshots, and of logs, themselves.
-            runs = {"durable": ["snapshot", "wal"], "replicated": ["durable", "snapshot"], "standby": ["durable"], "transaction": ["durable"], "workflow": ["durable", "replicated"]}
+            runs = {"durable": ["snapshot", "wal"], "replicated": ["durable", "snapshot"], "backup": ["durable"], "standby": ["durable"], "transaction": ["durable"], "workflow": ["durable", "replicated"]}
             if other[1] != "world" and relative != "perdure/src.hpp" and other[1] not in runs.get(part, []):
                 breach(path, number, f"{what} is private to the part {other[1]}")
         folder = re.match(r"perdure/replicated/(\w+)", what)

@@ -16,8 +16,8 @@
 #include <perdure/detail/invariant.hpp>
 #include <perdure/durable/detail/directory/state_directory.hpp>
 #include <perdure/durable/detail/snapshots/snapshot_cipher.hpp>
+#include <perdure/durable/detail/snapshots/snapshot_files.hpp>
 #include <perdure/durable/detail/state_engine.hpp>
-#include <perdure/standby/detail/standby_disk.hpp>
 #include <perdure/time.hpp>
 #include <perdure/world/detail/explained.hpp>
 

@@ -8,10 +8,10 @@
 #include <perdure/backup/detail/retention_clock.hpp>
 #include <perdure/bytes/codec.hpp>
 #include <perdure/bytes/crc32c.hpp>
+#include <perdure/durable/detail/directory/epochs.hpp>
 #include <perdure/durable/detail/directory/manifest.hpp>
 #include <perdure/error.hpp>
 #include <perdure/snapshot/backend.hpp>
-#include <perdure/standby/epochs.hpp>
 #include <perdure/wal/position.hpp>
 
 #include <algorithm>

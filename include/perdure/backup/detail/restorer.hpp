@@ -13,11 +13,12 @@
 #include <perdure/backup/detail/backup_storage.hpp>
 #include <perdure/backup/restore_options.hpp>
 #include <perdure/bytes/hash128.hpp>
+#include <perdure/durable/detail/directory/epochs_file.hpp>
 #include <perdure/durable/detail/directory/state_directory.hpp>
 #include <perdure/durable/detail/log/committed_log.hpp>
 #include <perdure/durable/detail/snapshots/snapshot_cipher.hpp>
+#include <perdure/durable/detail/snapshots/snapshot_files.hpp>
 #include <perdure/snapshot/backend.hpp>
-#include <perdure/standby/detail/standby_disk.hpp>
 #include <perdure/wal/closed_log.hpp>
 #include <perdure/world/detail/explained.hpp>
 
@@ -472,7 +473,7 @@ private:
     snapshot_header read_header(stored_object const& o, error_code& ec)
     {
         auto object = find(o.name, ec);
-        auto header = ec ? snapshot_header() : standby_disk::header_of(object, ec);
+        auto header = ec ? snapshot_header() : snapshot_files::header_of(object, ec);
         if (!ec && header.position == 0) // Reports what is wrong with the header.
             header = read_frame(object, o.size, ec).header;
         return header;
@@ -519,7 +520,7 @@ private:
         auto const frame = ec ? snapshot_frame() : read_frame(snapshot, o.size, ec);
         if (!ec)
             check_header(o.name, frame.header, ec);
-        standby_disk::verify_chunks(frame, file_of, ec);
+        snapshot_files::verify_chunks(frame, file_of, ec);
         if (ec)
             verified_.erase(place);
     }
@@ -550,7 +551,7 @@ private:
 
     auto open_pack(std::uint64_t id, error_code& ec)
     {
-        auto const name = series_ + standby_disk::name_of({id, true});
+        auto const name = series_ + snapshot_files::name_of({id, true});
         if (auto const uncopied = uncopied_packs_.extract(name)) {
             copied_packs_.push_back({name, uncopied.mapped()});
             copy(name, uncopied.mapped(), ec);
@@ -577,7 +578,7 @@ private:
     {
         auto object = find(name, ec);
         if (!ec)
-            standby_disk::copy_file(files_, object, size, path_of(name), ec);
+            snapshot_files::copy_file(files_, object, size, path_of(name), ec);
         if (ec)
             discard(name, ec);
     }
