@@ -50,7 +50,7 @@ function(perdure_share_program name)
 endfunction()
 
 # Ninja starts them in this order, so the slowest comes first.
-perdure_share_program(groups replicated standby transaction workflow evidence)
+perdure_share_program(groups replicated backup standby transaction workflow evidence)
 perdure_share_program(storage wal snapshot durable headers)
 perdure_share_program(search search)
 perdure_share_program(loop world simulation detector retry metrics)
@@ -59,7 +59,7 @@ perdure_share_program(keys bytes core ring placement repair)
 perdure_share_program(cores cores)
 perdure_share_program(programs programs)
 if(NOT PERDURE_SANITIZER STREQUAL "thread") # It runs few files, and fewer programs compile faster.
-  perdure_share_program(large_groups large_replicated large_standby large_transaction large_workflow large_evidence large_durable)
+  perdure_share_program(large_groups large_replicated large_backup large_standby large_transaction large_workflow large_evidence large_durable)
   perdure_share_program(large_others large_wal large_snapshot large_world large_simulation large_detector large_availability large_ring)
 endif()
 

@@ -7,7 +7,7 @@ source scripts/system.sh
 source scripts/stages.sh
 
 # A part chooses the tests that have its name, and those in `also`.
-parts=(bytes ring placement availability world detector retry repair wal snapshot durable databases replicated standby workflow transaction simulation)
+parts=(bytes ring placement availability world detector retry repair wal snapshot durable databases backup replicated standby workflow transaction simulation)
 declare -A also=([wal]="search/log evidence/cut_write" [retry]=evidence/ [workflow]=evidence/ [databases]=sqlite_bank
     [durable]="search/database databases/ sqlite_bank" [replicated]="search/{group,slow_links,coordination,linearizability} evidence/ databases/ sqlite_bank")
 # These topics also run their rows of scripts/release.sh.
@@ -33,8 +33,8 @@ system replicated | network faults on hosts with real TCP | tests/system/network
 benchmarks | benchmarks, with tiny sizes | tests/run.sh --label benchmark
 services retry | retry with Redis and PostgreSQL | tests/run.sh retry/services
 services snapshot | snapshots in an S3 server | scripts/versitygw_install.sh && tests/run.sh snapshot/services snapshot_s3
-services standby | the lock of a backup in an S3 server | scripts/versitygw_install.sh && tests/run.sh standby/services
-services replicated | coordination by etcd | PERDURE_THOROUGH=1 tests/run.sh replicated/etcd_servers coordination_etcd
+services backup | the lock of a backup in an S3 server | scripts/versitygw_install.sh && tests/run.sh backup/services
+services replicated | coordination by etcd | PERDURE_THOROUGH=1 tests/run.sh replicated/coordination/etcd_servers coordination_etcd
 services transaction | transactions with PostgreSQL | tests/run.sh transaction/postgresql transaction_postgresql
 services workflow | traces in an OpenTelemetry Collector | scripts/collector_install.sh && tests/run.sh --label services workflow_traces
 services world | metrics in Prometheus | . scripts/system.sh && . scripts/toolchains.sh && need_prometheus && tests/run.sh metrics/prometheus

@@ -19,7 +19,7 @@ USAGE
 
 case $* in
     '') ;;
-    --newest-etcd) need_newest_etcd; ETCD=$newest_etcd exec tests/run.sh replicated/etcd_servers ;;
+    --newest-etcd) need_newest_etcd; ETCD=$newest_etcd exec tests/run.sh replicated/coordination/etcd_servers ;;
     --help|-h) usage; exit 0 ;;
     *) usage >&2; exit 2 ;;
 esac
@@ -28,4 +28,4 @@ need etcd etcd-server
 compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null || need initdb postgresql
 need /usr/sbin/pgbouncer pgbouncer
 install_needed
-exec tests/run.sh replicated/etcd_servers '^transaction/postgresql'
+exec tests/run.sh replicated/coordination/etcd_servers '^transaction/postgresql'

@@ -27,9 +27,9 @@ SERVICES = {"log": 1, "durable": 3, "standby": 3, "group": 3, "database": 3, "li
 
 SEARCHES = {
     **{f"search/{name}": Search(f"search/{name}.cpp", "search: *", engines) for name, engines in SERVICES.items()},
-    "coordination": Search("replicated/coordination.cpp", "coordination: whatever happens*", 3),
-    "group": Search("replicated/search.cpp", "replica: under all faults*", 0),
-    "leaders": Search("replicated/search.cpp", "*worst moments", 0),
+    "coordination": Search("replicated/coordination/coordination.cpp", "coordination: whatever happens*", 3),
+    "group": Search("replicated/consensus/search.cpp", "replica: under all faults*", 0),
+    "leaders": Search("replicated/consensus/search.cpp", "*worst moments", 0),
     "snapshots": Search("snapshot/crash.cpp", "snapshots: every power cut during saves*", 1, seeded=False),
     "power-cuts": Search("durable/crash_search.cpp", "durable: no power cut*", 3, seeded=False),
     "refused-writes": Search("standby/search.cpp", "standby search: refused writes*", 3),

@@ -45,11 +45,11 @@ ROWS = [
       for service in ("log", "durable", "standby", "group", "slow_links", "database", "linearizability", "coordination", "workflow", "transaction")),
     Row("log, cut writes", "evidence/cut_write_search", "cut write search*", 50),
     Row("durable state, keys", "durable/keys", "keys: results*", 10),
-    Row("replica, all faults", "replicated/search", "*together*", 50),
-    Row("replica, leaders cut off", "replicated/search", "*worst*", 50),
-    Row("peer link", "replicated/peer_link_search", "peer_link: whatever*", 50),
+    Row("replica, all faults", "replicated/consensus/search", "*together*", 50),
+    Row("replica, leaders cut off", "replicated/consensus/search", "*worst*", 50),
+    Row("peer link", "replicated/link/peer_link_search", "peer_link: whatever*", 50),
     Row("detector's fleets", "detector/fleet_search", "fleet:*", 100),
-    Row("locks", "replicated/coordination", "coordination: whatever*", 100),
+    Row("locks", "replicated/coordination/coordination", "coordination: whatever*", 100),
     Row("rebalancing", "placement/rebalance", "rebalance: nodes join*", 500),
     Row("standby, refused writes", "standby/search", "*refused writes*", 20),
     Row("retried calls", "evidence/call_search", "call search*", 100),
@@ -58,7 +58,7 @@ ROWS = [
 
 def build(rows: list[Row], jobs: int) -> dict[str, Path]:
     """The program of each test."""
-    programs = {row.test: Path("tests", row.test).with_name("test_" + row.test.replace("/", "_")) for row in rows}
+    programs = {row.test: Path("tests", row.test.partition("/")[0], "test_" + row.test.replace("/", "_")) for row in rows}
     for command in (["cmake", "--preset", "dev"], ["ninja", "-C", str(BUILD), f"-j{jobs}", *map(str, programs.values())]):
         if subprocess.run(command, cwd=ROOT, stdout=sys.stderr).returncode != 0:
             sys.exit(3)

@@ -3,7 +3,7 @@
 
 // Operations of each class start on eight threads at once. CI also runs this under ThreadSanitizer.
 
-#include "replicated/etcd_stand_in.hpp"
+#include "replicated/coordination/etcd_stand_in.hpp"
 #include "support/catch.hpp"
 #include "support/temporary_directory.hpp"
 #include <perdure/detector/detector.hpp>

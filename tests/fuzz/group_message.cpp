@@ -7,7 +7,7 @@
 // Input: one byte that says what it is, then its bytes.
 
 #include "fuzz/fuzz.hpp"
-#include "replicated/group_examples.hpp"
+#include "replicated/group/group_examples.hpp"
 #include <perdure/durable/detail/commands/command_forms.hpp>
 #include <perdure/durable/record.hpp>
 #include <perdure/replicated/clients/detail/client_message.hpp>

@@ -3,7 +3,7 @@
 
 // Writes the first inputs of a corpus: <program> <directory of corpora>
 
-#include "replicated/group_examples.hpp"
+#include "replicated/group/group_examples.hpp"
 #include "snapshot/golden.hpp"
 #include "support/memory_files.hpp"
 #include "wal/plain_log.hpp"
@@ -221,7 +221,7 @@ void peer_seeds()
     write("peer_frame", "messages", all);
 }
 
-/// One of each, as tests/replicated/group_format.cpp has them.
+/// One of each, as tests/replicated/group/group_format.cpp has them.
 void group_seeds()
 {
     namespace group = perdure::detail::group_message;

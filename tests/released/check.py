@@ -185,13 +185,13 @@ def corrected(version: str) -> list[tuple[str, str]]:
 
 
 def listed_as_private() -> set[str]:
-    lines = re.findall(r"^(\w+): (.+)$", corrected_list.read_text().partition("\n[private]\n")[2], re.M)
+    lines = re.findall(r"^([\w/]+): (.+)$", corrected_list.read_text().partition("\n[private]\n")[2], re.M)
     return {f"{folder}/{name}" for folder, names in lines for name in names.split()}
 
 
 def test_sources(tests: pathlib.Path) -> dict[str, pathlib.Path]:
     return {source.relative_to(tests).with_suffix("").as_posix(): source
-            for source in sorted(tests.glob("*/*.cpp")) if source.parent.name != "support"}
+            for source in sorted([*tests.glob("*/*.cpp"), *tests.glob("replicated/*/*.cpp")]) if source.parent.name != "support"}
 
 
 def leave_out_cases(tests: pathlib.Path, version: str) -> None:

@@ -71,7 +71,7 @@ inline void draw(run const& r, cluster& c, perdure::replicated_options& o)
     r.draw("listen", o.listen, {"0.0.0.0"});
     r.draw("patience", o.patience, {500ms, 2s}, 3);
     r.draw("spare_delay", o.spare_delay, {0ms, 1s}, 3);
-    // Not drawn: remote_admin, remote_backup, because tests/replicated/admin.cpp has the only callers.
+    // Not drawn: remote_admin, remote_backup, because tests/replicated/group/admin.cpp has the only callers.
     r.draw("stops_when_different", o.stops_when_different, {true}, 2);
     if (!o.group.empty() && r.has("connections", 3))
         o.connections = std::make_shared<perdure::shared_connections>();

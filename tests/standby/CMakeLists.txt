@@ -1,5 +1,3 @@
-perdure_test(backup.cpp PARTS standby simulation LABELS sim large)
-perdure_test(restore.cpp PARTS standby simulation LABELS sim large)
 perdure_test(epochs.cpp PARTS standby LABELS core format)
 perdure_test(message.cpp PARTS standby LABELS core format)
 perdure_test(standby.cpp PARTS standby simulation LABELS sim)
@@ -10,10 +8,3 @@ perdure_test(history.cpp PARTS standby simulation LABELS sim)
 perdure_test(primary_core.cpp PARTS standby LABELS core)
 perdure_test(standby_core.cpp PARTS standby LABELS core)
 perdure_test(upgrade.cpp PARTS standby simulation LABELS sim format large)
-
-# Real processes and a real S3 server. Namespaces stand in for other machines.
-if(NOT PERDURE_SANITIZER AND CMAKE_SYSTEM_NAME STREQUAL Linux)
-  perdure_program(test_standby_counter SOURCES services/counter.cpp PARTS snapshot_s3 standby replicated)
-  add_test(NAME standby/services COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/services/locks.sh $<TARGET_FILE:test_standby_counter>)
-  set_tests_properties(standby/services PROPERTIES LABELS "services" TIMEOUT 300 SKIP_RETURN_CODE 77)
-endif()

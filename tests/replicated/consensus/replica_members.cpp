@@ -1,0 +1,255 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#include "replicated/consensus/running.hpp"
+
+#include <cstdint>
+#include <optional>
+
+using namespace test;
+using namespace test::known_cases;
+
+TEST_CASE("replica: members are added, and vote when they have caught up; others are removed (D1, "
+          "D2, D3, D10, E7)",
+          "[replicated][core]")
+{
+    running g(3);
+    auto const leader = g.leader();
+    auto& core = g.core(leader);
+    auto const time = [&] { return g.clock(g.at(leader)); };
+    CHECK(g.core(g.follower()).add(4, "m4", time()) == change_outcome::not_leading);
+    CHECK(core.add(4, "m4", time(), {}) == change_outcome::refused); // No member could decode it.
+    CHECK(core.add(4, "m4", time()) == change_outcome::begun);
+    CHECK(core.add(5, "m5", time()) == change_outcome::under_way);
+    CHECK(g.run(1s, [&] { return g.member(4); }));
+    CHECK(core.add(4, "m4", time()) == change_outcome::refused);
+    CHECK_FALSE(g.voter(4));
+    CHECK(g.works(leader)); // It does not count while it is not there.
+    g.add_node(4);
+    CHECK(g.run(2s, [&] { return g.voter(4); }));
+    CHECK(g.works(4));
+    CHECK(g.run(1s, [&] { return g.settled(); }));
+
+    CHECK(core.remove(77, time()) == change_outcome::refused);
+    CHECK(core.remove(g.follower(), time()) == change_outcome::begun);
+    CHECK(g.run(1s, [&] { return g.members().members.size() == 3; }));
+    CHECK(core.add(6, "watches", time(), member_role::observer) == change_outcome::begun);
+    g.add_node(6);
+    CHECK(g.run(1s, [&] { return g.member(6) && g.core(6).point().index == g.chosen(); }));
+    CHECK(g.works(6));
+    g.run_for(5 * timeout);
+    CHECK_FALSE(g.voter(6));
+}
+
+TEST_CASE("replica: a leader that gave up its vote can have it back", "[replicated][core]")
+{
+    running g(3);
+    auto const leader = g.leader();
+    for (auto const role : {member_role::observer, member_role::voter}) {
+        CHECK(g.core(leader).add(leader, "here", g.clock(g.at(leader)), role) ==
+              change_outcome::begun);
+        g.wake(g.at(leader));
+        CHECK(g.run(timeout, [&] { return g.members().find(leader)->role == role; }));
+        CHECK(g.leader() == leader);
+    }
+}
+
+TEST_CASE(
+    "replica: a leader that is removed hands over; a member that was removed learns it (D5, D8)",
+    "[replicated][core]")
+{
+    running g(3);
+    auto const old = g.leader();
+    CHECK(g.core(old).remove(old, g.clock(g.at(old))) == change_outcome::begun);
+    CHECK(g.run(timeout, [&] { return g.leader() != old && g.leader() != 0; }));
+    CHECK(g.works(g.leader()));
+    CHECK(g.members().members.size() == 2);
+
+    auto const absent = g.follower(0) == old ? g.follower(1) : g.follower(0);
+    g.start(old);
+    error_code ec;
+    g.core(old).execute(as_bytes("12345678"), ec);
+    CHECK(g.run(1s, [&] { return !g.core(old).members().find(old); }));
+    auto const attempt = g.core(g.leader()).lead().attempt();
+    g.run_for(10 * timeout);
+    CHECK(g.core(g.leader()).lead().attempt() == attempt);
+    CHECK(g.works(absent));
+}
+
+TEST_CASE(
+    "replica: what a removed member is told of its commands is true, even if it was added again "
+    "before it knew",
+    "[replicated][core]")
+{
+    auto o = of(4);
+    o.core.message_bytes = 1; // It learns one entry after the other.
+    running g(o);
+    auto const leader = g.leader(), away = g.follower();
+    auto const time = [&] { return g.clock(g.at(leader)); };
+    g.isolate(away);
+    REQUIRE(g.works(leader));
+    CHECK(g.core(leader).remove(away, time()) == change_outcome::begun);
+    REQUIRE(g.run(1s, [&] { return !g.member(away); }));
+    CHECK(g.core(leader).add(away, "again", time()) == change_outcome::begun);
+    REQUIRE(g.run(1s, [&] { return g.member(away); }));
+    // Its command is in the log before it learns any of that.
+    g.on_message = [&](member_id to, message const& m) {
+        return to != away || m.kind == message_kind::ask || m.kind == message_kind::answer;
+    };
+    g.heal();
+    REQUIRE(g.run(1s, [&] { return g.members().find(away)->disk != 0; }));
+    auto const before = g.value();
+    std::optional<std::uint64_t> value;
+    g.execute(away, [&](auto v) { value = v; });
+    REQUIRE(g.run(1s, [&] { return g.value() > before; }));
+    g.on_message = nullptr;
+    CHECK(g.run(1s, [&] { return value.has_value(); }));
+    CHECK(g.works(away));
+}
+
+TEST_CASE("replica: a member that could not get a vote with the group's quorums is refused at once",
+          "[replicated][core]")
+{
+    auto o = of(5);
+    o.core.sizes = {.promises = 4, .acceptances = 2};
+    running g(o);
+    auto const leader = g.leader();
+    auto const add = [&](member_role role) {
+        return g.core(leader).add(6, "m6", g.clock(g.at(leader)), role);
+    };
+    CHECK(add(member_role::voter) == change_outcome::refused);
+    CHECK(add(member_role::observer) == change_outcome::begun);
+}
+
+TEST_CASE("replica: a change that would leave too few who answer is refused (D11)",
+          "[replicated][core]")
+{
+    running g(3);
+    auto const leader = g.leader();
+    auto const dead = g.follower(0), alive = g.follower(1);
+    g.crash(dead);
+    g.run_for(2 * timeout);
+    auto const time = g.clock(g.at(leader));
+    CHECK(g.core(leader).remove(alive, time) == change_outcome::out_of_touch);
+    CHECK(g.core(leader).remove(dead, time) == change_outcome::begun);
+    CHECK(g.works(alive));
+    CHECK(g.run(1s, [&] { return g.members().members.size() == 2; }));
+}
+
+TEST_CASE("replica: two leaders cannot both change the members (D4, D9, D12, D13)",
+          "[replicated][core]")
+{
+    // The first one's change reaches nobody. The second one's is chosen, and counts.
+    running g(4);
+    auto const first = g.leader();
+    g.isolate(first);
+    CHECK(g.core(first).add(5, "m5", g.clock(g.at(first))) == change_outcome::begun);
+    g.execute(first);
+    g.run_for(2ms);
+    CHECK(g.core(first).log().length() ==
+          g.chosen() + 1); // Behind a change nothing is proposed before it is chosen.
+    REQUIRE(g.run(1s, [&] { return g.leader() != first && g.leader() != 0; }));
+    auto const second = g.leader();
+    REQUIRE(g.works(second));
+    CHECK(g.core(second).remove(first, g.clock(g.at(second))) == change_outcome::begun);
+    CHECK(g.works(second));
+    g.heal();
+    g.run_for(5 * timeout);
+    CHECK(g.members().members.size() == 3);
+    CHECK_FALSE(g.member(5));
+}
+
+TEST_CASE(
+    "replica: a disk that was lost comes back as another member's, without a vote first (D14, F17)",
+    "[replicated][core]")
+{
+    auto const members = GENERATE(3u, 5u);
+    running g(members);
+    auto const lost = GENERATE(0u, 1u) == 0 ? g.leader() : g.follower();
+    auto const name = g.core(lost).log().disk();
+    g.wipe(lost);
+    g.start(lost);
+    g.run_for(2ms);
+    CHECK(g.core(lost).log().disk() != name);
+    CHECK(g.run(20 * timeout, [&] { return g.members().find(lost)->disk != name; }));
+    CHECK(g.run(20 * timeout, [&] { return g.voter(lost) && g.settled(); }));
+    CHECK(g.works(lost));
+}
+
+TEST_CASE("replica: when too many disks are lost the group stands still, and invents nothing (F2, "
+          "F8, F18)",
+          "[replicated][core]")
+{
+    running g(3);
+    auto const kept = g.leader();
+    for (auto const& [id, n] : g.nodes())
+        if (id != kept) {
+            g.wipe(id);
+            g.start(id);
+        }
+    for (auto const& [id, n] : g.nodes())
+        CHECK_FALSE(g.works(id, 20 * timeout));
+    CHECK(g.value() == 3);
+}
+
+TEST_CASE("replica: a group begins when all are there, and no sooner", "[replicated][core]")
+{
+    group g(of(3));
+    g.crash(2);
+    g.run_for(10 * timeout);
+    CHECK(g.chosen() == 0);
+    g.start(2);
+    CHECK(g.works(2));
+    CHECK(g.members().members.size() == 3);
+}
+
+TEST_CASE("replica: a learner that reaches the leader's memory gets its sync at once")
+{
+    log_point point;
+    point.index = 5;
+    point.members = {
+        .group = 7,
+        .index = 1,
+        .members = {{.id = 1, .disk = 7}, {.id = 2, .disk = 9, .role = member_role::joining}}};
+    replica leader({.self = 1, .members = {{.id = 1}}}, 7);
+    time_point const now{std::chrono::hours(1)};
+    leader.restore(point);
+    leader.start(now);
+    for (int i = 0; i != 5; ++i)
+        if (auto const change = leader.step(now).change; change != 0)
+            leader.stored(on_disk(change));
+    REQUIRE(leader.lead().leading());
+    for (log_index const has : {4U, 5U}) {
+        leader.receive({.kind = message_kind::learn,
+                        .from = 2,
+                        .disk = 9,
+                        .group = 7,
+                        .attempt = leader.log().promised(),
+                        .length = has,
+                        .chosen = has,
+                        .first = has + 1},
+                       now);
+        leader.step(now);
+        CHECK(leader.lead().followers().at(0).synced == (has == 5));
+    }
+}
+
+TEST_CASE("replica: a learner that cannot get its vote keeps no other one out",
+          "[replicated][core]")
+{
+    running g(1);
+    // Member 2 takes entries, but the leader soon hears no more heartbeat responses from it.
+    g.on_message = [&g](member_id, message const& m) {
+        auto const* const known = g.core(1).members().find(2);
+        if (m.from != 2 || !known || known->disk == 0)
+            return true;
+        return m.kind != message_kind::answer &&
+               g.core(1).others().find(2)->asked < g.clock(g.at(1)) - timeout;
+    };
+    for (member_id const id : {2U, 3U}) {
+        REQUIRE(g.core(1).add(id, "new", g.clock(g.at(1))) == change_outcome::begun);
+        g.add_node(id);
+        g.run_for(20 * timeout);
+        CHECK(g.voter(id) == (id == 3));
+    }
+}
