@@ -16,6 +16,7 @@
 #include <perdure/backup.hpp>
 #include <perdure/replicated.hpp>
 #include <perdure/snapshot/s3.hpp>
+#include <perdure/standby.hpp>
 
 #include <boost/asio/co_spawn.hpp>
 #include <boost/asio/io_context.hpp>

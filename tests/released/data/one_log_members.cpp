@@ -6,9 +6,14 @@
 // Their settings and identities outlive the change of builds.
 
 #include "ledger_members.hpp"
-#include <perdure/replicated/group/detail/admin/admin_message.hpp>
 #include <perdure/replicated/peer_link.hpp>
 #include <perdure/replicated/shared_log.hpp>
+
+#if __has_include(<perdure/replicated/group/detail/admin/admin_message.hpp>)
+#include <perdure/replicated/group/detail/admin/admin_message.hpp>
+#else // Up to 0.6.0.
+#include <perdure/replicated/group/detail/admin_message.hpp>
+#endif
 
 #include <chrono>
 #include <cstdint>
