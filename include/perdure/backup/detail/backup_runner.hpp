@@ -254,9 +254,7 @@ private:
     {
         if (disk_)
             return disk_->has_log() ? disk_.get() : nullptr;
-        if (!state_->log())
-            return nullptr;
-        return closing_.log() ? closing_.log() : state_->log()->committed();
+        return state_->log() && closing_.log() ? closing_.log() : committed_entries(state_->log());
     }
     bool is_sending() const { return term_ && term_->core.life().is(phase::open); }
     std::chrono::nanoseconds pause() const

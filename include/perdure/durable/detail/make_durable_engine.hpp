@@ -66,8 +66,8 @@ std::shared_ptr<state_engine> make_durable_engine(World const& world, durable_op
         records.verify_everything = true;
     }
     auto const log = new_shared<disk_log<World>>(
-        world, [parts](wal_options o) { return parts->make_log(std::move(o)); }, std::move(records),
-        options.lost_ranges);
+        world, disk_parts{[parts](wal_options o) { return parts->make_log(std::move(o)); },
+                          std::move(records), options.lost_ranges});
     auto const snapshots = [parts, codec](durable_options const& o) {
         return parts->make_snapshots(state_directory(o.directory).snapshots(), o.snapshots, codec);
     };

@@ -97,10 +97,10 @@ public:
     void install(durable_image&& fetched, position at,
                  shared_function<void()> const& replacing) override
     {
-        host.owner->then([this, image = std::move(fetched), at, replacing](error_code) mutable {
+        host.owner->when_applied([this, image = std::move(fetched), at, replacing](error_code) mutable {
             replacing();
             state().load(std::move(image), at + 1);
-            parts().log->arrived(at, state().digest());
+            parts().restart_comparison(at);
             host.core->on_progress(state().reached(), state().whole());
         });
     }
@@ -130,8 +130,8 @@ private:
                 parts().report_result(c.at, command, ec, was_whole);
             }
         }
-        if (!was_whole && parts().log)
-            parts().log->arrived(state().reached(), state().digest());
+        if (!was_whole)
+            parts().restart_comparison(state().reached());
     }
 
     void save_in_slices(durable_snapshots& to, durable_image image,
@@ -143,7 +143,7 @@ private:
         std::unique_ptr<state_slices> slices(types.new_slices(state().value()));
         durable_slices::end_function at_end;
         if (!types.slices_own_a_view) // The generator refers to the state.
-            at_end = [this, runner = host.lifetime.lock()] {
+            at_end = [this, runner = parts().lifetime.lock()] {
                 return std::pair(state().reached() + 1, &state().sessions());
             };
         to.save(durable_slices(std::move(image), types, options.archive, std::move(slices),
@@ -157,7 +157,7 @@ private:
     void save_apart(durable_snapshots& to, durable_image const& image,
                     durable_snapshots::saved_function const& done)
     {
-        auto const resume = [this, runner = host.lifetime.lock(),
+        auto const resume = [this, runner = parts().lifetime.lock(),
                              resumed = new_shared<bool>(false)] {
             if (!std::exchange(*resumed, true)) {
                 host.core->resume();

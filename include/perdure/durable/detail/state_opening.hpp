@@ -44,12 +44,14 @@ namespace perdure::detail {
  * takes the log from the parts. No step begins after that.
  */
 template <class World>
-class state_opening {
+class state_opening final : private replay_target {
 public:
-    using done_function = shared_function<void(error_code)>;
+    using done_function = replay_target::done_function;
+    /// Saves the state with this metadata of its log.
+    using save_function = shared_function<void(std::vector<std::byte>, done_function)>;
 
-    state_opening(World& world, state_parts<durable_types>& parts, log_owner& owner)
-        : world_(world), parts_(parts), owner_(owner)
+    state_opening(World& world, state_parts<durable_types>& parts, save_function save)
+        : world_(world), parts_(parts), save_(std::move(save))
     {
     }
 
@@ -64,10 +66,10 @@ public:
     bool manifest_is_unsaved() const noexcept { return manifest_is_unsaved_; }
 
     /// @param follows  the state takes only records of a primary, until a promotion begins an epoch
-    void begin(std::shared_ptr<void> const& runner, bool follows, done_function done)
+    void begin(bool follows, done_function done)
     {
         BOOST_ASSERT(!done_);
-        runner_ = runner;
+        opener_ = parts_.log->open({parts_.lifetime, *this, report_});
         follows_ = follows;
         done_ = std::move(done);
         since_ = world_.now();
@@ -78,54 +80,8 @@ public:
         advance();
     }
 
-    /// Returns false if the program has destroyed the state.
-    bool progress(durable_progress::stage at, position next, position until)
-    {
-        until_ = until;
-        if (parts_.log && parts_.options.on_progress)
-            parts_.options.on_progress({at, next, until});
-        return parts_.log != nullptr;
-    }
-
-    /// Returns why the state cannot be opened.
-    error_code replay(std::span<decided_command const> batch)
-    {
-        error_code ec;
-        for (auto c = batch.begin(); c != batch.end() && !ec && parts_.log; ++c)
-            ec = replay(*c);
-        return ec;
-    }
-
-    /// See log_owner::apply_early.
-    error_code apply_early(decided_command const& c)
-    {
-        auto const& state = parts_.state;
-        if (!parts_.log || state.broken())
-            return {};
-        auto const refused = replay(c);
-        if (refused && !state.broken())
-            return refused;
-        if (state.thrown())
-            thrown_.emplace_back(c.at, state.thrown());
-        if (refused) { // The opening continues, and the state stops after it.
-            report_.detail.clear();
-            report_.refused = 0;
-        }
-        return {};
-    }
     /// The exceptions that apply_early() has met, with the positions of their commands.
     auto take_thrown() noexcept { return std::exchange(thrown_, {}); }
-
-    /// See log_owner::pass_over.
-    void pass_over(position at)
-    {
-        if (parts_.state.broken())
-            return;
-        bool const was_whole = parts_.state.whole();
-        parts_.state.skip(at);
-        if (!was_whole && parts_.log)
-            parts_.log->arrived(at, parts_.state.digest());
-    }
 
     /// Completes the report. `in` is the subdirectory that an error of the system is about.
     void conclude(error_code const& ec, char const* in)
@@ -151,7 +107,7 @@ public:
     /// Calls `done(error_code)` on the loop.
     void save_manifest(done_function done)
     {
-        world_.file_job(manifest_job(), while_alive([this, done = std::move(done)](error_code ec) {
+        world_.file_job(manifest_job(), guard([this, done = std::move(done)](error_code ec) {
                             manifest_is_unsaved_ = ec.failed();
                             done(ec);
                         }));
@@ -185,6 +141,7 @@ private:
         };
         if (ec || steps_begun_ == std::size(steps)) {
             conclude(ec, steps[steps_begun_ - 1].in);
+            opener_ = nullptr;
             return std::exchange(done_, nullptr)(ec);
         }
         auto const& next = steps[steps_begun_++];
@@ -193,18 +150,14 @@ private:
         (this->*next.run)();
     }
 
-    /// A handler that keeps the runner alive, and does nothing once its owner is gone.
     template <class F>
-    auto while_alive(F f)
+    auto guard(F f) const
     {
-        return [this, runner = runner_.lock(), f = std::move(f)]<class... T>(T&&... results) {
-            if (parts_.log)
-                f(std::forward<T>(results)...);
-        };
+        return guarded(parts_.lifetime, std::move(f));
     }
     done_function next_step()
     {
-        return while_alive([this](error_code ec) { advance(ec); });
+        return guard([this](error_code ec) { advance(ec); });
     }
 
     state_directory directory() const { return state_directory(parts_.options.directory); }
@@ -240,8 +193,8 @@ private:
 
     void open_log()
     {
-        if (progress(durable_progress::stage::opening_log, 0, 0))
-            parts_.log->open(report_, next_step());
+        if (report_progress(durable_progress::stage::opening_log, 0, 0))
+            opener_->scan(next_step());
     }
 
     void read_manifest()
@@ -250,7 +203,7 @@ private:
             [directory = directory()](auto& files, error_code& ec) {
                 return directory.read_identity(files, ec);
             },
-            while_alive([this](error_code ec, state_directory::identity found) {
+            guard([this](error_code ec, state_directory::identity found) {
                 stored_ = std::move(found);
                 if (ec == errc::unsupported_version)
                     report_.detail = "a newer program has written the manifest";
@@ -270,23 +223,23 @@ private:
         advance();
     }
 
-    void inspect_storage() { parts_.storage->inspect(stored_.manifest.has_value(), next_step()); }
+    void inspect_storage() { parts_.storage->inspect(opener_->scanned(), stored_.manifest.has_value(), next_step()); }
 
     void load_snapshot()
     {
-        if (!progress(durable_progress::stage::loading_snapshot, 1, 0))
+        if (!report_progress(durable_progress::stage::loading_snapshot, 1, 0))
             return;
-        auto const log = parts_.log->id();
-        parts_.options.snapshots.log_id = {log.high, log.low};
+        auto const log = opener_->scanned();
+        parts_.options.snapshots.log_id = {log.id_in_snapshots.high, log.id_in_snapshots.low};
         parts_.snapshots = parts_.make_snapshots(parts_.options);
-        choose_snapshot(parts_.log->oldest_usable_snapshot());
+        choose_snapshot(log.oldest_usable_snapshot);
     }
 
     void choose_snapshot(std::uint64_t log_start)
     {
         parts_.snapshots->log_starts_at(log_start);
         parts_.snapshots->load(
-            while_alive([this, log_start](error_code ec, durable_image* image,
+            guard([this, log_start](error_code ec, durable_image* image,
                                           snapshot_info const& info, snapshot_report found) {
                 report_.snapshots = std::move(found);
                 // Without a good snapshot, the log may still reach back to the beginning.
@@ -319,7 +272,7 @@ private:
             chosen_.reset(); // Two states may not fit into memory.
             choose_snapshot(at + 1);
         };
-        parts_.log->find_gap(parts_.codec.next_position(at), while_alive(decide));
+        opener_->find_gap(parts_.codec.next_position(at), guard(decide));
     }
 
     void refuse_snapshots(error_code ec, std::string const& why)
@@ -350,21 +303,9 @@ private:
     void replay_log()
     {
         auto const next = parts_.state.reached() + 1;
-        parts_.log->arrived(next - 1, parts_.state.digest());
+        parts_.restart_comparison(next - 1);
         replay_since_ = world_.now();
-        parts_.log->replay(owner_, report_, next, resume_, next_step());
-    }
-
-    error_code replay(decided_command const& c)
-    {
-        if (parts_.recovery.skip(c.at))
-            return {};
-        auto const ec = parts_.storage->replay(c);
-        replayed_bytes_ += c.record.size();
-        ++replayed_count_;
-        if (!ec && replayed_count_ % 4096 == 0)
-            progress(durable_progress::stage::replaying, c.at + 1, until_);
-        return ec;
+        opener_->replay(next, resume_, next_step());
     }
 
     void identify()
@@ -376,12 +317,16 @@ private:
         m.type = parts_.options.log.type;
         if (m.type.empty() && stored_.manifest)
             m.type = stored_.manifest->type;
-        advance(parts_.log->identify(stored_.manifest, m, report_));
+        advance(opener_->identify(stored_.manifest, m));
     }
 
     // -- writing
 
-    void repair_log() { parts_.log->begin_writing(report_, next_step()); }
+    void repair_log()
+    {
+        // The log writes to the report, even if the program destroys the state meanwhile.
+        opener_->repair([alive = parts_.lifetime.lock(), done = next_step()](error_code ec) { done(ec); });
+    }
 
     /// The manifest follows the log, because a manifest without a log means that the log is lost.
     void write_manifest()
@@ -402,7 +347,7 @@ private:
         // A member has no marks, so its records need not wait.
         bool const waits = manifest_is_unsaved_ && parts_.manifest.of == manifest::kind::alone;
         auto unsaved = waits ? manifest_job() : history_witness::save_function();
-        if (parts_.log->set_witness(new_shared<history_witness>(directory(), std::move(unsaved))) &&
+        if (opener_->set_witness(new_shared<history_witness>(directory(), std::move(unsaved))) &&
             waits)
             manifest_is_unsaved_ = false;
     }
@@ -410,19 +355,83 @@ private:
     void settle_snapshots()
     {
         set_witness();
-        parts_.snapshots->settle(while_alive([this](error_code ec, snapshot_report found) {
+        parts_.snapshots->settle(guard([this](error_code ec, snapshot_report found) {
             if (!ec)
                 report_.snapshots = std::move(found);
             advance(ec);
         }));
     }
 
-    void start_log() { parts_.log->start(report_, next_step()); }
+    void start_log() { opener_->start(next_step()); }
+
+    // -- the opener's calls
+
+    bool progress(durable_progress::stage at, position until) override
+    {
+        return report_progress(at, parts_.state.reached() + 1, until);
+    }
+    bool report_progress(durable_progress::stage at, position next, position until)
+    {
+        until_ = until;
+        if (parts_.log && parts_.options.on_progress)
+            parts_.options.on_progress({at, next, until});
+        return parts_.log != nullptr;
+    }
+
+    error_code replay(decided_command const& c) override
+    {
+        if (!parts_.log || parts_.recovery.skip(c.at))
+            return {};
+        auto const ec = parts_.storage->replay(c);
+        replayed_bytes_ += c.record.size();
+        ++replayed_count_;
+        if (!ec && replayed_count_ % 4096 == 0)
+            report_progress(durable_progress::stage::replaying, c.at + 1, until_);
+        return ec;
+    }
+    bool is_consistent() const noexcept override { return parts_.state.whole(); }
+
+    void examine(std::span<std::byte const> record, std::string& reason, error_code& ec) override
+    {
+        reason = parts_.examine(record, ec);
+    }
+    error_code apply_early(decided_command const& c) override
+    {
+        auto const& state = parts_.state;
+        if (!parts_.log || state.broken())
+            return {};
+        auto const refused = replay(c);
+        if (refused && !state.broken())
+            return refused;
+        if (state.thrown())
+            thrown_.emplace_back(c.at, state.thrown());
+        if (refused) { // The opening continues, and the state stops after it.
+            report_.detail.clear();
+            report_.refused = 0;
+        }
+        return {};
+    }
+    void pass_over(position at) override
+    {
+        if (parts_.state.broken())
+            return;
+        bool const was_consistent = is_consistent();
+        parts_.state.skip(at);
+        if (!was_consistent)
+            parts_.restart_comparison(at);
+    }
+    void advance_after_restore(position at, std::vector<std::byte> log_metadata,
+                               done_function done) override
+    {
+        parts_.state.leap(at);
+        parts_.restart_comparison(at);
+        save_(std::move(log_metadata), std::move(done));
+    }
 
     World& world_;
     state_parts<durable_types>& parts_;
-    log_owner& owner_;
-    std::weak_ptr<void> runner_;
+    save_function save_;
+    std::unique_ptr<log_opener> opener_; ///< Only during the opening.
     done_function done_;
     std::size_t steps_begun_ = 0;
 

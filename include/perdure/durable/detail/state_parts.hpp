@@ -77,21 +77,27 @@ struct state_parts {
         return reason;
     }
 
-    /// Tells the log of an applied command, so that a group can compare its members' results.
+    log_rules rules() const { return log->rules(options.sessions); }
+
+    /// Tells a group of an applied command, so that it can compare its members' results.
     void report_result(position at, any_command& command, error_code const& ec, bool was_whole)
     {
-        if (!has_own_disk)
+        if (member)
             report_result(at, ec ? 0 : command.plain().digest(), ec, was_whole);
     }
     void report_result(position at, std::uint64_t digest, error_code const& ec, bool was_whole)
     {
-        if (!log || has_own_disk)
-            return;
         // Members keep different numbers of results, so others may know a forgotten one.
         if (ec && ec == errc::result_forgotten)
-            log->arrived(at, state.digest());
-        else if (was_whole)
-            log->applied(at, ec ? ~std::uint64_t(0) : digest, state.digest());
+            restart_comparison(at);
+        else if (member && was_whole)
+            member->compare(at, ec ? ~std::uint64_t(0) : digest, state.digest());
+    }
+    /// The state has reached this position without results that a group could compare.
+    void restart_comparison(position at)
+    {
+        if (member)
+            member->compare(at, std::nullopt, state.digest());
     }
 
     /// Encodes a request's command and gives it to the log.
@@ -109,12 +115,12 @@ struct state_parts {
             header.opens_session = request.opens_session = storage->awaits_session(*from);
             limit_clients(header, command.key, in_flight);
         }
-        auto const* const readers = log->readers();
+        auto const* const readers = member ? member->negotiated_versions() : nullptr;
         bool const compared =
             !command.key.text.empty() && !command.not_kept && is_compared(command, readers);
         if (compared) // State::fingerprint gets the caller's object, as in a group.
             translate_encode([&] { take_own_fingerprint(command); }, ec);
-        command.becomes_decoded = has_own_disk;
+        command.becomes_decoded = !returns_records;
         if (!ec)
             encode_command(buffer, codec.types, command, header, readers, ec);
         if (compared && !ec && !types_for(codec.types, command).fingerprint)
@@ -138,7 +144,7 @@ struct state_parts {
     /// with tombstones, so that older releases can read the others.
     void limit_clients(durable_record& header, command_key& key, std::size_t in_flight) const
     {
-        auto const limits = log->sessions(options.sessions);
+        auto const limits = rules().sessions;
         header.clients = limits.clients;
         key = {};
         if (!limits.tombstones)
@@ -146,11 +152,11 @@ struct state_parts {
         bool const is_first = header.from->sequence == 1 || header.opens_session;
         if (storage->clients() + (is_first ? in_flight + 1 : 0) > limits.clients)
             key = stamped({}, true);
-        else if (!has_own_disk) // Other members may open sessions first. A later record evicts.
+        else if (member) // Other members may open sessions first. A later record evicts.
             header.clients = (std::numeric_limits<std::uint32_t>::max)();
     }
 
-    /// See log_owner::propose_again. A request whose caller is gone is dropped.
+    /// See member_state::propose_again. A request whose caller is gone is dropped.
     void propose_again(state_request& request, std::size_t in_flight)
     {
         error_code ec;
@@ -196,18 +202,21 @@ struct state_parts {
 
     command_key stamped(std::string_view text, bool needs_tombstones) const
     {
-        auto const limits = log->sessions(options.sessions);
+        auto const limits = rules().sessions;
         command_key key{text, wall_milliseconds(options),
                         static_cast<std::uint64_t>(limits.keys_for.count()), limits.keys};
         key.leaves_tombstones = needs_tombstones && limits.tombstones;
-        log->correct_times(key);
+        if (member)
+            member->correct_times(key);
         return key;
     }
 
     durable_options options;
     durable_codec codec;
-    std::shared_ptr<command_log> log;           ///< Null once the owner is gone.
-    bool has_own_disk = log->disk() != nullptr; ///< Otherwise decisions come with their bytes.
+    std::weak_ptr<log_owner> lifetime; ///< The engine, for guarded() and to keep it alive.
+    std::shared_ptr<command_log> log;  ///< Null once the owner is gone.
+    member_log* member = log->member(); ///< Null outside a group, and once the owner is gone.
+    bool const returns_records = rules().returns_records;
     snapshot_factory make_snapshots;
     std::shared_ptr<snapshot_trials> trials;
     std::unique_ptr<durable_snapshots> snapshots; ///< Null once the owner is gone.

@@ -53,7 +53,7 @@ namespace perdure::detail {
  */
 template <class World>
 class state_runner final : public state_engine,
-                           private log_owner,
+                           private member_state,
                            public runner<state_runner<World>, World> {
     using phase = life_cycle::phase;
     using callback = shared_function<void(error_code)>;
@@ -74,6 +74,14 @@ public:
                                 [this](durable_event e) { tell(std::move(e)); }};
     }
 
+    /// Completes the construction, which cannot refer to the shared pointer.
+    void attach()
+    {
+        auto const self = this->shared_from_this();
+        parts_.lifetime = std::shared_ptr<log_owner>(self, static_cast<log_owner*>(this));
+        saver_.attach(self);
+    }
+
     asio::any_io_executor const& executor() const noexcept override { return executor_; }
     durable_options const& options() const noexcept override { return parts_.options; }
     durable_types const& types() const noexcept override { return parts_.codec.types; }
@@ -86,15 +94,15 @@ public:
     error_code snapshot_error() const noexcept override { return saver_.error(); }
     wal_counters log_counters() const override
     {
-        return log() ? log()->counters() : wal_counters();
+        return log() ? log()->status().counters : wal_counters();
     }
     latency_histogram sync_times() const override
     {
-        return log() ? log()->sync_times() : latency_histogram();
+        return log() ? log()->status().sync_times : latency_histogram();
     }
     latency_histogram const& command_latency() const override { return times_.histogram(); }
     refusal_counts const& refusals() const override { return parts_.refusals; }
-    bool log_is_full() const override { return log() && log()->is_full(); }
+    bool log_is_full() const override { return log() && log()->status().is_full; }
     std::optional<std::chrono::duration<double>> snapshot_interval() const override
     {
         return saver_.schedule().interval(world_.now());
@@ -131,8 +139,8 @@ public:
     {
         if (has_ended())
             return {.end = asio::error::operation_aborted};
-        return {core_.may_be_shown() && whole(), state().changed_at, shown(),
-                core_.end_of_changes(core_.is_running() && log()->has_failed())};
+        return {core_.may_be_shown() && parts_.state.whole(), state().changed_at, visible_position(),
+                core_.end_of_changes(core_.is_running() && log()->status().has_failed)};
     }
 
     // -- the life cycle
@@ -151,16 +159,16 @@ public:
         if (core_.life().begin_opening())
             return;
         auto const self = this->shared_from_this();
-        saver_.attach(self);
-        parts_.storage->host.lifetime = self;
-        opening_.begin(self, following_, [this](error_code ec) { recovered(ec); });
+        if (parts_.member)
+            parts_.member->attach(*this);
+        opening_.begin(following_, [this](error_code ec) { recovered(ec); });
     }
 
     void close(arriving<>& who) override
     {
         auto const self = this->shared_from_this();
         if (core_.life().is(phase::open) || core_.life().is(phase::failed)) {
-            log()->hurry();
+            log()->prepare_close();
             tell_change(errc::closed); // A listener may submit a last command.
         }
         if (auto const ec = core_.life().begin_closing())
@@ -177,10 +185,11 @@ public:
             this->run();
     }
 
-    bool has_ended() const noexcept { return !log(); }
+    bool has_ended() const noexcept override { return !log(); }
     void abandon() override
     {
         core_.abandon();
+        parts_.member = nullptr;
         if (auto const l = std::exchange(parts_.log, nullptr)) {
             parts_.storage->abandon();
             l->stop();
@@ -239,7 +248,7 @@ public:
             ec = overloaded_by(command_limit::database_backlog);
         // A repeated command is logged again if others may lack the first one. A request in flight
         // may be the client's first command, so it forbids the shortcut too.
-        bool const is_known = !ec && from && core_.requests() == 0 && !log()->waits_for_others() &&
+        bool const is_known = !ec && from && core_.requests() == 0 && !parts_.rules().waits_for_others &&
                               parts_.storage->recall(command, *from, ec);
         if (!ec && !is_known)
             parts_.propose(request, core_.requests(), ec);
@@ -248,7 +257,7 @@ public:
             command.conclude(ec);
             parts_.refusals.count(ec);
             // Callers complete in order, unless earlier ones wait for other machines.
-            if (core_.requests() == 0 || log()->waits_for_others()) {
+            if (core_.requests() == 0 || parts_.rules().waits_for_others) {
                 post_waiter(who);
                 return tell_watchers(); // The log may have failed while it was idle.
             }
@@ -260,7 +269,7 @@ public:
     void when_current(callback f) override
     {
         auto const ec = core_.read_refusal();
-        if (ec || core_.read(log()->read_index(), is_applying_))
+        if (ec || core_.read(parts_.member ? parts_.member->begin_read() : 0, is_applying_))
             return f(ec);
         reads_.push_back(std::move(f));
     }
@@ -295,7 +304,7 @@ public:
             return saver_.take(who);
         // The snapshot would have the command's position, but not all its effects, nor its key.
         saver_.defer(who);
-        then([this](error_code halted) { saver_.take_deferred(halted); });
+        when_applied([this](error_code halted) { saver_.take_deferred(halted); });
     }
     void group_snapshot(arriving<snapshot_info>& who, bool may_be_ahead) override
     {
@@ -322,16 +331,19 @@ private:
         refused.complete_all(why, results...);
     }
 
+    template <class F>
+    auto guard(F f) const
+    {
+        return guarded(parts_.lifetime, std::move(f));
+    }
+
     /// Events are posted, so that they follow the completion of the command that caused them.
     void tell(durable_event event)
     {
         if (event.kind == durable_event_kind::stopped && why_stopped_.empty())
             why_stopped_ = " at position " + std::to_string(event.at) + ": " + event.detail;
         if (options().on_event)
-            run_on(executor_, [self = this->shared_from_this(), event = std::move(event)] {
-                if (!self->has_ended())
-                    self->options().on_event(event);
-            });
+            run_on(executor_, guard([this, event = std::move(event)] { options().on_event(event); }));
     }
 
     // -- health
@@ -414,7 +426,7 @@ private:
     void opened()
     {
         auto const& report = opening_.report();
-        core_.on_opened(applied(), whole());
+        core_.on_opened(applied(), parts_.state.whole());
         parts_.storage->opened();
         openers_.complete_all({}, report);
         for (auto const& [at, thrown] : opening_.take_thrown())
@@ -425,9 +437,16 @@ private:
              !report.log.lost.empty() || saver_.keeps_copy()))
             saver_.take(true);
         if (core_.life().is(phase::closing))
-            log()->hurry();
+            log()->prepare_close();
         this->call_last([this] { tell_change(core_.life().refusal()); });
         this->run();
+    }
+
+    void save_restored(std::vector<std::byte> log_metadata, callback const& done)
+    {
+        saver_.opened(opening_);
+        save_to(*parts_.snapshots, std::move(log_metadata),
+                [alive = this->shared_from_this(), done](error_code ec, snapshot_info const&) { done(ec); });
     }
 
     void not_opened(error_code ec)
@@ -457,7 +476,7 @@ private:
             tell_watchers();
             closers_.complete_all(ec);
         };
-        auto const* const of_group = log()->committed();
+        auto const* const of_group = parts_.member ? parts_.member->committed() : nullptr;
         if (!of_group || !of_group->leads(world_.now_with_suspend()))
             await_listeners([this, closed] { release(closed); });
         else
@@ -487,36 +506,16 @@ private:
     /// Closes all files, and then calls `done` with the log's result.
     void release(callback const& done)
     {
-        parts_.storage->close([this, done](error_code) {
-            if (!has_ended())
-                close_log(done);
-        });
-    }
-    void close_log(callback done)
-    {
-        log()->close([self = this->shared_from_this(), done = std::move(done)](error_code ec) {
-            if (self->has_ended())
-                return;
-            self->parts_.snapshots->close([self, done, ec] {
-                if (!self->has_ended())
-                    done(ec);
-            });
-        });
+        auto const close_snapshots = [this, done](error_code ec) {
+            parts_.snapshots->close(guard([done, ec] { done(ec); }));
+        };
+        parts_.storage->close(
+            guard([this, close_snapshots](error_code) { log()->close(guard(close_snapshots)); }));
     }
 
     // -- the log's reports
 
-    position shown() const noexcept override { return parts_.state.shown(); }
-    bool whole() const noexcept override { return parts_.state.whole(); }
-    bool progress(durable_progress::stage at, position until) override
-    {
-        auto const self = this->shared_from_this();
-        return opening_.progress(at, applied() + 1, until);
-    }
-    void examine(std::span<std::byte const> record, std::string& reason, error_code& ec) override
-    {
-        reason = parts_.examine(record, ec);
-    }
+    position visible_position() const noexcept override { return parts_.state.shown(); }
 
     void propose_again(std::size_t count, shared_function<void()> const& before_each) override
     {
@@ -531,18 +530,16 @@ private:
     {
         auto const self = this->shared_from_this();
         auto const inside = this->enter();
-        if (core_.life().is(phase::opening))
-            return opening_.replay(batch);
         parts_.storage->decided(batch);
         return core_.halted();
     }
-    void then(callback f) override
+    void when_applied(callback f) override
     {
         barriers_.push_back(std::move(f));
         core_.on_barrier();
         this->run();
     }
-    bool confirmed(std::uint64_t index, error_code ec) override
+    bool on_reads_confirmed(std::uint64_t index, error_code ec) override
     {
         auto const self = this->shared_from_this();
         core_.on_read_index(index, ec);
@@ -554,7 +551,7 @@ private:
         auto const self = this->shared_from_this();
         ++installations_;
         parts_.storage->install(std::move(image), at, [this] { saver_.state_replaced(); });
-        then([this](error_code) { --installations_; });
+        when_applied([this](error_code) { --installations_; });
     }
     saving_status saving() const override
     {
@@ -566,20 +563,6 @@ private:
     {
         if (core_.may_save())
             saver_.take(may_be_ahead);
-    }
-    error_code apply_early(decided_command const& c) override
-    {
-        auto const self = this->shared_from_this();
-        return opening_.apply_early(c);
-    }
-    void pass_over(position at) override { opening_.pass_over(at); }
-    void leap(position at, std::vector<std::byte> resume, callback done) override
-    {
-        parts_.state.leap(at);
-        log()->arrived(at, parts_.state.digest());
-        saver_.opened(opening_);
-        save_to(*parts_.snapshots, std::move(resume),
-                [done = std::move(done)](error_code ec, snapshot_info const&) { done(ec); });
     }
 
     void stopped(error_code ec, std::string detail) override
@@ -655,9 +638,9 @@ private:
         auto* const who = callers_.take(request);
         if (!who)
             return;
+        // A dropped command takes effect on the other members, so its outcome is unknown here.
         if (e.ec)
-            request.command->conclude(e.what == state_effect::kind::drop ? log()->unapplied(e.ec)
-                                                                         : e.ec);
+            request.command->conclude(e.what == state_effect::kind::drop && parts_.member ? errc::timed_out : e.ec);
         completed.push_back(*who);
     }
 
@@ -668,7 +651,7 @@ private:
             return core_.halt(asio::error::operation_aborted); // The loop has shut down.
         saver_.logged((std::max)(who ? request.bytes : 0, c.record.size()));
         auto const thrown = parts_.storage->apply(c, who ? request.command : nullptr);
-        core_.on_progress(applied(), whole());
+        core_.on_progress(applied(), parts_.state.whole());
         if (who && !request.command->key.text.empty()) // The table of keys may be full.
             parts_.refusals.count(request.command->outcome());
         if (who)
@@ -749,7 +732,7 @@ private:
 
     state_core core_;
     state_parts<durable_types> parts_;
-    state_opening<World> opening_{world_, parts_, *this};
+    state_opening<World> opening_{world_, parts_, [this](std::vector<std::byte> log_metadata, callback const& done) { save_restored(std::move(log_metadata), done); }};
     state_saver<state_runner, World> saver_{world_, parts_, core_};
     std::vector<shared_function<bool()>> batch_listeners_;
     std::vector<std::weak_ptr<close_listener>> close_listeners_;
@@ -781,9 +764,11 @@ make_state_engine(World const& world, durable_options options, durable_codec cod
                   std::shared_ptr<snapshot_trials> trials,
                   std::shared_ptr<database_driver> database)
 {
-    return new_shared<state_runner<World>>(world, std::move(options), std::move(codec),
+    auto made = new_shared<state_runner<World>>(world, std::move(options), std::move(codec),
                                            std::move(log), std::move(make_snapshots),
                                            std::move(trials), std::move(database));
+    made->attach();
+    return made;
 }
 
 } // namespace perdure::detail

@@ -64,14 +64,14 @@ public:
     {
         auto const& report = opening.report();
         auto const outcome = report.log.outcome;
-        if (!parts_.log->reads_from_disk())
+        if (!parts_.rules().reads_from_disk)
             schedule_.keep_interval();
         note(report.loaded, parts_.state.loaded_complete(), false, {});
         schedule_.opened(world_.now(), opening.history(),
                          outcome != recovery_outcome::created && outcome != recovery_outcome::clean,
                          report.log.segments, report.log.bytes);
         schedule_.replayed(opening.replayed_bytes(), opening.replay_time());
-        holds_commands_ = parts_.log->holds_commands_in_memory();
+        holds_commands_ = parts_.rules().holds_commands;
         schedule_.held(holds_commands_ ? opening.replayed_count() : 0);
     }
     void logged(std::uint64_t bytes) noexcept
@@ -87,7 +87,7 @@ public:
             find_space();
         if (!schedule_.due(world_.now()))
             return;
-        if (parts_.has_own_disk || takes(kind::checkpoint) || !is_large())
+        if (!parts_.member || takes(kind::checkpoint) || !is_large())
             return take(true);
         awaits_turn_ = true;
     }
@@ -149,7 +149,7 @@ public:
     /// @param may_be_ahead  see log_owner::save
     void take(bool may_be_ahead, shared_function<void(error_code)> then = nullptr)
     {
-        auto resume = parts_.log->resume_point();
+        auto resume = parts_.log->begin_snapshot();
         if (!resume)
             return callers_.complete_all(errc::overloaded, snapshot_info());
         core_.on_save_begun();
@@ -241,8 +241,8 @@ private:
 
     void measure_log()
     {
-        if (parts_.log->reads_from_disk()) // A shared log counts the bytes of all its groups.
-            schedule_.log_has_written(parts_.log->counters().bytes);
+        if (parts_.rules().reads_from_disk) // A shared log counts the bytes of all its groups.
+            schedule_.log_has_written(parts_.log->status().counters.bytes);
     }
 
     void find_space()
@@ -252,10 +252,10 @@ private:
                 return (std::min)(files.free_space(directory.log()),
                                   files.free_space(directory.snapshots()));
             },
-            [this, runner = runner_](error_code ec, std::uint64_t bytes) {
-                if (!ec && !runner.expired())
+            guarded(runner_, [this](error_code ec, std::uint64_t bytes) {
+                if (!ec)
                     schedule_.has_space(bytes);
-            });
+            }));
     }
 
     void taken(error_code ec, snapshot_info info, bool whole)
@@ -295,7 +295,7 @@ private:
     state_core& core_;
     std::weak_ptr<Runner> runner_;
     snapshot_schedule schedule_;
-    bool holds_commands_ = false; ///< See command_log::holds_commands_in_memory.
+    bool holds_commands_ = false; ///< See log_rules::holds_commands.
     bool awaits_turn_ = false;    ///< The members of a group save large states one after the other.
     bool has_freed_leftovers_ = false;
     std::uint32_t checkpoints_owed_ = 0; ///< Until the store drops the newest copy.

@@ -24,6 +24,7 @@ class durable_snapshots;
 class log_owner;
 class state_core;
 struct durable_image;
+struct scanned_log;
 template <class Types>
 struct state_parts;
 
@@ -43,7 +44,6 @@ public:
         log_owner* owner = nullptr;
         shared_function<void()> step{};
         shared_function<void(durable_event)> tell{};
-        std::weak_ptr<void> lifetime{}; ///< Set when the opening begins.
     } host;
 
     // -- the steps of an opening, in order
@@ -51,7 +51,7 @@ public:
     /// Before the log opens. @param follows  see state_opening::begin
     virtual void prepare(bool /*follows*/, done_function const& done) { done({}); }
     /// Before a snapshot is loaded.
-    virtual void inspect(bool /*has_manifest*/, done_function const& done) { done({}); }
+    virtual void inspect(scanned_log const&, bool /*has_manifest*/, done_function const& done) { done({}); }
     /// Continues from the snapshot, which lacks `next`. Null: there is none.
     virtual void resume(durable_image*, position next, done_function done) = 0;
     /// Returns why the state cannot be opened.
@@ -78,7 +78,7 @@ public:
     virtual void stamp(std::vector<std::byte>& /*record*/) {}
     /// The log has accepted this record.
     virtual void proposed(std::span<std::byte const> /*record*/) {}
-    /// Gives the batch to the core. An empty one means that command_log::stored may have grown.
+    /// Gives the batch to the core. An empty one means that the log may have stored more.
     virtual void decided(std::span<decided_command const>) = 0;
     /// The core's effect `apply`. Concludes `own`, if any. Returns the exception of State::apply.
     virtual std::exception_ptr apply(decided_command const&, any_command* own) = 0;
@@ -90,7 +90,7 @@ public:
     /// Completes the image, and saves it. May throw. @param may_be_ahead  see log_owner::save
     virtual void save(durable_snapshots& to, durable_image, bool may_be_ahead, bool is_large,
                       shared_function<void(error_code, snapshot_info)> done) = 0;
-    /// See log_owner::install. Calls `replacing` once a snapshot of the old state must end.
+    /// See member_state::install. Calls `replacing` once a snapshot of the old state must end.
     virtual void install(durable_image&&, position, shared_function<void()> const& replacing) = 0;
 
     // -- the end

@@ -9,6 +9,7 @@
 
 #include <perdure/error.hpp>
 #include <perdure/world/detail/alarm.hpp>
+#include <perdure/world/detail/guarded.hpp>
 
 #include <boost/asio/any_io_executor.hpp>
 #include <boost/asio/bind_executor.hpp> // Released programs may count on it.
@@ -16,7 +17,6 @@
 #include <chrono>
 #include <concepts>
 #include <memory>
-#include <type_traits>
 #include <utility>
 
 namespace perdure::detail {
@@ -34,29 +34,18 @@ protected:
 
     /// Not asio::bind_executor, which costs the compiler ten more functions for each lambda.
     template <class F>
-    struct handler_on_loop {
+    struct handler_on_loop : guarded_handler<Self, F> {
         using executor_type = asio::any_io_executor;
         executor_type get_executor() const noexcept { return executor; }
 
-        template <class... Results>
-            requires std::is_invocable_v<F&, Results...>
-        // NOLINTNEXTLINE(performance-unnecessary-value-param): they are moved
-        void operator()(Results... results)
-        {
-            if (auto const self = weak.lock(); self && !self->has_ended())
-                f(std::move(results)...);
-        }
-
         executor_type executor;
-        std::weak_ptr<Self> weak;
-        F f;
     };
 
     /// A handler that calls `f(results...)`, which may use this object.
     template <class F>
     auto on_loop(F f)
     {
-        return handler_on_loop<F>{executor_, this->weak_from_this(), std::move(f)};
+        return handler_on_loop<F>{{this->weak_from_this(), std::move(f)}, executor_};
     }
 
     /// Runs `job(files, ec)`, which blocks, beside the loop, and then `f(ec, result)`.

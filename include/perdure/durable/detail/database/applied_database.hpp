@@ -66,7 +66,7 @@ public:
         bool is_refused = false;             ///< See refused_clients.
     };
 
-    /// See command_log::hashed.
+    /// See member_log::compare_data.
     struct hashed {
         position at = 0;
         std::uint64_t hash = 0;

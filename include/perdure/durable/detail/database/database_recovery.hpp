@@ -36,7 +36,7 @@ public:
 
     struct facts {
         wal_format::log_id log{};
-        position log_start = 0; ///< See command_log::oldest_usable_snapshot.
+        position log_start = 0; ///< See scanned_log::oldest_usable_snapshot.
         bool is_member = false;
         bool has_others = false; ///< A member or a standby can fetch a copy.
         bool is_unused = false;  ///< The log has had no record, and no opening has ended.

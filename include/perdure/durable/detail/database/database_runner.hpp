@@ -84,7 +84,9 @@ public:
     void prepare(bool follows, done_function const& done) override
     {
         report_ = &parts().recovery.report;
-        has_others_ = follows || !parts().has_own_disk;
+        lifetime_ = parts().lifetime;
+        is_member_ = parts().member != nullptr;
+        has_others_ = follows || is_member_;
         auto const& o = parts().options;
         loading_->files.emplace(world_.blocking_files(), o.directory, world_.entropy());
         if (has_others_)
@@ -95,12 +97,12 @@ public:
              .done = done});
     }
 
-    void inspect(bool has_manifest, done_function const& done) override
+    void inspect(scanned_log const& log, bool has_manifest, done_function const& done) override
     {
-        log_id_ = parts().log->local_id();
+        log_id_ = log.id;
         database_recovery::facts const f{.log = log_id_,
-                                         .log_start = parts().log->oldest_usable_snapshot(),
-                                         .is_member = !parts().has_own_disk,
+                                         .log_start = log.oldest_usable_snapshot,
+                                         .is_member = is_member_,
                                          .has_others = has_others_,
                                          .is_unused =
                                              !has_manifest && report_->log.recovered.empty(),
@@ -172,7 +174,7 @@ public:
     error_code end_replay() override
     {
         // A member applies most of its log after the opening, and the others have the rest.
-        if (!parts().has_own_disk || !recovery_.is_finished() || !database_.is_ahead())
+        if (is_member_ || !recovery_.is_finished() || !database_.is_ahead())
             return {};
         report_->detail = name() + "it has commands that the log has lost; restore a backup";
         return errc::acknowledged_data_lost;
@@ -210,7 +212,7 @@ public:
         if (!seeds_ || !do_copies_read_stamps())
             return;
         command_stamp made{.time = parts().stamped({}, false).time,
-                           .is_in_group = !parts().has_own_disk};
+                           .is_in_group = is_member_};
         seeds_->fill(made.seed);
         made.ask_for_fresh_statistics();
         made.prepend_to(record);
@@ -218,7 +220,7 @@ public:
 
     void proposed(std::span<std::byte const> record) override
     {
-        if (parts().has_own_disk)
+        if (!parts().returns_records)
             proposed_.emplace_back(record.begin(), record.end());
     }
 
@@ -234,7 +236,7 @@ public:
              .done = [this](error_code) { host.core->on_release(); },
              .commands = commands.size(),
              .needs = last_decided_});
-        host.owner->then([this](error_code) {
+        host.owner->when_applied([this](error_code) {
             backlog_ -= batches_.front()->memory();
             batches_.pop_front();
             // The schedule counts only commands, but their results stay until a snapshot too.
@@ -303,12 +305,12 @@ public:
                      database_.resume(from.commands, std::move(image.sessions), log_id_);
                  },
              .done = [this](error_code) { host.core->on_release(); }});
-        host.owner->then([this, at, count](error_code halted) {
+        host.owner->when_applied([this, at, count](error_code halted) {
             if (halted || is_closing_)
                 return;
             clients_ = count;
             changed(at);
-            parts().log->arrived(at, 0);
+            parts().restart_comparison(at);
             host.core->on_progress(at, true);
         });
     }
@@ -436,7 +438,7 @@ private:
         shared_function<void()> work{}; ///< Runs off the loop. Empty: the database closes.
         done_function done{};
         std::size_t commands = 0;
-        position needs = 0;             ///< It waits for command_log::stored.
+        position needs = 0;             ///< It waits for member_log::last_local_position.
         running_query* query = nullptr; ///< `done` owns it.
     };
 
@@ -486,9 +488,9 @@ private:
     bool do_copies_read_stamps() const
     {
         // Standbys must read the earlier stamps anyway, and a silent one must not make SQL fail.
-        if (parts().has_own_disk && database_.stamped()->has_stamps())
+        if (!is_member_ && database_.stamped()->has_stamps())
             return true;
-        return parts().log->allows_stamps();
+        return parts().rules().allows_stamps;
     }
 
     error_code refuse(std::exception_ptr const& why)
@@ -500,7 +502,7 @@ private:
     /// A killed process may have left records that a power cut would take from under the database.
     void sync_log()
     {
-        if (!parts().has_own_disk || std::exchange(has_synced_log_, true))
+        if (is_member_ || std::exchange(has_synced_log_, true))
             return;
         loading_->files->sync_files(state_directory(parts().options.directory).log(),
                                     wal_format::segment_suffix);
@@ -515,7 +517,7 @@ private:
         std::size_t size = 0;
         auto own = proposed_.begin();
         for (auto& c : b->commands) {
-            if (c.awaited && parts().has_own_disk) {
+            if (c.awaited && !parts().returns_records) {
                 c.record = *own;
                 ++own;
             }
@@ -611,7 +613,7 @@ private:
     {
         if (is_busy_ || waiting_.empty())
             return;
-        auto const stored = is_closing_ ? ~position(0) : parts().log->stored();
+        auto const stored = is_closing_ || !is_member_ ? ~position(0) : parts().member->last_local_position();
         for (std::size_t n = 0; !waiting_.empty() && n < commands_a_job; waiting_.pop_front()) {
             auto& next = waiting_.front();
             bool const fits = running_.empty() || (n != 0 && next.commands != 0) ||
@@ -681,7 +683,7 @@ private:
 
     void end_job(error_code ec)
     {
-        auto const alive = host.lifetime.lock();
+        auto const alive = lifetime_.lock();
         if (!alive || is_abandoned_)
             return;
         end_stall_watch();
@@ -689,7 +691,8 @@ private:
             callers_alarm_->cancel();
         if (!ec)
             for (auto const& h : database_.take_hashes())
-                parts().log->hashed(h.at, h.hash, h.is_first);
+                if (is_member_)
+                    parts().member->compare_data(h.at, h.hash, h.is_first);
         note_refused_sql();
         if (auto const fault = std::exchange(fault_, nullptr); fault && report_)
             ec = refuse(fault);
@@ -793,8 +796,9 @@ private:
     error_code ended_by_;
 
     // These belong to the loop.
+    std::weak_ptr<log_owner> lifetime_; ///< A job may outlive the parts.
     durable_report* report_ = nullptr; ///< During the opening.
-    bool has_others_ = false, has_synced_log_ = false;
+    bool is_member_ = false, has_others_ = false, has_synced_log_ = false;
     bool is_busy_ = false, is_copying_ = false, is_closing_ = false;
     bool is_offering_ = false;               ///< During save_for_member().
     std::shared_ptr<served_snapshot> offer_; ///< While its checkpoint is reported.

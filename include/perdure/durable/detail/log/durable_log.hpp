@@ -98,6 +98,14 @@ public:
     /// Empty for a log of the program's own.
     virtual latency_histogram sync_times() const { return {}; }
 
+    /// See log_opener::set_witness.
+    bool set_witness(std::shared_ptr<log_witness> const& witness)
+    {
+        if (wal())
+            log_access::engine(*wal())->set_witness(witness);
+        return wal() != nullptr;
+    }
+
     /// Receives the error of each trim that fails, while the log exists.
     done_function on_trim_failure;
 

@@ -313,7 +313,7 @@ public:
         if (takes_part() && beginning_.begun())
             replica_.rewrite_log();
     }
-    /// See command_log::stored.
+    /// See member_log::last_local_position.
     log_index stored() const
     {
         return takes_part() && writer_.bytes_in_flight() != 0 ? writer_.stored_length()

@@ -66,7 +66,7 @@ struct member_parts {
     group_replay replay{core.recovering_replica()};
     /// replica::as_of() when the state last had all entries that the replica had given out.
     time_point state_as_of = (time_point::min)();
-    log_owner* owner = nullptr; ///< From the replay on, and null again once it is gone.
+    member_state* owner = nullptr; ///< From the opening on, and null again once it is gone.
 };
 
 } // namespace perdure::detail

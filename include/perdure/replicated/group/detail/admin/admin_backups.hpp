@@ -108,7 +108,7 @@ private:
     void save(member_id caller, reply const& done)
     {
         auto const state = state_.lock();
-        auto const* const log = state && state->log() ? state->log()->committed() : nullptr;
+        auto const* const log = state ? committed_entries(state->log()) : nullptr;
         if (auto const ec = log ? log->refusal() : errc::closed)
             return done(ec, {});
         auto m = state->manifest();

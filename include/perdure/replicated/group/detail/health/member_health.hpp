@@ -35,7 +35,7 @@ public:
     {
         auto [s, found] = examine();
         if (parts_.owner) {
-            s.applied = parts_.owner->shown();
+            s.applied = parts_.owner->visible_position();
             if (parts_.owner->saving().lags)
                 s.age = parts_.state_as_of == (time_point::min)()
                             ? std::chrono::nanoseconds(-1)

@@ -5,7 +5,7 @@
 #define PERDURE_REPLICATED_GROUP_DETAIL_LOG_GROUP_REPLAY_HPP
 
 #include <perdure/detail/invariant.hpp>
-#include <perdure/durable/detail/log/command_log.hpp>
+#include <perdure/durable/detail/log/log_opener.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/consensus/detail/replica_core.hpp>
 #include <perdure/replicated/consensus/log_point.hpp>
@@ -71,7 +71,7 @@ public:
     /// A database has no fencing tokens, so it keeps its indexes if it continues alone.
     void keep_indexes() noexcept { keeps_indexes_ = true; }
 
-    void take(position at, std::span<std::byte const> record, log_owner& owner)
+    void take(position at, std::span<std::byte const> record, replay_target& target)
     {
         if (failed_)
             return;
@@ -79,7 +79,7 @@ public:
             if (!restored_)
                 restored_.emplace(replica_.point());
             next_ = at + 1;
-            failed_ = restored_->take(at, record, owner);
+            failed_ = restored_->take(at, record, target);
             return;
         }
         restored_.reset(); // The new group was founded.
@@ -94,17 +94,17 @@ public:
             report_->detail = "log: record " + std::to_string(at) +
                               " is none of a replicated state, or of a newer program";
         else
-            drop_surplus(owner);
+            drop_surplus(target);
     }
 
     /// @param next  the position after the log's last record.
-    error_code end(position next, log_owner& owner, replicated_options const& options)
+    error_code end(position next, replay_target& target, replicated_options const& options)
     {
         if (!failed_ && restored_)
-            return end_restored(owner, options);
+            return end_restored(target, options);
         if (!failed_) {
             pass_gap(next);
-            examine_commands(owner);
+            examine_commands(target);
         }
         if (!failed_ && is_applying_ && !starts_without_entries()) {
             failed_ = make_error_code(boost::system::errc::resource_unavailable_try_again);
@@ -123,8 +123,8 @@ public:
         }
         if (failed_ || !begins_alone())
             return failed_;
-        failed_ = restored_.emplace(replica_.point()).take_alone(replica_.log(), owner);
-        return failed_ ? failed_ : end_restored(owner, options);
+        failed_ = restored_.emplace(replica_.point()).take_alone(replica_.log(), target);
+        return failed_ ? failed_ : end_restored(target, options);
     }
 
     /// Call it after end(). @returns whether take() and end() must get all records once more.
@@ -168,10 +168,10 @@ public:
 private:
     static constexpr std::size_t unlimited = ~std::size_t(0);
 
-    error_code end_restored(log_owner const& owner, replicated_options const& options)
+    error_code end_restored(replay_target const& target, replicated_options const& options)
     {
         replica_.restore({}); // It never takes part in the lost group.
-        return restored_->end(options, owner, report_->detail);
+        return restored_->end(options, target, report_->detail);
     }
 
     /// Whether the log ends with the records of lone_member, and no snapshot has them yet. A pass
@@ -189,22 +189,22 @@ private:
     }
 
     // Between the records of one write the log has holes, so no replaced entry is applied.
-    void drop_surplus(log_owner& owner)
+    void drop_surplus(replay_target& target)
     {
         auto const& all = replica_.log();
         while (all.memory() > memory_max_ && all.whole() && all.base() < all.chosen() &&
-               (all.base() < point_.index || (all.base() == point_.index && advance(owner)))) {
+               (all.base() < point_.index || (all.base() == point_.index && advance(target)))) {
             replica_.drop_replayed();
             has_dropped_ = true;
         }
     }
 
     /// Examines or applies the entry after point_. @returns false if it must stay in memory.
-    bool advance(log_owner& owner)
+    bool advance(replay_target& target)
     {
         auto const at = point_.index + 1;
         auto const e = replica_.log().at(at);
-        if (!examine_command(at, owner))
+        if (!examine_command(at, target))
             return false;
         error_code ec;
         if (e.kind() == entry_kind::configuration)
@@ -214,9 +214,9 @@ private:
         point_.index = at;
         point_.proposed = e.proposed();
         if (is_applying_ && takes_effect)
-            failed_ = owner.apply_early({.at = at, .record = e.bytes()});
+            failed_ = target.apply_early({.at = at, .record = e.bytes()});
         else if (is_applying_)
-            owner.pass_over(at);
+            target.pass_over(at);
         return !failed_;
     }
 
@@ -229,21 +229,21 @@ private:
         incomplete_ = true;
     }
 
-    void examine_commands(log_owner& owner)
+    void examine_commands(replay_target& target)
     {
         auto const& all = replica_.log();
         for (auto i = (std::max)(all.base(), loaded_); i++ < all.length() && !failed_;)
-            examine_command(i, owner);
+            examine_command(i, target);
     }
 
     /// Refuses a log whose commands have another type. Commands of a newer program pass, because
     /// they may never be chosen. @returns whether this program can read the entry.
-    bool examine_command(log_index i, log_owner& owner)
+    bool examine_command(log_index i, replay_target& target)
     {
         std::string reason;
         error_code ec;
         if (auto const e = replica_.log().at(i); e.kind() == entry_kind::command)
-            owner.examine(e.bytes(), reason, ec);
+            target.examine(e.bytes(), reason, ec);
         if (ec && ec != errc::unsupported_version) {
             failed_ = ec;
             report_->detail = "log: entry " + std::to_string(i) + " " + reason;

@@ -10,7 +10,7 @@
 #include <perdure/bytes/codec.hpp>
 #include <perdure/detail/fields.hpp>
 #include <perdure/detail/wall_time.hpp>
-#include <perdure/durable/detail/log/command_log.hpp>
+#include <perdure/durable/detail/log/log_opener.hpp>
 #include <perdure/durable/detail/log/committed_log.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/consensus/configuration.hpp>
@@ -54,7 +54,7 @@ public:
     }
 
     /// Replays one record. Returns an error if the state cannot be opened.
-    error_code take(position at, std::span<std::byte const> record, log_owner& owner)
+    error_code take(position at, std::span<std::byte const> record, replay_target& target)
     {
         is_complete_ = record[0] == backup_end_tag && at <= point_.index + 1;
         if (record[0] == backup_end_tag || at != point_.index + 1)
@@ -66,11 +66,11 @@ public:
         field_reader{in}(kind, from.disk, from.boot, from.number, bytes);
         if (!in.ok() || (kind != entry_kind::command && kind != entry_kind::configuration))
             return errc::unsupported_version;
-        return apply_next(kind, from, bytes, owner);
+        return apply_next(kind, from, bytes, target);
     }
 
     /// In place of take(), for a member that continues alone: applies all entries of its log.
-    error_code take_alone(replicated_log const& log, log_owner& owner)
+    error_code take_alone(replicated_log const& log, replay_target& target)
     {
         is_alone_ = true;
         is_complete_ = log.whole() && log.base() <= point_.index;
@@ -78,13 +78,13 @@ public:
         while (is_complete_ && !ec && point_.index < log.length()) {
             auto const e = log.at(point_.index + 1);
             point_.proposed = e.proposed();
-            ec = apply_next(e.kind(), e.from(), e.bytes(), owner);
+            ec = apply_next(e.kind(), e.from(), e.bytes(), target);
         }
         return ec;
     }
 
     /// Call it after the last record. Returns an error if this member must not found the group.
-    error_code end(replicated_options const& o, log_owner const& owner, std::string& detail)
+    error_code end(replicated_options const& o, replay_target const& target, std::string& detail)
     {
         using std::chrono::floor, std::chrono::microseconds;
         auto const now = wall_time(o.storage);
@@ -96,7 +96,7 @@ public:
             detail += ", but " + text;
             return ec;
         };
-        if (!is_complete_ || !owner.whole())
+        if (!is_complete_ || !target.is_consistent())
             return refuse(errc::acknowledged_data_lost,
                           is_alone_ ? "its log and snapshot give no complete state; continue with "
                                       "another member, or restore a backup"
@@ -132,17 +132,15 @@ public:
 
 private:
     error_code apply_next(entry_kind kind, command_source const& from,
-                          std::span<std::byte const> bytes, log_owner& owner)
+                          std::span<std::byte const> bytes, replay_target& target)
     {
         auto const at = ++point_.index;
-        if (kind == entry_kind::command && point_.take(from)) {
-            decided_command const c{.at = at, .record = bytes};
-            return owner.decided({&c, 1});
-        }
+        if (kind == entry_kind::command && point_.take(from))
+            return target.replay({.at = at, .record = bytes});
         error_code ec;
         if (kind == entry_kind::configuration)
             point_.members = decode_configuration(bytes, ec);
-        owner.pass_over(at);
+        target.pass_over(at);
         return ec;
     }
 

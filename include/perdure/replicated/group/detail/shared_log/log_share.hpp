@@ -85,6 +85,7 @@ public:
     log_share& operator=(log_share const&) = delete;
     ~log_share() override
     {
+        user_->is_gone = true;
         if (runner_)
             runner_->leave(*user_);
     }
@@ -92,22 +93,22 @@ public:
     void open(std::weak_ptr<log_listener> listener, opened_function done) override
     {
         listener_ = std::move(listener);
-        auto opened = unless_gone([this, done](error_code ec) { done(ec, report(ec)); });
+        auto opened = guarded(std::weak_ptr(user_), [this, done](error_code ec) { done(ec, report(ec)); });
         if (auto const ec = join())
-            return run_on(world_.get_executor(), [opened, ec] { opened(ec); });
+            return run_on(world_.get_executor(), [opened, ec]() mutable { opened(ec); });
         runner_->ask(*user_, request::open, std::move(opened));
     }
 
     /// Passes on the records that the opening has read, a piece for each turn of the loop.
     void replay(position from, visit_function visit, replayed_function done) override
     {
-        run_on(world_.get_executor(), unless_gone([this, from, visit, done] {
-                   std::weak_ptr const alive(user_); // The visitor may destroy this object.
+        run_on(world_.get_executor(), guarded(std::weak_ptr(user_), [this, from, visit, done] {
+                   auto const user = user_; // The visitor may destroy this object.
                    auto const pass = [&](position at, std::span<std::byte const> record) {
-                       if (at >= from && !alive.expired())
+                       if (at >= from && !user->has_ended())
                            visit(at, record);
                    };
-                   for (std::size_t n = 0; !alive.expired();) {
+                   for (std::size_t n = 0; !user->has_ended();) {
                        if (user_->records.empty())
                            return done({}, user_->next);
                        if (n >= piece_bytes)
@@ -120,7 +121,7 @@ public:
     /// A new stream is on disk before the directory is bound to it.
     void begin_writing(recovery_report& report, done_function done) override
     {
-        auto begun = unless_gone([this, &report, done](error_code ec) {
+        auto begun = guarded(std::weak_ptr(user_), [this, &report, done](error_code ec) {
             if (!ec)
                 ec = user_->failure;
             if (ec)
@@ -132,7 +133,7 @@ public:
         user_->on_trim_failure = on_trim_failure;
         runner_->ask(
             *user_, request::begin_writing,
-            unless_gone([this, begun, is_new = user_->stream == 0](error_code ec) {
+            guarded(std::weak_ptr(user_), [this, begun, is_new = user_->stream == 0](error_code ec) mutable {
                 if (ec || !is_new)
                     return begun(ec);
                 world_.file_job(
@@ -155,7 +156,7 @@ public:
 
     void close(done_function done) override
     {
-        auto closed = unless_gone([this, done](error_code ec) {
+        auto closed = guarded(std::weak_ptr(user_), [this, done](error_code ec) {
             last_counters_ = counters();
             runner_ = nullptr;
             done(ec);
@@ -163,7 +164,7 @@ public:
         if (runner_)
             runner_->ask(*user_, request::close, std::move(closed));
         else
-            run_on(world_.get_executor(), [closed] { closed(error_code(errc::closed)); });
+            run_on(world_.get_executor(), [closed]() mutable { closed(error_code(errc::closed)); });
     }
 
     std::optional<wal_event> trouble() const override
@@ -191,16 +192,6 @@ public:
 
 private:
     static constexpr std::size_t piece_bytes = std::size_t{512} << 10;
-
-    /// A handler that does nothing once this object is gone.
-    template <class F>
-    auto unless_gone(F f)
-    {
-        return [weak = std::weak_ptr(user_), f = std::move(f)](auto const&... results) {
-            if (!weak.expired())
-                f(results...);
-        };
-    }
 
     log_engine* log() const { return runner_ ? runner_->log() : nullptr; }
 

@@ -65,6 +65,9 @@ struct log_user {
     stream_records records{};
 
     position_range stored{}; ///< The listener has yet to hear of these.
+
+    bool is_gone = false; ///< Its log_share was destroyed.
+    bool has_ended() const noexcept { return is_gone; }
 };
 
 /* Runs the log of a shared_log. It lives while a member uses it.
