@@ -143,7 +143,7 @@ FAMOUS = [
         "Pebble 453", "https://github.com/cockroachdb/pebble/issues/453",
         "Recovery stopped at a wrong checksum, and dropped the later records without an error."),
     Bug("zookeeper-2325", "state", "Without a snapshot, a state begins empty and replays what is left of its log.",
-        [("newest_snapshot_ = next;", "if (BUG && next == 1) next = records_->first_position(); SAME")],
+        [("disk_->newest_snapshot = next;", "if (BUG && next == 1) next = records().first_position(); SAME")],
         "ZooKeeper 2325", "https://github.com/apache/zookeeper/pull/117",
         "A server whose snapshots were all empty or missing started anyway, with inconsistent data."),
     Bug("redpanda-29623", "clients", "A state that is loaded from a snapshot has no sessions and no idempotency keys.",

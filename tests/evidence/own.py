@@ -33,7 +33,7 @@ OWN = [
     Bug("standby-loses-commands", "refused-writes", "A standby writes the next records in the place of those that found no space.",
         [("if (first != next_)", "if (!BUG && first != next_)")]),
     Bug("acknowledged-without-standby", "standby", "A primary answers a repeated command from its own disk.",
-        [("waits_for_others() const override { return copier_", "waits_for_others() const override { return !BUG && copier_")]),
+        [(".waits_for_others = copier_", ".waits_for_others = !BUG && copier_")]),
     Bug("standby-after-full-disk", "full-standby", "A standby whose disk was full does not follow again until it is restarted.",
         [("if (!is_shortage(ec)) return fail(ec, what);", "if (BUG || !is_shortage(ec)) return fail(ec, what);")], stops=True),
     Bug("dead-standby-keeps-log", "full-standby", "A primary keeps its log for a standby that never returns.",

@@ -150,12 +150,12 @@ public:
     }
 
     /// The position of the last command that was applied.
-    position applied() const noexcept { return this->engine()->applied(); }
+    position applied() const noexcept { return this->engine()->status().applied; }
 
     /// After which time a snapshot is due, as measured so far; nothing if only bytes decide, or none was taken yet.
     std::optional<std::chrono::duration<double>> snapshot_interval() const
     {
-        return this->engine()->snapshot_interval();
+        return this->engine()->host().metrics().snapshot_interval;
     }
 
 private:

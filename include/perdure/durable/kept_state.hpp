@@ -152,21 +152,21 @@ public:
     }
 
     /// The number of commands in flight: submitted here and not applied yet.
-    std::size_t under_way() const noexcept { return started().under_way(); }
+    std::size_t under_way() const noexcept { return started().status().under_way; }
 
     /// The error of the last background snapshot, or of the trim after it; none if both succeeded.
     /// The log is kept while snapshots fail.
-    error_code snapshot_error() const noexcept { return this->engine()->snapshot_error(); }
+    error_code snapshot_error() const noexcept { return this->engine()->status().snapshot_error; }
 
     /// The present faults of this state, its backups and its group, with causes and remedies. Empty
     /// if none is known, and unless it is open. durable_options::on_health reports the changes.
     std::vector<health_problem> problems() const { return this->engine()->check_health(); }
 
     /// The number of remembered clients of async_execute_once.
-    std::size_t clients() const noexcept { return this->engine()->clients(); }
+    std::size_t clients() const noexcept { return this->engine()->status().clients; }
 
     /// The log's counters since it was opened.
-    wal_counters counters() const { return started().log_counters(); }
+    wal_counters counters() const { return started().host().metrics().log.counters; }
 
 protected:
     /// Owns the engine, and abandons it on destruction.

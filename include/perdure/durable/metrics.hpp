@@ -29,26 +29,30 @@ auto const& engine_of_durable(auto const& state)
 /// States in one group share their log and their commands, so only the first one adds them. @param e  state_engine
 void collect_state(metric_set& m, auto const& e, std::string const& name)
 {
-    if (!e.log() || !m.first_time(e.log().get()))
+    if (!e.source().log() || !m.first_time(e.source().log().get()))
         return;
-    collect_log(m, e.log_counters(), e.sync_times(), name);
+    auto const status = e.status();
+    auto const measured = e.host().metrics();
+    collect_log(m, measured.log.counters, measured.log.sync_times, name);
     metric_set::labels const l{{"name", name}};
     m.gauge("perdure_state_applied_position", "The position of the last applied command.",
-            e.applied(), l);
-    m.gauge("perdure_state_pending_commands", "Commands that wait to be applied.", e.under_way(),
+            status.applied, l);
+    m.gauge("perdure_state_pending_commands", "Commands that wait to be applied.", status.under_way,
             l);
     collect_latency(m, "perdure_state_command_duration_seconds",
-                    "The time from the submission of a command to its result.", e.command_latency(),
-                    l);
-    for (std::size_t i = 0; i != e.refusals().by_limit.size(); ++i)
+                    "The time from the submission of a command to its result.",
+                    measured.command_latency, l);
+    for (std::size_t i = 0; i != measured.refusals.by_limit.size(); ++i)
         m.counter("perdure_state_refused_commands_total",
                   "Commands that this limit has refused as overloaded.",
-                  e.refusals().by_limit.at(i),
+                  measured.refusals.by_limit.at(i),
                   {{"name", name}, {"limit", std::string(command_limit_texts.at(i).label)}});
-    m.gauge("perdure_state_clients", "Remembered clients of async_execute_once.", e.clients(), l);
+    m.gauge("perdure_state_clients", "Remembered clients of async_execute_once.", status.clients,
+            l);
     m.gauge("perdure_state_snapshot_failed", "1 if the last background snapshot failed.",
-            e.snapshot_error().failed(), l);
-    m.gauge("perdure_state_disk_full", "1 if the log waits for disk space.", e.log_is_full(), l);
+            status.snapshot_error.failed(), l);
+    m.gauge("perdure_state_disk_full", "1 if the log waits for disk space.", measured.log.is_full,
+            l);
     auto const problems = e.check_health();
     for (std::uint8_t k = 0; !to_string(problem_kind{k}).empty(); ++k) {
         std::size_t count = 0;
@@ -67,7 +71,7 @@ void collect_metrics(metric_set& m, basic_durable<Parameters...> const& state,
                      std::string const& name)
 {
     auto const& engine = detail::engine_of_durable(state);
-    detail::collect_state(m, engine, detail::name_or_directory(name, engine.directory()));
+    detail::collect_state(m, engine, detail::name_or_directory(name, engine.options().directory));
 }
 
 } // namespace perdure

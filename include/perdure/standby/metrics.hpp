@@ -40,7 +40,7 @@ void collect_metrics(metric_set& m, basic_standby<Parameters...> const& copy,
                      std::string const& given)
 {
     auto const name =
-        detail::name_or_directory(given, detail::engine_of_durable(*copy).directory());
+        detail::name_or_directory(given, detail::engine_of_durable(*copy).options().directory);
     m.add(*copy, name);
     metric_set::labels const l{{"name", name}};
     auto const s = copy.status();

@@ -98,7 +98,7 @@ void collect_metrics(metric_set& m, basic_transactional<Parameters...> const& pa
                      std::string const& given)
 {
     auto const& e = detail::engine_of_durable(detail::transaction_access::store(participant));
-    auto const name = detail::name_or_directory(given, e.directory());
+    auto const name = detail::name_or_directory(given, e.options().directory);
     detail::collect_state(m, e, name);
     detail::collect_participant(m, participant, name);
 }

@@ -207,7 +207,7 @@ private:
     bool decides_alone() const override { return true; }
     std::uint64_t identity() const override
     {
-        auto const id = detail::durable_access::engine(this->store())->log()->status().id;
+        auto const id = detail::durable_access::engine(this->store())->host().metrics().log.id;
         return id.high ^ id.low;
     }
 };

@@ -61,7 +61,7 @@ void collect_metrics(metric_set& m, basic_workflows<World> const& flows, std::st
     auto const* const journals = engine_of(flows);
     if (!journals)
         return;
-    auto const name = detail::name_or_directory(given, journals->directory());
+    auto const name = detail::name_or_directory(given, journals->options().directory);
     detail::collect_state(m, *journals, name);
     detail::collect_workflows(m, flows, name);
 }
@@ -76,9 +76,9 @@ void collect_metrics(metric_set& m, basic_replicated_workflows<World> const& flo
     auto const e = group_of(flows);
     detail::collect_group(m, e, given);
     auto name = detail::name_or_directory(given, e.group->options().directory);
-    if (auto const& others = e.state->types().beside; given.empty() && others)
+    if (auto const& others = e.state->host().types().beside; given.empty() && others)
         for (auto const& other : *others)
-            if (&e.state->beside(other.first) == &e.state->state())
+            if (&detail::state_named(*e.state, other.first) == &e.state->state())
                 name = other.first;
     detail::collect_workflows(m, flows, name);
 }

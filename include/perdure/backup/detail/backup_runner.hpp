@@ -67,7 +67,7 @@ public:
                   backup_options options)
         : base(std::move(world)),
           apart_(world_.apart()),
-          state_(state->host() ? state->host() : state),
+          state_(state->host().first_state()),
           disk_(connect ? nullptr : std::make_unique<disk_feed<World>>(*state_)),
           storage_(std::move(storage)),
           connect_(std::move(connect)),
@@ -78,7 +78,7 @@ public:
     }
 
     asio::any_io_executor const& executor() const noexcept override { return executor_; }
-    std::string const& directory() const noexcept override { return state_->directory(); }
+    std::string const& directory() const noexcept override { return state_->options().directory; }
 
     backup_status status() const override
     {
@@ -110,17 +110,17 @@ public:
         loop_.emplace(executor_, true);
         times_.begin(committed(), world_.now(), options_.unix_time_ms());
         undated_since_ = world_.now();
-        state_->after_batches([weak = this->weak_from_this()] {
+        state_->source().after_batches([weak = this->weak_from_this()] {
             auto const self = weak.lock();
             if (!self || self->has_ended())
                 return false;
-            self->note_commit(self->state_->applied());
+            self->note_commit(self->state_->status().applied);
             // Commands may fill a disk between two steps.
             if (self->has_hold() && self->disk_->needs_look(self->held_bytes_max()))
                 self->run_later();
             return true;
         });
-        state_->add_close_listener(this->weak_from_this());
+        state_->source().add_close_listener(this->weak_from_this());
         opening_ = std::move(who);
         watch_backup(*state_, this->weak_from_this(), options_.every);
         if (disk_)
@@ -254,7 +254,8 @@ private:
     {
         if (disk_)
             return disk_->has_log() ? disk_.get() : nullptr;
-        return state_->log() && closing_.log() ? closing_.log() : committed_entries(state_->log());
+        return state_->source().log() && closing_.log() ? closing_.log()
+                                                        : committed_entries(state_->source().log());
     }
     bool is_sending() const { return term_ && term_->core.life().is(phase::open); }
     std::chrono::nanoseconds pause() const
@@ -285,7 +286,10 @@ private:
     // -- positions and times
 
     /// A state's own log also has the commands in flight.
-    position committed() const { return disk_ ? state_->applied() : log()->entries().next - 1; }
+    position committed() const
+    {
+        return disk_ ? state_->status().applied : log()->entries().next - 1;
+    }
     /// The last record that a restore should reach. Probes get no upload unless a caller waits.
     position last_needed() const
     {
@@ -294,7 +298,7 @@ private:
     /// The last record whose effects the newest snapshot may hold.
     position last_in_snapshot() const
     {
-        auto const s = state_->newest_snapshot();
+        auto const s = state_->source().newest_snapshot();
         return (std::max)({s.at + (disk_ ? 0 : 1), s.complete, position{1}}) - 1;
     }
 
@@ -318,7 +322,7 @@ private:
 
     backup_archive::moment moment()
     {
-        auto const& m = state_->manifest();
+        auto const& m = state_->source().manifest();
         if (!term_->state || (disk_ && *term_->state != m)) {
             auto copy = std::make_shared<manifest>(m);
             copy->log = log()->id();
@@ -327,7 +331,7 @@ private:
         note_commit(last_in_snapshot());
         auto const& o = state_->options().snapshots;
         return {term_->state,
-                state_->newest_snapshot(),
+                state_->source().newest_snapshot(),
                 times_.of(last_in_snapshot()).unix_ms,
                 options_.unix_time_ms(),
                 world_.entropy(),
@@ -365,7 +369,7 @@ private:
                                           keys,
                                           o.encrypts_copies && keys,
                                           !disk_,
-                                          state_->types().database != nullptr,
+                                          state_->host().types().database != nullptr,
                                           o.log.read_only,
                                           host(),
                                           o.snapshot_every_bytes == 0};
@@ -532,7 +536,7 @@ private:
     {
         auto const lost = term_->core.next_read();
         auto const kept = log()->entries();
-        auto const covered = state_->newest_snapshot().at + (disk_ ? 0 : 1);
+        auto const covered = state_->source().newest_snapshot().at + (disk_ ? 0 : 1);
         auto const next = kept.first > lost ? kept.first
                           : covered > lost  ? covered
                                             : committed() + 1;
@@ -544,8 +548,8 @@ private:
     {
         job([round = std::move(round)](backup_archive& a, any_files& files, auto const& now,
                                        error_code& ec) { return a.run(files, round, now, ec); },
-            [this, offered = state_->newest_snapshot().id](error_code ec,
-                                                           backup_round::result const& r) {
+            [this, offered = state_->source().newest_snapshot().id](error_code ec,
+                                                                    backup_round::result const& r) {
                 if (ec == errc::locked || r.trouble == errc::locked)
                     return term_failed(errc::locked);
                 if (r.was_emptied)
@@ -555,7 +559,7 @@ private:
                 core.on_round(ec, r);
                 term_->is_unfenced = r.is_unfenced;
                 unknown_since_.reset();
-                bool const has_newer = offered != state_->newest_snapshot().id;
+                bool const has_newer = offered != state_->source().newest_snapshot().id;
                 term_->lacks_snapshot = r.lacks_snapshot && !has_newer;
                 if (core.has(core.first_needed() - 1))
                     snapshot_pause_ =
@@ -567,7 +571,7 @@ private:
                 if (disk_)
                     disk_->hold_from(core.first_needed());
                 if (r.distrusts)
-                    state_->distrust_snapshots();
+                    state_->source().distrust_snapshots();
             });
     }
 
@@ -583,7 +587,7 @@ private:
     /// A database has one frozen copy at a time. A backup that can restore all its records can wait.
     bool yields_to_member() const
     {
-        return state_->types().database && is_sending() && log() && log()->sends_state() &&
+        return state_->host().types().database && is_sending() && log() && log()->sends_state() &&
                term_->core.has(term_->core.first_needed() - 1);
     }
     /// Snapshots are costly, so the pause doubles while they do not help.
@@ -595,8 +599,8 @@ private:
             if (auto const self = weak.lock(); self && !self->has_ended())
                 self->snapshot_taken(ec);
         };
-        state_->group_snapshot(make_arriving<snapshot_info>(std::move(taken), executor_),
-                               !state_->types().database);
+        state_->source().group_snapshot(make_arriving<snapshot_info>(std::move(taken), executor_),
+                                        !state_->host().types().database);
     }
     void snapshot_taken(error_code const& ec)
     {

@@ -39,7 +39,7 @@ public:
     /// The other functions need this. The manifest names the log once the state has opened.
     bool has_log() const { return wal() != nullptr && id() != wal_format::log_id(); }
 
-    wal_format::log_id id() const override { return state_.manifest().log; }
+    wal_format::log_id id() const override { return state_.source().manifest().log; }
     log_extent entries() const override
     {
         return {wal()->first_position(), wal()->next_position()};
@@ -76,8 +76,8 @@ public:
     /// @param free  the disk's free bytes, if they are known
     bool must_give_up(std::uint64_t bytes_max, std::uint64_t free = ~std::uint64_t{0})
     {
-        return held_bytes() != 0 &&
-               (held_bytes() > bytes_max || free < state_.space_needed() || is_disk_full());
+        return held_bytes() != 0 && (held_bytes() > bytes_max ||
+                                     free < state_.source().space_needed() || is_disk_full());
     }
     /// Whether must_give_up() may have a new answer. This one is cheap enough for each batch.
     bool needs_look(std::uint64_t bytes_max)
@@ -92,9 +92,10 @@ public:
     {
         if (held_bytes() == 0 || std::exchange(is_measuring_, true))
             return;
-        look_at_ = wal()->counters().bytes + state_.space_needed() / 32;
+        look_at_ = wal()->counters().bytes + state_.source().space_needed() / 32;
         world.file_job(
-            [directory = state_directory(state_.directory())](any_files& files, error_code&) {
+            [directory = state_directory(state_.options().directory)](any_files& files,
+                                                                      error_code&) {
                 return (std::min)(files.free_space(directory.log()),
                                   files.free_space(directory.snapshots()));
             },
@@ -166,14 +167,14 @@ private:
             return held_bytes_;
         held_bytes_ = 0;
         if (!held.empty())
-            for (auto const& segment : state_.disk()->older_segments())
+            for (auto const& segment : state_.source().disk()->older_segments())
                 held_bytes_ += held.contains(segment.positions.last) ? segment.used_bytes : 0;
         return held_bytes_;
     }
     /// A quota does not show in the free space.
     bool is_disk_full() const
     {
-        auto const trouble = state_.disk()->records().trouble();
+        auto const trouble = state_.source().disk()->records().trouble();
         return trouble && trouble->kind == wal_event_kind::no_space &&
                trouble->cause == boost::system::errc::no_space_on_device;
     }
@@ -181,7 +182,7 @@ private:
     /// Null once the state is destroyed.
     basic_wal<World>* wal() const
     {
-        auto* const disk = state_.disk();
+        auto* const disk = state_.source().disk();
         return disk ? disk->wal() : nullptr;
     }
 

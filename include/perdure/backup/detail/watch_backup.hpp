@@ -31,7 +31,7 @@ template <class Runner>
 void watch_backup(state_engine& state, std::weak_ptr<Runner> const& weak,
                   std::chrono::duration<double> every)
 {
-    state.add_problem_source([weak, every](std::vector<health_problem>& out) {
+    state.host().add_problem_source([weak, every](std::vector<health_problem>& out) {
         auto const backup = weak.lock();
         if (!backup || backup->is_abandoned())
             return false;

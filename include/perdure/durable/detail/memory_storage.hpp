@@ -97,12 +97,13 @@ public:
     void install(durable_image&& fetched, position at,
                  shared_function<void()> const& replacing) override
     {
-        host.owner->when_applied([this, image = std::move(fetched), at, replacing](error_code) mutable {
-            replacing();
-            state().load(std::move(image), at + 1);
-            parts().restart_comparison(at);
-            host.core->on_progress(state().reached(), state().whole());
-        });
+        host.owner->when_applied(
+            [this, image = std::move(fetched), at, replacing](error_code) mutable {
+                replacing();
+                state().load(std::move(image), at + 1);
+                parts().restart_comparison(at);
+                host.core->on_progress(state().reached(), state().whole());
+            });
     }
 
 private:

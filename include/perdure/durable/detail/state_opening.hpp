@@ -223,7 +223,10 @@ private:
         advance();
     }
 
-    void inspect_storage() { parts_.storage->inspect(opener_->scanned(), stored_.manifest.has_value(), next_step()); }
+    void inspect_storage()
+    {
+        parts_.storage->inspect(opener_->scanned(), stored_.manifest.has_value(), next_step());
+    }
 
     void load_snapshot()
     {
@@ -239,8 +242,8 @@ private:
     {
         parts_.snapshots->log_starts_at(log_start);
         parts_.snapshots->load(
-            guard([this, log_start](error_code ec, durable_image* image,
-                                          snapshot_info const& info, snapshot_report found) {
+            guard([this, log_start](error_code ec, durable_image* image, snapshot_info const& info,
+                                    snapshot_report found) {
                 report_.snapshots = std::move(found);
                 // Without a good snapshot, the log may still reach back to the beginning.
                 if (ec && ec != errc::no_good_snapshot && ec != errc::no_snapshot)
@@ -325,7 +328,8 @@ private:
     void repair_log()
     {
         // The log writes to the report, even if the program destroys the state meanwhile.
-        opener_->repair([alive = parts_.lifetime.lock(), done = next_step()](error_code ec) { done(ec); });
+        opener_->repair(
+            [alive = parts_.lifetime.lock(), done = next_step()](error_code ec) { done(ec); });
     }
 
     /// The manifest follows the log, because a manifest without a log means that the log is lost.

@@ -213,8 +213,8 @@ struct state_parts {
 
     durable_options options;
     durable_codec codec;
-    std::weak_ptr<log_owner> lifetime; ///< The engine, for guarded() and to keep it alive.
-    std::shared_ptr<command_log> log;  ///< Null once the owner is gone.
+    std::weak_ptr<log_owner> lifetime;  ///< The engine, for guarded() and to keep it alive.
+    std::shared_ptr<command_log> log;   ///< Null once the owner is gone.
     member_log* member = log->member(); ///< Null outside a group, and once the owner is gone.
     bool const returns_records = rules().returns_records;
     snapshot_factory make_snapshots;

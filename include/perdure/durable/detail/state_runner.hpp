@@ -17,9 +17,9 @@
 #include <perdure/durable/detail/log/command_log.hpp>
 #include <perdure/durable/detail/log/committed_log.hpp>
 #include <perdure/durable/detail/memory_storage.hpp>
-#include <perdure/durable/detail/problem_list.hpp>
 #include <perdure/durable/detail/state_core.hpp>
 #include <perdure/durable/detail/state_engine.hpp>
+#include <perdure/durable/detail/state_health.hpp>
 #include <perdure/durable/detail/state_opening.hpp>
 #include <perdure/durable/detail/state_parts.hpp>
 #include <perdure/durable/detail/state_saver.hpp>
@@ -34,7 +34,6 @@
 #include <boost/asio/error.hpp>
 
 #include <algorithm>
-#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <exception>
@@ -53,6 +52,8 @@ namespace perdure::detail {
  */
 template <class World>
 class state_runner final : public state_engine,
+                           private state_host,
+                           private state_source,
                            private member_state,
                            public runner<state_runner<World>, World> {
     using phase = life_cycle::phase;
@@ -69,6 +70,8 @@ public:
                  std::move(trials))
     {
         state_ = &parts_.state.value();
+        host_ = this;
+        source_ = this;
         parts_.storage = storage ? std::move(storage) : new_shared<memory_storage<durable_types>>();
         parts_.storage->host = {&parts_, &core_, this, [this] { this->run(); },
                                 [this](durable_event e) { tell(std::move(e)); }};
@@ -88,33 +91,23 @@ public:
     std::shared_ptr<command_log> const& log() const noexcept override { return parts_.log; }
     disk_log<any_world>* disk() const noexcept override { return log() ? log()->disk() : nullptr; }
     detail::manifest const& manifest() const noexcept override { return parts_.manifest; }
-    position applied() const noexcept override { return parts_.state.reached(); }
-    std::size_t under_way() const noexcept override { return core_.requests(); }
-    std::size_t clients() const noexcept override { return parts_.storage->clients(); }
-    error_code snapshot_error() const noexcept override { return saver_.error(); }
-    wal_counters log_counters() const override
+    state_status status() const noexcept override
     {
-        return log() ? log()->status().counters : wal_counters();
+        return {applied(), core_.requests(), parts_.storage->clients(), saver_.error()};
     }
-    latency_histogram sync_times() const override
+    state_metrics metrics() const override
     {
-        return log() ? log()->status().sync_times : latency_histogram();
-    }
-    latency_histogram const& command_latency() const override { return times_.histogram(); }
-    refusal_counts const& refusals() const override { return parts_.refusals; }
-    bool log_is_full() const override { return log() && log()->status().is_full; }
-    std::optional<std::chrono::duration<double>> snapshot_interval() const override
-    {
-        return saver_.schedule().interval(world_.now());
+        return {log() ? log()->status() : log_status(), times_.histogram(), parts_.refusals,
+                saver_.schedule().interval(world_.now())};
     }
     std::vector<health_problem> check_health() const override
     {
-        return update_health(has_health() ? log()->health() : health_findings());
+        return health_.update(health_.of_log());
     }
-    void add_problem_source(problem_source s) override { problem_sources_.push_back(std::move(s)); }
+    void add_problem_source(problem_source s) override { health_.add_source(std::move(s)); }
     void report_stop(std::optional<health_problem> const& stop) override
     {
-        standbys_stop_ = stop;
+        health_.on_standby_stop(stop);
         check_health();
     }
     proven_snapshot newest_snapshot() const override { return saver_.proven(); }
@@ -139,7 +132,8 @@ public:
     {
         if (has_ended())
             return {.end = asio::error::operation_aborted};
-        return {core_.may_be_shown() && parts_.state.whole(), state().changed_at, visible_position(),
+        return {core_.may_be_shown() && parts_.state.whole(), state().changed_at,
+                visible_position(),
                 core_.end_of_changes(core_.is_running() && log()->status().has_failed)};
     }
 
@@ -210,6 +204,11 @@ public:
 
     // -- named states
 
+    std::shared_ptr<state_engine> first_state() override { return this->shared_from_this(); }
+    void forward_changes(std::weak_ptr<state_engine> to) override
+    {
+        beside_.push_back(std::move(to));
+    }
     state_parts<durable_types>* unopened_parts() override
     {
         return core_.life().is(phase::initial) ? &parts_ : nullptr;
@@ -248,7 +247,8 @@ public:
             ec = overloaded_by(command_limit::database_backlog);
         // A repeated command is logged again if others may lack the first one. A request in flight
         // may be the client's first command, so it forbids the shortcut too.
-        bool const is_known = !ec && from && core_.requests() == 0 && !parts_.rules().waits_for_others &&
+        bool const is_known = !ec && from && core_.requests() == 0 &&
+                              !parts_.rules().waits_for_others &&
                               parts_.storage->recall(command, *from, ec);
         if (!ec && !is_known)
             parts_.propose(request, core_.requests(), ec);
@@ -323,6 +323,8 @@ private:
     friend runner<state_runner, World>;
     friend state_saver<state_runner, World>;
 
+    position applied() const noexcept { return parts_.state.reached(); }
+
     template <class... Results>
     void refuse(arriving<Results...>& who, error_code why, Results const&... results)
     {
@@ -340,71 +342,10 @@ private:
     /// Events are posted, so that they follow the completion of the command that caused them.
     void tell(durable_event event)
     {
-        if (event.kind == durable_event_kind::stopped && why_stopped_.empty())
-            why_stopped_ = " at position " + std::to_string(event.at) + ": " + event.detail;
+        health_.on_event(event);
         if (options().on_event)
-            run_on(executor_, guard([this, event = std::move(event)] { options().on_event(event); }));
-    }
-
-    // -- health
-
-    bool has_health() const noexcept
-    {
-        return !has_ended() && (core_.life().is(phase::open) || core_.life().is(phase::failed));
-    }
-
-    std::vector<health_problem> update_health(health_findings found) const override
-    {
-        if (has_health())
-            add_own_problems(found.problems);
-        else if (!standbys_stop_ || has_ended())
-            return {};
-        if (standbys_stop_)
-            found.problems.push_back(*standbys_stop_);
-        for (auto& change : problems_.update(std::move(found), world_.now()))
-            if (options().on_health)
-                run_on(executor_, [self = this->shared_from_this(), event = std::move(change)] {
-                    if (!self->has_ended())
-                        self->options().on_health(event);
-                });
-        return problems_.all();
-    }
-
-    void add_own_problems(std::vector<health_problem>& all) const
-    {
-        checked_faults_ = own_faults();
-        if (core_.halted() && !find_problem(all, problem_kind::disk_failed))
-            all.push_back(make_problem(problem_kind::stopped, "has stopped" + why_stopped_,
-                                       "remove the cause, and restart", core_.halted()));
-        if (auto const ec = saver_.error(); ec && ec != asio::error::operation_aborted)
-            all.push_back(snapshot_problem(ec));
-        parts_.storage->add_problems(all);
-        auto const keys = parts_.storage->keys();
-        checked_keys_ = keys.size;
-        if (keys.size != 0) {
-            auto const next = parts_.stamped({}, false);
-            if (auto const needed = keys.size_needed(next); needed > 0)
-                all.push_back(keys_problem(needed, next));
-        }
-        for (auto s = problem_sources_.begin(); s != problem_sources_.end();)
-            s = (*s)(all) ? s + 1 : problem_sources_.erase(s);
-    }
-
-    std::pair<error_code, error_code> own_faults() const
-    {
-        return {core_.halted(), saver_.error()};
-    }
-    bool have_keys_changed() const
-    {
-        auto const size = parts_.storage->keys().size;
-        auto const step = checked_keys_ / 64;
-        return size > checked_keys_ + step || size + step < checked_keys_;
-    }
-    /// A log reports no event when it has space again.
-    bool is_health_outdated() const
-    {
-        return checked_faults_ != own_faults() || (options().on_health && have_keys_changed()) ||
-               find_problem(problems_.all(), problem_kind::disk_full) != nullptr;
+            run_on(executor_,
+                   guard([this, event = std::move(event)] { options().on_event(event); }));
     }
 
     // -- opening and closing
@@ -446,7 +387,9 @@ private:
     {
         saver_.opened(opening_);
         save_to(*parts_.snapshots, std::move(log_metadata),
-                [alive = this->shared_from_this(), done](error_code ec, snapshot_info const&) { done(ec); });
+                [alive = this->shared_from_this(), done](error_code ec, snapshot_info const&) {
+                    done(ec);
+                });
     }
 
     void not_opened(error_code ec)
@@ -568,7 +511,7 @@ private:
     void stopped(error_code ec, std::string detail) override
     {
         // The log's own error only says that it has failed.
-        auto const found = has_health() ? log()->health() : health_findings();
+        auto const found = health_.of_log();
         if (auto const* const p = find_problem(found.problems, problem_kind::disk_failed);
             p && !detail.empty())
             detail += ' ' + p->text;
@@ -585,6 +528,10 @@ private:
     void not_read(position at, error_code ec) override
     {
         tell({durable_event_kind::read_failed, at, ec, options().directory + "/log", {}});
+    }
+    std::vector<health_problem> update_health(health_findings found) override
+    {
+        return health_.update(std::move(found));
     }
     void lacks_space() override { saver_.make_room(); }
     void not_trimmed(error_code ec) override
@@ -618,7 +565,7 @@ private:
         times_.completed(core_.requests(), world_);
         if (!batch_listeners_.empty())
             std::erase_if(batch_listeners_, [](auto const& f) { return !f(); });
-        if (is_health_outdated())
+        if (health_.is_outdated())
             check_health();
         tell_watchers();
         PERDURE_COSTLY_ASSERT(core_.check_invariants() == 0);
@@ -640,7 +587,8 @@ private:
             return;
         // A dropped command takes effect on the other members, so its outcome is unknown here.
         if (e.ec)
-            request.command->conclude(e.what == state_effect::kind::drop && parts_.member ? errc::timed_out : e.ec);
+            request.command->conclude(
+                e.what == state_effect::kind::drop && parts_.member ? errc::timed_out : e.ec);
         completed.push_back(*who);
     }
 
@@ -732,8 +680,12 @@ private:
 
     state_core core_;
     state_parts<durable_types> parts_;
-    state_opening<World> opening_{world_, parts_, [this](std::vector<std::byte> log_metadata, callback const& done) { save_restored(std::move(log_metadata), done); }};
+    state_opening<World> opening_{
+        world_, parts_, [this](std::vector<std::byte> log_metadata, callback const& done) {
+            save_restored(std::move(log_metadata), done);
+        }};
     state_saver<state_runner, World> saver_{world_, parts_, core_};
+    mutable state_health<World> health_{world_, parts_, core_, saver_.error()};
     std::vector<shared_function<bool()>> batch_listeners_;
     std::vector<std::weak_ptr<close_listener>> close_listeners_;
     command_times times_;
@@ -741,14 +693,6 @@ private:
     bool following_ = false;
     bool is_applying_ = false;
     bool has_yielded_ = false; ///< A later turn of the loop is posted.
-
-    // Observers update these, so that an idle state needs no timer.
-    mutable problem_list problems_;
-    mutable std::vector<problem_source> problem_sources_;
-    mutable std::pair<error_code, error_code> checked_faults_; ///< own_faults() at the last check.
-    mutable std::uint64_t checked_keys_ = 0;                   ///< Their number at that check.
-    std::string why_stopped_;
-    std::optional<health_problem> standbys_stop_;
 
     command_callers callers_{executor_, core_};
     fifo<callback> reads_, flushes_, barriers_;
@@ -765,8 +709,8 @@ make_state_engine(World const& world, durable_options options, durable_codec cod
                   std::shared_ptr<database_driver> database)
 {
     auto made = new_shared<state_runner<World>>(world, std::move(options), std::move(codec),
-                                           std::move(log), std::move(make_snapshots),
-                                           std::move(trials), std::move(database));
+                                                std::move(log), std::move(make_snapshots),
+                                                std::move(trials), std::move(database));
     made->attach();
     return made;
 }

@@ -55,7 +55,7 @@ public:
 
     snapshot_schedule const& schedule() const noexcept { return schedule_; }
     /// Of the last snapshot, or of the trim after it.
-    error_code error() const noexcept { return error_; }
+    error_code const& error() const noexcept { return error_; }
     proven_snapshot proven() const noexcept { return proven_; }
     /// Whether one of the snapshots is a full copy of a database.
     bool keeps_copy() const noexcept { return checkpoints_owed_ != 0; }

@@ -51,7 +51,10 @@ public:
     /// Before the log opens. @param follows  see state_opening::begin
     virtual void prepare(bool /*follows*/, done_function const& done) { done({}); }
     /// Before a snapshot is loaded.
-    virtual void inspect(scanned_log const&, bool /*has_manifest*/, done_function const& done) { done({}); }
+    virtual void inspect(scanned_log const&, bool /*has_manifest*/, done_function const& done)
+    {
+        done({});
+    }
     /// Continues from the snapshot, which lacks `next`. Null: there is none.
     virtual void resume(durable_image*, position next, done_function done) = 0;
     /// Returns why the state cannot be opened.

@@ -62,7 +62,7 @@ template <class Source, class State, class Command, class World, class Codec,
     auto const& engine = detail::durable_access::shared(state);
     auto const founding =
         detail::make_group_founding(detail::erase_source<World>(std::forward<Source>(source)),
-                                    options, engine, engine->types());
+                                    options, engine, engine->host().types());
     founding->starts = engine->starts;
     return detail::ask<>(
         founding, [](detail::group_founding& f, auto who) { f.begin(std::move(who)); },

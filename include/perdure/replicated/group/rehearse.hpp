@@ -418,7 +418,8 @@ rehearsal_report rehearse(Kept const& any, std::ostream& digests, error_code& ec
 {
     detail::state_engine const* const engine = engine_of(any);
     if (engine)
-        return detail::rehearse(engine->types(), engine->options(), state_every, digests, ec);
+        return detail::rehearse(engine->host().types(), engine->options(), state_every, digests,
+                                ec);
     ec = errc::closed;
     return {};
 }

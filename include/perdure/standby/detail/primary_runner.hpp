@@ -73,7 +73,7 @@ public:
     // -- primary_engine
 
     asio::any_io_executor const& executor() const noexcept override { return executor_; }
-    std::string const& directory() const noexcept override { return state_->directory(); }
+    std::string const& directory() const noexcept override { return state_->options().directory; }
     std::string address() const override
     {
         return core_.is_open() ? link_->address() : std::string();
@@ -170,7 +170,7 @@ private:
         state_->when_current(on_loop([this](error_code ec) {
             if (ec)
                 close(ec);
-            else if (state_->under_way() != 0)
+            else if (state_->status().under_way != 0)
                 run_on(executor_, on_loop([this] { attach_when_idle(); }));
             else
                 attach();
@@ -179,9 +179,9 @@ private:
 
     void attach()
     {
-        auto* const log = state_->disk();
+        auto* const log = state_->source().disk();
         if (!log || log->is_copied() || !log->wal())
-            return close(state_->log() ? errc::already_open : errc::closed);
+            return close(state_->source().log() ? errc::already_open : errc::closed);
         log_ = log;
         log->attach(this->shared_from_this());
 
@@ -192,19 +192,19 @@ private:
         link_->open(ec);
         if (ec)
             return close(ec);
-        state_->add_problem_source(
+        state_->host().add_problem_source(
             [weak = this->weak_from_this()](std::vector<health_problem>& out) {
                 auto const self = weak.lock();
                 return self && self->report(out);
             });
 
         primary_core::log_facts facts{
-            wal()->id(), wal()->next_position() - 1, {}, guards_of(state_->manifest())};
+            wal()->id(), wal()->next_position() - 1, {}, guards_of(state_->source().manifest())};
         primary_epoch const epoch{options_.lease.epoch(), options_.self,
-                                  state_->manifest().history.back().life()};
+                                  state_->source().manifest().history.back().life()};
         auto const next = facts.last + 1;
         log_->world_of_wal().file_job(
-            [in = state_directory(state_->directory()), epoch, opened = log->opened_at(),
+            [in = state_directory(state_->options().directory), epoch, opened = log->opened_at(),
              next](any_files& files, error_code& failed) {
                 // A promoted standby has changed the file since its state read it.
                 auto const stored = in.read_identity(files, failed).manifest;
@@ -327,7 +327,8 @@ private:
         if (std::exchange(noted_tombstones_, allowed) == allowed || !wal() || !wal()->is_open())
             return;
         log_->world_of_wal().file_job(
-            [in = state_directory(state_->directory()), allowed](any_files& files, error_code& ec) {
+            [in = state_directory(state_->options().directory), allowed](any_files& files,
+                                                                         error_code& ec) {
                 standby_disk::note_tombstones(files, in, allowed, ec);
             },
             [](error_code) {});

@@ -100,7 +100,7 @@ private:
         };
         auto const found = std::make_shared<result>();
         file_job(
-            [found, is_new, directory = state_directory(state_->directory()).snapshots()](
+            [found, is_new, directory = state_directory(state_->options().directory).snapshots()](
                 any_files& files, error_code& ec) {
                 found->files = snapshot_files::open_newest(files, directory, ec);
                 for (auto& f : found->files) {
@@ -114,9 +114,10 @@ private:
                     snapshot_files::verify(found->files, ec);
             },
             [this, found, may_take](error_code ec) {
-                auto* const log = state_->disk() ? state_->disk()->wal() : nullptr;
+                auto* const log =
+                    state_->source().disk() ? state_->source().disk()->wal() : nullptr;
                 if (ec)
-                    state_->distrust_snapshots();
+                    state_->source().distrust_snapshots();
                 else if (!log)
                     ec = errc::closed;
                 else if (found->from >= first_)
@@ -140,7 +141,8 @@ private:
         auto& taken = make_arriving<snapshot_info>(
             on_loop([this](error_code ec, snapshot_info const&) { prepare(false, !ec); }),
             executor_);
-        state_->types().database ? state_->group_snapshot(taken, false) : state_->snapshot(taken);
+        state_->host().types().database ? state_->source().group_snapshot(taken, false)
+                                        : state_->snapshot(taken);
     }
 
     std::shared_ptr<state_engine> state_;

@@ -76,7 +76,7 @@ public:
             return who->complete_all(ec, {});
         opening_ = std::move(who);
         directory_ = directory;
-        if (state_->directory() != directory_.root())
+        if (state_->options().directory != directory_.root())
             renew_state();
         this->run();
     }
@@ -157,7 +157,10 @@ public:
 private:
     time_point now() const { return world_.now_with_suspend(); }
     standby_follower& follower() { return core_.follower(now()); }
-    basic_wal<World>* state_log() const { return state_->disk() ? state_->disk()->wal() : nullptr; }
+    basic_wal<World>* state_log() const
+    {
+        return state_->source().disk() ? state_->source().disk()->wal() : nullptr;
+    }
 
     state_directory absolute_directory() const
     {
@@ -214,13 +217,13 @@ private:
             ec && (core_.is_active() || is_stop_reported_) && !core_.is_promoted();
         if (has_stopped) {
             auto const detail = core_.report().detail;
-            state_->report_stop(make_problem(problem_kind::stopped,
-                                             "has stopped following its primary" +
-                                                 (detail.empty() ? "" : ": " + detail),
-                                             "remove the cause, and restart", ec));
+            state_->host().report_stop(make_problem(problem_kind::stopped,
+                                                    "has stopped following its primary" +
+                                                        (detail.empty() ? "" : ": " + detail),
+                                                    "remove the cause, and restart", ec));
         }
         if (std::exchange(is_stop_reported_, has_stopped) && !has_stopped)
-            state_->report_stop(std::nullopt);
+            state_->host().report_stop(std::nullopt);
     }
 
     // -- the link
@@ -289,9 +292,9 @@ private:
         storage.log.second_directory = directory_.log_options({}).second_directory;
         auto const old =
             std::exchange(state_, make_durable_engine(world_, storage, types_, nullptr));
-        state_->follow(true);
-        state_->add_problem_source([watch = certificates_, lacks_primary = lacks_primary_](
-                                       std::vector<health_problem>& out) {
+        state_->source().follow(true);
+        state_->host().add_problem_source([watch = certificates_, lacks_primary = lacks_primary_](
+                                              std::vector<health_problem>& out) {
             watch->report(out);
             if (*lacks_primary)
                 out.push_back(
@@ -490,7 +493,7 @@ private:
                 this->run_later(); // Records that reach the disk together share a report.
             });
         if (state_log())
-            state_->disk()->take(e.first, std::move(e.records), std::move(e.owner), done);
+            state_->source().disk()->take(e.first, std::move(e.records), std::move(e.owner), done);
         else // The program has closed the state itself.
             done(error_code(errc::closed), position{0});
     }
@@ -591,7 +594,7 @@ private:
     /// The core does not see the commands of a promoted state.
     bool has_reached(position at) const
     {
-        return core_.is_promoted() ? at <= state_->applied() : core_.has_reached(at);
+        return core_.is_promoted() ? at <= state_->status().applied : core_.has_reached(at);
     }
 
     void complete_reached()
@@ -615,7 +618,7 @@ private:
     void perform(standby_effect::complete_promotion e)
     {
         if (!e.ec) {
-            state_->follow(false);
+            state_->source().follow(false);
             state_->watch([weak = this->weak_from_this()] {
                 if (auto const self = weak.lock())
                     self->complete_reached();

@@ -31,7 +31,7 @@ public:
 
     commit_log const& decisions() const { return state().value; }
     /// Whether this coordinator's own log takes no more. It must be open.
-    bool has_failed() const { return !is_shared() && engine()->log()->status().has_failed; }
+    bool has_failed() const { return !is_shared() && engine()->host().metrics().log.has_failed; }
     void write(commit_command c, std::function<void(error_code, commit_answer)> f)
     {
         execute(&c, std::move(f));

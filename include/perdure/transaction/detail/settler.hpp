@@ -70,7 +70,7 @@ public:
     void start(decision_store& log)
     {
         log_ = &log;
-        log.engine()->add_problem_source(
+        log.engine()->host().add_problem_source(
             [weak = weak_from_this()](std::vector<health_problem>& out) {
                 auto const self = weak.lock();
                 return self && self->report_absent(out);

@@ -37,7 +37,7 @@ std::shared_ptr<workflow_engine>
 make_group_workflow_engine(World const& world, workflow_options options,
                            replicated_engine const& group, std::string const& name)
 {
-    options.directory = group.state->directory();
+    options.directory = group.state->options().directory;
     validate(options);
     return std::make_shared<workflow_driver<World>>(
         world, std::move(options),

@@ -65,7 +65,7 @@ public:
         program_->results_kept = options_.results_kept;
         auto made = make_journals(types_of_workflows(program_));
         group_ = std::move(made.group);
-        is_named_state_ = made.state->host() != nullptr;
+        is_named_state_ = made.state->host().first_state() != made.state;
         journals_ = std::make_unique<journal_store>(std::move(made.state), group_ != nullptr);
     }
 

@@ -211,8 +211,7 @@ public:
     {
         if (!seeds_ || !do_copies_read_stamps())
             return;
-        command_stamp made{.time = parts().stamped({}, false).time,
-                           .is_in_group = is_member_};
+        command_stamp made{.time = parts().stamped({}, false).time, .is_in_group = is_member_};
         seeds_->fill(made.seed);
         made.ask_for_fresh_statistics();
         made.prepend_to(record);
@@ -613,7 +612,8 @@ private:
     {
         if (is_busy_ || waiting_.empty())
             return;
-        auto const stored = is_closing_ || !is_member_ ? ~position(0) : parts().member->last_local_position();
+        auto const stored =
+            is_closing_ || !is_member_ ? ~position(0) : parts().member->last_local_position();
         for (std::size_t n = 0; !waiting_.empty() && n < commands_a_job; waiting_.pop_front()) {
             auto& next = waiting_.front();
             bool const fits = running_.empty() || (n != 0 && next.commands != 0) ||
@@ -797,7 +797,7 @@ private:
 
     // These belong to the loop.
     std::weak_ptr<log_owner> lifetime_; ///< A job may outlive the parts.
-    durable_report* report_ = nullptr; ///< During the opening.
+    durable_report* report_ = nullptr;  ///< During the opening.
     bool is_member_ = false, has_others_ = false, has_synced_log_ = false;
     bool is_busy_ = false, is_copying_ = false, is_closing_ = false;
     bool is_offering_ = false;               ///< During save_for_member().

@@ -4,11 +4,11 @@
 #ifndef PERDURE_DURABLE_DETAIL_LOG_COMMAND_LOG_HPP
 #define PERDURE_DURABLE_DETAIL_LOG_COMMAND_LOG_HPP
 
-#include <perdure/detail/latency_histogram.hpp>
 #include <perdure/durable/detail/commands/command_forms.hpp>
 #include <perdure/durable/detail/durable_types.hpp>
 #include <perdure/durable/detail/log/log_opener.hpp>
 #include <perdure/durable/detail/log/log_owner.hpp>
+#include <perdure/durable/detail/state_metrics.hpp>
 #include <perdure/durable/options.hpp>
 #include <perdure/world/any_world.hpp>
 
@@ -33,15 +33,6 @@ struct log_rules {
     bool returns_records = false;  ///< The state's own commands are decided with their bytes too.
     bool holds_commands = false;   ///< Commands may stay in memory until a snapshot covers them.
     bool reads_from_disk = true;   ///< Older commands normally leave memory without a snapshot.
-};
-
-/// The log on this machine's disk.
-struct log_status {
-    wal_format::log_id id{};
-    wal_counters counters{};
-    latency_histogram sync_times{};
-    bool is_full = false;    ///< The log waits for disk space.
-    bool has_failed = false; ///< The log takes no more records, but has not called stopped().
 };
 
 /// The calls that only the log of a group has.

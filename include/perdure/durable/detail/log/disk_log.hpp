@@ -287,7 +287,8 @@ private:
     /// The only place that deletes records. Returns false if first_needed() refuses.
     bool trim(position newest, position previous, std::span<position const> kept)
     {
-        auto const first = first_needed(newest, previous, kept, {records_->first_position(), records_->next_position()});
+        auto const first = first_needed(newest, previous, kept,
+                                        {records_->first_position(), records_->next_position()});
         if (first && *first > records_->first_position())
             records_->trim(*first - 1);
         return first.has_value();

@@ -51,13 +51,13 @@ public:
         // If they stayed in the repaired log, the next opening would take them for certain.
         records().drop_uncertain();
         records().open(listener_, guard([this, done](error_code ec, recovery_report const& found) {
-            report_.log = found;
-            bool const is_damaged =
-                ec ? ec == errc::acknowledged_data_lost : found.outcome == recovery_outcome::damaged;
-            if (is_damaged && may_scan_again())
-                return scan_again(ec, done);
-            done(ec ? blame_first_scan(ec) : ec);
-        }));
+                           report_.log = found;
+                           bool const is_damaged = ec ? ec == errc::acknowledged_data_lost
+                                                      : found.outcome == recovery_outcome::damaged;
+                           if (is_damaged && may_scan_again())
+                               return scan_again(ec, done);
+                           done(ec ? blame_first_scan(ec) : ec);
+                       }));
     }
     scanned_log scanned() const override
     {
@@ -158,13 +158,13 @@ private:
 
     void replay_after_snapshot()
     {
-        replay_facts const f{
-            .next = disk_->newest_snapshot,
-            .log = {records().first_position(), records().next_position()},
-            .mode = disk_->options.mode,
-            .can_fetch = can_fetch(),
-            .is_second_scan = is_second_scan_,
-            .has_lost_snapshots = report_.snapshots.candidates != 0 && report_.loaded.id == 0};
+        replay_facts const f{.next = disk_->newest_snapshot,
+                             .log = {records().first_position(), records().next_position()},
+                             .mode = disk_->options.mode,
+                             .can_fetch = can_fetch(),
+                             .is_second_scan = is_second_scan_,
+                             .has_lost_snapshots =
+                                 report_.snapshots.candidates != 0 && report_.loaded.id == 0};
         if (auto const ec = note(judge_scan(report_.log, f)))
             return end_replay(ec);
         gaps_.begin(f.next);

@@ -105,7 +105,10 @@ public:
     virtual void start(done_function done) { std::exchange(done, nullptr)({}); }
 
 protected:
-    explicit log_opener(context c) : owner_(std::move(c.owner)), target_(c.target), report_(c.report) {}
+    explicit log_opener(context c)
+        : owner_(std::move(c.owner)), target_(c.target), report_(c.report)
+    {
+    }
 
     template <class F>
     auto guard(F f) const

@@ -45,7 +45,7 @@ public:
     /// The log could not read this entry for another machine.
     virtual void not_read(position, error_code) = 0;
     /// As state_engine::check_health, with the problems that the log has just found.
-    virtual std::vector<health_problem> update_health(health_findings) const = 0;
+    virtual std::vector<health_problem> update_health(health_findings) = 0;
 
 protected:
     ~log_owner() = default;

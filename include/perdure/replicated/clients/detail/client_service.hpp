@@ -155,7 +155,7 @@ private:
             return;
         auto const& known = replica_->members();
         client_message::welcome w{.leader = replica_->leader(world_.now_with_suspend()),
-                                  .forms = forms_in(state->types()),
+                                  .forms = forms_in(state->host().types()),
                                   .configuration = {{known.group, known.index}},
                                   .takes_probes = true};
         for (auto const& m : known.members)
@@ -173,7 +173,8 @@ private:
         auto const now = world_.now_with_suspend();
         if (p->has_timeouts)
             timed_out_at_ = now;
-        if (std::exchange(applied_, state.applied()) != state.applied() || applied_ >= decided_)
+        if (std::exchange(applied_, state.status().applied) != state.status().applied ||
+            applied_ >= decided_)
             stuck_since_.reset();
         if (applied_ < decided_ && !stuck_since_)
             stuck_since_ = now;
@@ -204,7 +205,7 @@ private:
     /// Null for the first state, and for one that this program does not have.
     static named_types const* named(state_engine const& state, std::string_view name)
     {
-        auto const& all = *state.types().beside;
+        auto const& all = *state.host().types().beside;
         auto const at = all.find(std::string(name));
         return at == all.end() ? nullptr : &*at;
     }
@@ -220,11 +221,11 @@ private:
             return answer(client, r, errc::cannot_decode);
         auto const* const type = named(state, record->state);
         auto const g = std::make_shared<given>();
-        g->command.reset((type ? type->second : state.types()).new_command());
+        g->command.reset((type ? type->second : state.host().types()).new_command());
         g->command->state = type;
         char const* reason = "";
         error_code ec;
-        decode_command(state.types(), *g->command, r.bytes, *record, reason, ec);
+        decode_command(state.host().types(), *g->command, r.bytes, *record, reason, ec);
         if (ec)
             return answer(client, r, ec);
         g->command->key.text = g->key = record->key.text;
@@ -243,10 +244,10 @@ private:
     void query(member_id client, client_message::request const& r, state_engine& state)
     {
         auto const* const type = named(state, r.state);
-        auto const function = (type ? type->second : state.types()).query;
+        auto const function = (type ? type->second : state.host().types()).query;
         if (!function || (!type && !r.state.empty()))
             return answer(client, r, errc::unsupported_version);
-        if (state.types().database)
+        if (state.host().types().database)
             return query_database(client, r, state);
         state.when_current(
             [self = this->shared_from_this(), &state, type, function, client,
@@ -255,8 +256,8 @@ private:
                 memory_source in(arguments);
                 memory_sink result;
                 try {
-                    if (!ec && !function(type ? state.beside(type->first) : state.state(), r.query,
-                                         in, result))
+                    if (!ec && !function(type ? state_named(state, type->first) : state.state(),
+                                         r.query, in, result))
                         ec = errc::unsupported_version;
                 } catch (...) {
                     ec = code_of(std::current_exception(), errc::query_threw);
@@ -270,7 +271,7 @@ private:
         auto const result = std::make_shared<memory_sink>();
         auto const q = queries_.add(client, r.number);
         state.query_database(
-            [result, q, function = state.types().query, number = r.query,
+            [result, q, function = state.host().types().query, number = r.query,
              arguments = std::vector(r.bytes.begin(), r.bytes.end())](any_state const& s) {
                 q->has_begun = true;
                 memory_source in(arguments);

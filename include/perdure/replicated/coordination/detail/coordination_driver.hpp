@@ -140,14 +140,14 @@ public:
         // Only the result names the lease, and a close must end it.
         bool const delays_close = !stopped_by_;
         if (delays_close)
-            group_.state->delay_close();
+            group_.state->host().delay_close();
         execute(std::move(c), [self = this->shared_from_this(), queue = std::move(queue),
                                value = std::move(value), ttl, requested_at, delays_close,
                                caller](error_code ec, coordination_result const& r) mutable {
             if (!ec && self->stopped_by_ == errc::closed)
                 self->end_at_close({.what = kind::end, .leases = {{r.revision, 0}}});
             if (delays_close)
-                self->group_.state->resume_close();
+                self->group_.state->host().resume_close();
             if (!ec)
                 ec = self->stopped_by_;
             if (ec)

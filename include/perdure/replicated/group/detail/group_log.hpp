@@ -7,9 +7,9 @@
 #include <perdure/durable/detail/commands/command_limit.hpp>
 #include <perdure/durable/detail/log/command_log.hpp>
 #include <perdure/error.hpp>
-#include <perdure/replicated/group/detail/log/backup_feed.hpp>
 #include <perdure/replicated/group/detail/group_runner.hpp>
 #include <perdure/replicated/group/detail/ignored_options.hpp>
+#include <perdure/replicated/group/detail/log/backup_feed.hpp>
 #include <perdure/replicated/group/detail/member_opener.hpp>
 #include <perdure/replicated/group/detail/member_parts.hpp>
 
@@ -50,7 +50,10 @@ public:
                 .holds_commands = true,
                 .reads_from_disk = parts_.reads_entries()};
     }
-    command_forms const* negotiated_versions() const override { return core_.settings().versions(); }
+    command_forms const* negotiated_versions() const override
+    {
+        return core_.settings().versions();
+    }
     void correct_times(command_key& key) override { core_.correct_times(key, parts_.now()); }
     void propose(std::span<std::byte const> record, error_code& ec) override
     {

@@ -88,7 +88,7 @@ public:
                            "this member, which takes no part in a group yet; see status()");
         if (ec)
             return as_waiting(who, executor_)->complete_all(ec, snapshot_info());
-        state->group_snapshot(who, true);
+        state->source().group_snapshot(who, true);
     }
 
     leader_watch& leaders() override

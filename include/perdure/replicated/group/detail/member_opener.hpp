@@ -5,11 +5,11 @@
 #define PERDURE_REPLICATED_GROUP_DETAIL_MEMBER_OPENER_HPP
 
 #include <perdure/durable/detail/log/log_opener.hpp>
-#include <perdure/replicated/group/detail/log/damaged_tail.hpp>
-#include <perdure/replicated/group/detail/membership/founding_mark.hpp>
 #include <perdure/replicated/group/detail/group_runner.hpp>
 #include <perdure/replicated/group/detail/ignored_options.hpp>
+#include <perdure/replicated/group/detail/log/damaged_tail.hpp>
 #include <perdure/replicated/group/detail/log/log_place.hpp>
+#include <perdure/replicated/group/detail/membership/founding_mark.hpp>
 #include <perdure/world/detail/run_on.hpp>
 #include <perdure/world/detail/small_file.hpp>
 
@@ -53,19 +53,7 @@ public:
             parts_.replay.limit_memory(parts_.options.consensus.bytes_kept);
         if (parts_.codec.types.database)
             parts_.replay.keep_indexes();
-        auto replayed = guard([this, done](error_code ec, position) {
-            done(
-                ec ? ec
-                   : parts_.replay.end(parts_.log->next_position(), target_, parts_.options));
-        });
-        if (first == parts_.log->next_position())
-            return replayed(error_code(), first);
-        parts_.log->replay(first,
-                           guard([this](position at, std::span<std::byte const> record) {
-                               parts_.replay.take(at, record, target_);
-                               core_.on_record(at, record.size());
-                           }),
-                           std::move(replayed));
+        read_records(first, true, done);
     }
 
     error_code identify(std::optional<manifest> const& stored, manifest& m) override
@@ -157,7 +145,7 @@ private:
                      if (!ec && place.binding && !parts_.options.log) {
                          ec = errc::wrong_log;
                          report_.detail = "its records are in a shared log; set "
-                                         "replicated_options::log";
+                                          "replicated_options::log";
                      }
                      if (ec)
                          return done(ec);
@@ -186,8 +174,7 @@ private:
 
     void open_log(done_function const& done)
     {
-        parts_.log->open(runner_, guard([this, done](
-                                                     error_code ec, recovery_report const& found) {
+        parts_.log->open(runner_, guard([this, done](error_code ec, recovery_report const& found) {
                              report_.log = found;
                              if (ec || parts_.log->next_position() != 1)
                                  return done(ec);
@@ -218,15 +205,22 @@ private:
         auto const first = parts_.log->first_position();
         if (!parts_.replay.repeats(first, has_damaged_tail))
             return done({});
-        parts_.log->replay(first,
-                           guard([this](position at, std::span<std::byte const> record) {
-                               parts_.replay.take(at, record, target_);
-                           }),
-                           guard([this, done](error_code ec, position) {
-                               done(ec ? ec
-                                       : parts_.replay.end(parts_.log->next_position(),
-                                                           target_, parts_.options));
-                           }));
+        read_records(first, false, done);
+    }
+
+    void read_records(position first, bool is_first_pass, done_function const& done)
+    {
+        auto ended = guard([this, done](error_code ec, position) {
+            done(ec ? ec : parts_.replay.end(parts_.log->next_position(), target_, parts_.options));
+        });
+        if (first == parts_.log->next_position())
+            return ended(error_code(), first);
+        auto take = guard([this, is_first_pass](position at, std::span<std::byte const> record) {
+            parts_.replay.take(at, record, target_);
+            if (is_first_pass)
+                core_.on_record(at, record.size());
+        });
+        parts_.log->replay(first, std::move(take), std::move(ended));
     }
 
     /// See restored_log.
@@ -235,11 +229,11 @@ private:
         auto const& restored = *parts_.replay.restored();
         auto const& point = core_.found_restored(restored.first(), restored.alone());
         target_.advance_after_restore(point.index, encode(point),
-                           guard([this, done](error_code ec) {
-                               if (ec)
-                                   return done(ec);
-                               start(done);
-                           }));
+                                      guard([this, done](error_code ec) {
+                                          if (ec)
+                                              return done(ec);
+                                          start(done);
+                                      }));
     }
 
     std::shared_ptr<group_runner<World>> runner_;

@@ -17,7 +17,6 @@
 
 #include <boost/asio/error.hpp>
 
-#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <map>
@@ -36,11 +35,11 @@ namespace perdure::detail {
 class named_state final : public state_engine, public std::enable_shared_from_this<named_state> {
 public:
     /// @param any  any state of the group
-    explicit named_state(std::shared_ptr<state_engine> const& any)
-        : group_(any->host() ? any->host() : any)
+    explicit named_state(state_engine const& any) : group_(any.host().first_state())
     {
+        host_ = &any.host();
+        source_ = &any.source();
     }
-    std::shared_ptr<state_engine> host() const override { return group_; }
 
     /// Adds this state to a group that is not open yet.
     /// @throws std::invalid_argument naming the state and the rule.
@@ -49,11 +48,11 @@ public:
         auto const refuse = [&name](char const* why) {
             throw std::invalid_argument("the state '" + name + "' " + why);
         };
-        auto const& all = group_->types().beside;
-        auto* const parts = group_->unopened_parts();
+        auto const& all = host().types().beside;
+        auto* const parts = host().unopened_parts();
         if (!all)
             refuse("cannot stand beside this one");
-        if (types.database || group_->types().database)
+        if (types.database || host().types().database)
             refuse("cannot share a log with another state, because a database commits only its "
                    "own; give each its own group");
         if (!parts)
@@ -64,14 +63,13 @@ public:
         if (!is_new)
             refuse("was added before; each needs a name of its own");
         parts->state.add(*type);
-        group_->forward_changes(weak_from_this());
+        host().forward_changes(weak_from_this());
         type_ = &*type;
-        state_ = &group_->beside(name);
+        state_ = &state_named(*group_, name);
     }
 
     asio::any_io_executor const& executor() const noexcept override { return group_->executor(); }
-    void open(arriving<durable_report>& who) override { group_->join(who); }
-    void join(arriving<durable_report>& who) override { group_->join(who); }
+    void open(arriving<durable_report>& who) override { host().join(who); }
 
     void execute(waiting_operation& who, any_command& command, client_command const* from) override
     {
@@ -101,10 +99,6 @@ public:
         });
     }
 
-    void when_answered(shared_function<void(error_code)> f) override
-    {
-        group_->when_answered(std::move(f));
-    }
     void snapshot(arriving<snapshot_info>& who) override { group_->snapshot(who); }
 
     state_news news() override
@@ -140,58 +134,30 @@ public:
             }
             caller->complete_all({});
         };
-        when_answered(done);
+        host().when_answered(done);
         reads_.empty() ? done({}) : when_current(done);
         closed_ = true;
     }
-
-    void delay_close() override { group_->delay_close(); }
-    void resume_close() override { group_->resume_close(); }
 
     void abandon() override
     {
         changed_ = nullptr;
         closed_ = is_abandoned_ = true;
         tell_watchers();
-        group_->leave(*type_);
+        host().leave(*type_);
         for (auto const& [number, f] : std::exchange(reads_, {}))
             f(asio::error::operation_aborted);
     }
 
-    position applied() const noexcept override { return group_->applied(); }
-    std::size_t under_way() const noexcept override { return group_->under_way(); }
-    std::size_t clients() const noexcept override { return group_->clients(); }
-    error_code snapshot_error() const noexcept override { return group_->snapshot_error(); }
-    std::optional<std::chrono::duration<double>> snapshot_interval() const override
-    {
-        return group_->snapshot_interval();
-    }
-    wal_counters log_counters() const override { return group_->log_counters(); }
-    latency_histogram sync_times() const override { return group_->sync_times(); }
-    latency_histogram const& command_latency() const override { return group_->command_latency(); }
-    refusal_counts const& refusals() const override { return group_->refusals(); }
-    bool log_is_full() const override { return group_->log_is_full(); }
-    std::vector<health_problem> check_health() const override { return group_->check_health(); }
-    void add_problem_source(problem_source s) override { group_->add_problem_source(std::move(s)); }
     durable_options const& options() const noexcept override { return group_->options(); }
-    durable_types const& types() const noexcept override { return group_->types(); }
-    std::shared_ptr<command_log> const& log() const noexcept override { return group_->log(); }
-    detail::manifest const& manifest() const noexcept override { return group_->manifest(); }
-    bool follow(bool yes) override { return group_->follow(yes); }
-    void save_to(durable_snapshots& to, std::vector<std::byte> resume,
-                 shared_function<void(error_code, snapshot_info)> done) override
-    {
-        group_->save_to(to, std::move(resume), std::move(done));
-    }
-
-    state_parts<durable_types>* unopened_parts() override { return group_->unopened_parts(); }
-    void leave(named_types const& type) override { group_->leave(type); }
+    state_status status() const noexcept override { return group_->status(); }
+    std::vector<health_problem> check_health() const override { return group_->check_health(); }
 
 private:
     using read_map = std::map<std::uint64_t, shared_function<void(error_code)>>;
 
     /// Whether this state or the first one has closed.
-    bool has_ended() const noexcept { return closed_ || !group_->log(); }
+    bool has_ended() const noexcept { return closed_ || !source().log(); }
 
     std::shared_ptr<state_engine> group_;
     named_types const* type_ = nullptr;
@@ -208,7 +174,7 @@ replicated_engine make_named_state(World const&, replicated_engine const& group,
                                    std::string const& name, durable_types const& types)
 {
     group.group->start_own_calls(); // It is too late after an opening from before run() too.
-    auto const made = new_shared<named_state>(group.state);
+    auto const made = new_shared<named_state>(*group.state);
     made->begin(name, types);
     return {made, group.group};
 }

@@ -108,20 +108,20 @@ private:
     void save(member_id caller, reply const& done)
     {
         auto const state = state_.lock();
-        auto const* const log = state ? committed_entries(state->log()) : nullptr;
+        auto const* const log = state ? committed_entries(state->source().log()) : nullptr;
         if (auto const ec = log ? log->refusal() : errc::closed)
             return done(ec, {});
-        auto m = state->manifest();
+        auto m = state->source().manifest();
         m.log = log->id();
         auto saved = [self = shared_from_this(), caller, done, m = manifest_format::encode(m),
-                      directory = state->directory() + "/snapshots"](error_code ec,
-                                                                     snapshot_info const& info) {
+                      directory = state->options().directory +
+                                  "/snapshots"](error_code ec, snapshot_info const& info) {
             if (ec)
                 return done(ec, {});
             self->hold(caller, directory, info.id, {.last = info.position, .manifest = m}, done);
         };
-        state->group_snapshot(make_arriving<snapshot_info>(std::move(saved), state->executor()),
-                              false);
+        state->source().group_snapshot(
+            make_arriving<snapshot_info>(std::move(saved), state->executor()), false);
     }
 
     void hold(member_id caller, std::string const& directory, std::uint64_t snapshot,

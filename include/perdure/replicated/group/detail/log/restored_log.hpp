@@ -10,8 +10,8 @@
 #include <perdure/bytes/codec.hpp>
 #include <perdure/detail/fields.hpp>
 #include <perdure/detail/wall_time.hpp>
-#include <perdure/durable/detail/log/log_opener.hpp>
 #include <perdure/durable/detail/log/committed_log.hpp>
+#include <perdure/durable/detail/log/log_opener.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/consensus/configuration.hpp>
 #include <perdure/replicated/consensus/entry.hpp>

@@ -107,14 +107,14 @@ private:
         log_.reset();
         snapshots_ = nullptr;
         if (ec && resumes_on_failure_)
-            state_->follow(false);
+            state_->source().follow(false);
         caller_->complete_all(ec);
     }
 
     /// Refuses further commands, because they would be missing in the group.
     void make_read_only()
     {
-        resumes_on_failure_ = !state_->follow(true); // It may have founded a group before.
+        resumes_on_failure_ = !state_->source().follow(true); // It may have founded a group before.
         state_->when_current([self = this->shared_from_this()](error_code ec) {
             if (ec)
                 self->finish(ec);
@@ -126,20 +126,21 @@ private:
     void save_snapshot()
     {
         disk_ = world_.entropy() | 1;
-        point_ =
-            founding_point(options_.consensus, disk_, (std::max)(state_->applied(), position(1)));
+        point_ = founding_point(options_.consensus, disk_,
+                                (std::max)(state_->status().applied, position(1)));
         point_.members.settings = encode(group_settings{forms_in(types_), limits_of(options_)});
         snapshots_ = std::make_unique<usual_snapshots<durable_codec>>(
             make_snapshot_engine(world_, options_.directory + "/snapshots",
                                  options_.storage.snapshots),
             durable_codec{types_, options_.storage.archive, snapshot_layout::of_member()});
-        state_->save_to(*snapshots_, encode(point_),
-                        [me = this->shared_from_this()](error_code ec, snapshot_info const&) {
-                            if (ec)
-                                me->finish(ec);
-                            else
-                                me->mark_state();
-                        });
+        state_->source().save_to(
+            *snapshots_, encode(point_),
+            [me = this->shared_from_this()](error_code ec, snapshot_info const&) {
+                if (ec)
+                    me->finish(ec);
+                else
+                    me->mark_state();
+            });
     }
 
     void mark_state()
@@ -147,7 +148,7 @@ private:
         if (state_->options().log.read_only) // Its directory must not change.
             return write_first_records();
         world_.async_file_job(
-            [root = state_->directory()](auto& files, error_code& ec) {
+            [root = state_->options().directory](auto& files, error_code& ec) {
                 files.create_directories(root, ec); // A program's own log and store need none.
                 if (!ec)
                     write_small_file(files, root, std::string(state_directory::moved_name), {}, ec);
@@ -165,7 +166,7 @@ private:
         if (!resumes_on_failure_ || state_->options().log.read_only)
             return finish(result);
         world_.async_file_job(
-            [old = state_directory(state_->directory())](auto& files, error_code& ec) {
+            [old = state_directory(state_->options().directory)](auto& files, error_code& ec) {
                 files.remove(old.path(state_directory::moved_name), ec);
                 if (!ec)
                     files.sync_directory(old.root(), ec);

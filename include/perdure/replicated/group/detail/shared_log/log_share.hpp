@@ -93,7 +93,8 @@ public:
     void open(std::weak_ptr<log_listener> listener, opened_function done) override
     {
         listener_ = std::move(listener);
-        auto opened = guarded(std::weak_ptr(user_), [this, done](error_code ec) { done(ec, report(ec)); });
+        auto opened =
+            guarded(std::weak_ptr(user_), [this, done](error_code ec) { done(ec, report(ec)); });
         if (auto const ec = join())
             return run_on(world_.get_executor(), [opened, ec]() mutable { opened(ec); });
         runner_->ask(*user_, request::open, std::move(opened));
@@ -133,14 +134,15 @@ public:
         user_->on_trim_failure = on_trim_failure;
         runner_->ask(
             *user_, request::begin_writing,
-            guarded(std::weak_ptr(user_), [this, begun, is_new = user_->stream == 0](error_code ec) mutable {
-                if (ec || !is_new)
-                    return begun(ec);
-                world_.file_job(
-                    [place = user_->place, to = log_binding{user_->log, user_->stream}](
-                        auto& files, error_code& failed) { place.bind(files, to, failed); },
-                    begun);
-            }));
+            guarded(std::weak_ptr(user_),
+                    [this, begun, is_new = user_->stream == 0](error_code ec) mutable {
+                        if (ec || !is_new)
+                            return begun(ec);
+                        world_.file_job(
+                            [place = user_->place, to = log_binding{user_->log, user_->stream}](
+                                auto& files, error_code& failed) { place.bind(files, to, failed); },
+                            begun);
+                    }));
     }
 
     void append(record_list records, error_code& ec) override
