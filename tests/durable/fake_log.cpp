@@ -104,9 +104,9 @@ public:
             script_.records.emplace_back(record.begin(), record.end());
     }
     std::optional<bytes> begin_snapshot() override { return bytes{std::byte{7}}; }
-    void snapshot_taken(position next, bool, kept_snapshots const&) override
+    void snapshot_taken(position last, bool, kept_snapshots const&) override
     {
-        script_.note("snapshot@" + std::to_string(next));
+        script_.note("snapshot@" + std::to_string(last));
     }
     void close(done_function done) override { script_.step("close", done); }
     void stop() override { script_.note("stop"); }
@@ -129,8 +129,9 @@ struct state_on_fake_log {
     {
         auto const world = detail::erase(machines.world_of("a"));
         auto options = detail::checked(durable_options{.directory = "total"});
-        detail::durable_codec const codec{detail::types_of<total, long, archive_command_codec>(),
-                                          options.archive};
+        detail::durable_codec const codec{
+            detail::types_of<total, long, archive_command_codec<long>>(), options.archive,
+            detail::snapshot_layout::of_member()};
         auto const trials = detail::try_snapshots(options, codec, world.blocking_files());
         auto const snapshots = [world, codec](durable_options const& o) {
             return std::make_unique<detail::usual_snapshots<detail::durable_codec>>(
@@ -196,13 +197,13 @@ TEST_CASE("the state engine continues from a snapshot, and returns its metadata 
     s.log.calls.clear();
     s.add(1);
     s.decide(1, true);
-    s.state->async_snapshot([](error_code, snapshot_info const&) {});
+    s.state->async_snapshot([](error_code ec, snapshot_info const&) { CHECK(ec == error_code()); });
     s.add(20);
     s.state->async_close([](error_code) {});
     s.pass();
-    CHECK(s.log.calls == "snapshot@2"); // The close waits for the command in flight.
+    CHECK(s.log.calls == "snapshot@1"); // The close waits for the command in flight.
     s.decide(2, true);
-    CHECK(s.log.calls == "snapshot@2 close");
+    CHECK(s.log.calls == "snapshot@1 close");
 
     s.state.reset();
     s.open();
