@@ -11,11 +11,11 @@ OWN = [
     Bug("lease-outlived", "leaders", "An old hand-over ends the read lease of a later leader.",
         [("agreed == leased_to_", "(BUG || SAME)")]),
     Bug("no-effect-and-yet", "leaders", "A removed member reports \"no effect\" for commands that it has sent.",
-        [("while (commands_.under_way() == 0 && !commands_.empty())",
-          "if (BUG) { while (!commands_.empty()) outbox_.next().ended.push_back({commands_.drop(), false});"
-          " commands_.begin_anew(); log_.begin_behind(log_.boot()); outbox_.be_silent(); } SAME")]),
+        [("while (s.commands.under_way() == 0 && !s.commands.empty())",
+          "if (BUG) { while (!s.commands.empty()) s.outbox.next().ended.push_back({s.commands.drop(), false});"
+          " s.commands.begin_anew(); s.log.begin_behind(s.log.boot()); s.outbox.be_silent(); } SAME")]),
     Bug("hand-over-to-dead", "leaders", "A leader holds commands back for a successor that is down.",
-        [("!me().is_active(*r, now) || !role_.keeps_up(to, r->disk)", "(!BUG && (SAME))"),
+        [("!s.me().is_active(*r, now) || !s.role.keeps_up(to, r->disk)", "(!BUG && (SAME))"),
          ("!waits_for_transfer()", "(BUG ? transfer_target_ == 0 : SAME)")], stops=True),
     Bug("grow-with-quorums", "leaders", "A group with its own quorum sizes takes in a member that can never get a vote.",
         [("!may_follow(next, promoted)", "!BUG && SAME"), ("role == member_role::voter && !may", "!BUG && SAME")], stops=True),
@@ -24,7 +24,7 @@ OWN = [
     Bug("only-former-members", "group", "A new member that knows only former members never catches up.",
         [("follower.ask(peer, applied, me.log, out);", "if (!BUG) SAME")], stops=True),
     Bug("promise-after-restart", "leaders", "A member that restarts with a promise above the leader's ballot accepts nothing more.",
-        [("applied_.members.find(m.from) ? m.attempt : ballot()", "!BUG && SAME")], stops=True),
+        [("s_.applied.members.find(m.from) ? m.attempt : ballot()", "!BUG && SAME")], stops=True),
     Bug("restored-primary-differs", "standby", "A counter names the lives of a primary, and a restored backup sets it back.",
         [("if (e.number == 0) e.number = h.empty() ? 1 : newest.number;",
           "SAME if (BUG) { e.life = e.number == newest.number && e.primary == newest.primary ? newest.life + 1 : 1;"

@@ -28,6 +28,10 @@ class printer;
 
 // Defined by the instantiations of `fields`.
 void put(printer&, detail::replica_core const&);
+void put(printer&, detail::replica_state const&);
+void put(printer&, detail::replica_heartbeats const&);
+void put(printer&, detail::replica_elections const&);
+void put(printer&, detail::replica_membership const&);
 void put(printer&, detail::ballot_runs const&);
 void put(printer&, detail::catch_up_streams const&);
 void put(printer&, replicated_log const&);
@@ -97,6 +101,7 @@ private:
     void add(replica_options const&) {}
     void add(quorum_system const&) {}
     void add(replica_effects const&) {}
+    void add(detail::replica_invariants const&) {}
     void add(detail::byte_arena const&) {}
     void add(detail::member_connections const&) {} // A bare replica has none.
     void add(std::map<log_index, log_entry> const&) {}
@@ -224,15 +229,23 @@ template struct fields<cf, &cf::has_caught_up_, &cf::last_route_, &cf::relay_,
 using br = detail::ballot_runs;
 template struct fields<br, &br::runs_, &br::last_>;
 template struct fields<detail::catch_up_streams, &detail::catch_up_streams::streams_>;
+using rs = detail::replica_state;
+template struct fields<rs, &rs::options, &rs::random, &rs::started_at, &rs::log, &rs::retention,
+                       &rs::outbox, &rs::disk, &rs::applied, &rs::quorum, &rs::connections,
+                       &rs::heartbeats, &rs::last_heartbeat, &rs::election, &rs::role, &rs::delay,
+                       &rs::follower, &rs::catch_up, &rs::streams, &rs::discovery, &rs::commands,
+                       &rs::reads>;
+using rh = detail::replica_heartbeats;
+template struct fields<rh, &rh::next_heartbeat_, &rh::last_tick_, &rh::ticks_>;
+using re = detail::replica_elections;
+template struct fields<re, &re::no_campaign_before_, &re::transfer_deadline_, &re::transferred_by_,
+                       &re::holes_>;
+using rm = detail::replica_membership;
+template struct fields<rm, &rm::is_member_, &rm::was_just_removed_, &rm::recent_commit_indexes_,
+                       &rm::first_settings_>;
 using r = detail::replica_core;
-template struct fields<
-    r, &r::options_, &r::random_, &r::started_at_, &r::log_, &r::retention_, &r::outbox_, &r::disk_,
-    &r::effects_, &r::applied_, &r::quorum_, &r::starts_at_snapshot_, &r::is_member_,
-    &r::was_just_removed_, &r::recent_commit_indexes_, &r::connections_, &r::heartbeats_,
-    &r::last_heartbeat_, &r::next_heartbeat_, &r::last_tick_, &r::ticks_, &r::election_,
-    &r::no_campaign_before_, &r::role_, &r::delay_, &r::transfer_deadline_, &r::transferred_by_,
-    &r::follower_, &r::holes_, &r::catch_up_, &r::streams_, &r::discovery_, &r::first_settings_,
-    &r::command_memory_, &r::commands_, &r::forwarder_, &r::reads_>;
+template struct fields<r, &r::s_, &r::heartbeats_, &r::elections_, &r::membership_, &r::invariants_,
+                       &r::forwarder_, &r::command_memory_, &r::effects_, &r::starts_at_snapshot_>;
 
 } // namespace test::print
 

@@ -609,7 +609,8 @@ TEST_CASE("the store of entries acts as a deque of them", "[replicated][core]")
         return all;
     };
     for (auto const seed : searched_seeds(30)) {
-        INFO("again: PERDURE_SEED=" << seed << " tests/run.sh replicated/consensus/log -- '*as a deque*'");
+        INFO("again: PERDURE_SEED=" << seed
+                                    << " tests/run.sh replicated/consensus/log -- '*as a deque*'");
         std::mt19937_64 random(seed);
         auto const below = [&](std::size_t n) { return static_cast<std::size_t>(random() % n); };
         log_entry const lost{.kind = entry_kind::lost};

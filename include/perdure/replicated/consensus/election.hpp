@@ -15,7 +15,8 @@
 namespace perdure {
 
 namespace detail {
-class replica_core;
+class replica_elections;
+struct replica_state;
 } // namespace detail
 
 /** The election timer: decides when a member may campaign.
@@ -120,7 +121,8 @@ public:
     bool free_for(member_id who, time_point now) const { return now >= free_at(who, {}); }
 
 private:
-    friend detail::replica_core;
+    friend detail::replica_elections;
+    friend detail::replica_state;
 
     void draw_jitter()
     {
