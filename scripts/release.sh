@@ -168,5 +168,5 @@ done 3< <(asked_claims)
 printf '%s\n' '' "Release $version at $(git log -1 --format='%h, %s')" "${rows[@]}"
 if (( failed )); then echo "$version is not ready"
 elif [[ -n $only_topics ]]; then echo "passed: ${asked[*]}"
-else echo "$version is ready: tag v$version, download its archive, and run scripts/release.sh --registries. Then follow docs/versions.md"; fi
+else echo "$version is ready: tag v$version, download its archive, and run scripts/release.sh --registries. Then follow CONTRIBUTING.md"; fi
 exit $failed

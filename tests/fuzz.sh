@@ -14,7 +14,7 @@ tests/fuzz.sh: builds the fuzzers with Clang, runs them, and keeps the inputs th
   tests/fuzz.sh --minutes 30 [...]     all together for about that long, without the builds
   tests/fuzz.sh --quick [...]          only the program with AddressSanitizer, unoptimised, for 10 s or --seconds; keeps no inputs
   tests/fuzz.sh --minimise [...]       no search; only drops the inputs that add no edge, as every search does at its end
-  tests/fuzz.sh --record [...]         add what was run to tests/fuzz/RESULTS.md
+  tests/fuzz.sh --record [...]         replace the fuzzer's row in tests/fuzz/RESULTS.md
   tests/fuzz.sh --list                 the fuzzers; several may run side by side
 
 Each is two programs. One searches, with the checks of the standard library's bounds and of undefined behaviour; the other,
@@ -117,6 +117,7 @@ for f in "${fuzzers[@]}"; do
         before=$now
     done
     if (( record && runs )); then
+        sed -i -E "/^\| [0-9-]+ \| $f \|.*\| coverage [0-9]+ $( (( quick )) && echo 'unoptimised ')edges /d" tests/fuzz/RESULTS.md
         echo "| $(date -u +%F) | $f | $(sed 's/, coverage/ |&/; s/ |, coverage/ | coverage/' <<<"$line") | $(sed -n 's/^model name[^:]*: *//p' /proc/cpuinfo | head -1) |" \
             >>tests/fuzz/RESULTS.md
     fi

@@ -68,7 +68,7 @@ add_test(NAME example/2_patterns/coordination_etcd
 set_tests_properties(example/2_patterns/coordination_etcd PROPERTIES LABELS "example" TIMEOUT 120 SKIP_RETURN_CODE 77)
 
 if(durable_sqlite IN_LIST PERDURE_OPTIONAL_PARTS)
-  perdure_program(example_2_patterns_sqlite_bank SOURCES sqlite_bank.cpp PARTS standby durable_sqlite)
+  perdure_program(example_2_patterns_sqlite_bank SOURCES sqlite_bank.cpp PARTS backup replicated durable_sqlite)
   add_test(NAME example/2_patterns/sqlite_bank
     COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/sqlite_bank.sh $<TARGET_FILE:example_2_patterns_sqlite_bank> $<TARGET_FILE:perdure-ctl>)
   set_tests_properties(example/2_patterns/sqlite_bank PROPERTIES LABELS example TIMEOUT 300)
@@ -81,7 +81,7 @@ if(durable_sqlite IN_LIST PERDURE_OPTIONAL_PARTS)
   endif()
 endif()
 
-perdure_example(standby_backup.cpp PARTS standby EXPECT "backed up to position 1000.*the new machine: 1001")
+perdure_example(standby_backup.cpp PARTS backup EXPECT "backed up to position 1000.*the new machine: 1001")
 
 perdure_example(retry_database.cpp PARTS retry
   EXPECT "it is well.*it hangs: 0 of 150 requests.*it answers again.*never more than 8 queries at once")

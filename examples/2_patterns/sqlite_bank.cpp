@@ -3,7 +3,7 @@
 
 // A bank in SQLite, on three processes. sqlite_bank.sh kills, wipes and restores them.
 
-#include <perdure/backup/backup.hpp>
+#include <perdure/backup.hpp>
 #include <perdure/durable/sqlite.hpp>
 #include <perdure/replicated.hpp>
 #include <perdure/snapshot/directory_backend.hpp>

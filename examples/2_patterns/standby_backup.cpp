@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: BSL-1.0
 
 /* Moves a counter to another machine. A backup copies its log while it counts, and the other
- * machine continues from that copy. Here the storage is a directory; docs/standby.md shows S3.
+ * machine continues from that copy. Here the storage is a directory; docs/backup.md shows S3.
  * Prints
  *
  *   the old machine: 1000
@@ -10,8 +10,7 @@
  *   the new machine: 1001
  */
 
-#include <perdure/backup/backup.hpp>
-#include <perdure/backup/restore_backup.hpp>
+#include <perdure/backup.hpp>
 #include <perdure/snapshot/directory_backend.hpp>
 
 #include <boost/asio/awaitable.hpp>

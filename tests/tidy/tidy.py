@@ -9,6 +9,7 @@ import re
 import subprocess
 import sys
 
+import layers
 import qt_macros
 import standard_headers
 import visual_cpp
@@ -70,10 +71,8 @@ def check_includes(path, text):
             runs = {"durable": ["snapshot", "wal"], "replicated": ["durable", "snapshot"], "backup": ["durable"], "standby": ["durable"], "transaction": ["durable"], "workflow": ["durable", "replicated"]}
             if other[1] != "world" and relative != "perdure/src.hpp" and other[1] not in runs.get(part, []):
                 breach(path, number, f"{what} is private to the part {other[1]}")
-        folder = re.match(r"perdure/replicated/(\w+)", what)
-        user = re.match(r"perdure/(standby|replicated/\w+(?=/))", relative)
-        if folder and user and not re.match(may_include[user[1]], what.removeprefix("perdure/replicated/")):
-            breach(path, number, f"{user[1]} includes only {may_include[user[1]]} of replicated/")
+        if part == "standby" and re.match(r"perdure/replicated/(?!link/|consensus/ballot|coordination/coordination_lease)", what):
+            breach(path, number, "a standby includes only links, member ids and leases of replicated/")
         if part in pure_parts and re.match(r"boost/(asio|beast)|perdure/(world|error)", what):
             breach(path, number, f"the part {part} includes no {what}")
         if part in ("ring", "bytes", "placement") and what.startswith("boost/"):
@@ -81,16 +80,6 @@ def check_includes(path, text):
 
 
 pure_parts = {"bytes", "ring", "placement", "availability"}
-
-# The layers of replicated/, from the lowest. ballot.hpp declares member_id, and coordination_lease.hpp only an interface.
-may_include = {
-    "replicated/consensus": "consensus/",
-    "replicated/link": "link/|consensus/ballot|consensus/detail/adaptive_timeout|group/detail/network/link_share|group/options",  # The engine of shared_connections.hpp.
-    "standby": "link/|consensus/ballot|coordination/coordination_lease",
-    "replicated/group": "consensus/|link/|group/|clients/detail/client_service",
-    "replicated/clients": "consensus/|link/|group/|clients/",
-    "replicated/coordination": "consensus/|link/|group/|coordination/",
-}
 
 
 def check_forward(path, text):
@@ -230,6 +219,8 @@ for path in tracked("docs/*.md"):
         links += beside.read_text()
     if path != root / "docs/index.md" and path.name not in links:
         breach(path, 1, "is not linked from docs/index.md")
+
+breaches += layers.breaches(root)
 
 packages = subprocess.run([sys.executable, root / "packaging/check.py"], capture_output=True, text=True)
 if packages.returncode:

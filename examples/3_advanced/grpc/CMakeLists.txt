@@ -3,7 +3,7 @@ cmake_minimum_required(VERSION 3.18...3.25)
 project(stock LANGUAGES CXX)
 
 if(NOT TARGET perdure::perdure) # An enclosing project may have it already.
-  find_package(perdure 0.6 REQUIRED COMPONENTS replicated snapshot_protobuf standby)
+  find_package(perdure 0.7 REQUIRED COMPONENTS backup replicated snapshot_protobuf)
 endif()
 find_package(PkgConfig REQUIRED)
 pkg_check_modules(GRPC REQUIRED IMPORTED_TARGET grpc++ protobuf)
@@ -19,6 +19,6 @@ target_include_directories(grpc_messages SYSTEM PUBLIC ${PROJECT_BINARY_DIR})
 target_link_libraries(grpc_messages PUBLIC PkgConfig::GRPC)
 
 add_executable(grpc_server server.cpp)
-target_link_libraries(grpc_server PRIVATE grpc_messages perdure::compiled_replicated perdure::compiled_standby perdure::snapshot_protobuf)
+target_link_libraries(grpc_server PRIVATE grpc_messages perdure::compiled_backup perdure::compiled_replicated perdure::snapshot_protobuf)
 
 configure_file(stock.py stock.py COPYONLY) # The client imports stock_pb2.py from its own directory.

@@ -49,8 +49,8 @@ def check(receipts: list[int]) -> None:
 
 
 def main(server: str, ctl: str, directory: str) -> None:
-    def start(member: int, history: int = 1) -> subprocess.Popen[bytes]:
-        return subprocess.Popen([server, str(member), str(history)], cwd=directory)
+    def start(member: int) -> subprocess.Popen[bytes]:
+        return subprocess.Popen([server, str(member)], cwd=directory)
 
     processes = {member: start(member) for member in MEMBERS}
     receipts: list[int] = []
@@ -83,8 +83,8 @@ def main(server: str, ctl: str, directory: str) -> None:
             processes[member].terminate()
             processes[member].wait(PATIENCE)
             shutil.rmtree(f"{directory}/stock-{member}")
-        subprocess.run([ctl, "restore", "backup", "stock-1", "--time", moment], cwd=directory, check=True)
-        processes = {member: start(member, history=2) for member in MEMBERS}
+        subprocess.run([ctl, "restore", "backup", "stock-1", "--time", moment, "--continue-backup"], cwd=directory, check=True)
+        processes = {member: start(member) for member in MEMBERS}
         check(receipts)
     finally:
         stop.set()

@@ -4,31 +4,27 @@
 /* One of three members of a gRPC service. gRPC's own threads call the replicated state, and its
  * requests are the commands. stock.py is a client, and run.sh tests both.
  *
- *   grpc_server ID [HISTORY]
+ *   grpc_server ID
  *
- * It serves on port 26410 + ID of 127.0.0.1, until SIGTERM or SIGINT. HISTORY is that of the
- * backup: 1 by default, and one more after each restore.
+ * It serves on port 26410 + ID of 127.0.0.1, until SIGTERM or SIGINT.
  */
 
+#include <perdure/backup.hpp>
 #include <perdure/replicated.hpp>
 #include <perdure/snapshot.hpp>
 #include <perdure/snapshot/protobuf.hpp>
-#include <perdure/standby.hpp>
 #include <perdure/world.hpp>
 
 #include <boost/asio/post.hpp>
 #include <boost/asio/use_future.hpp>
 
-#include <charconv>
 #include <csignal>
-#include <cstdint>
 #include <exception>
 #include <grpcpp/grpcpp.h>
 #include <iostream>
 #include <stdexcept>
 #include <stock.grpc.pb.h>
 #include <string>
-#include <string_view>
 
 using boost::asio::use_future;
 
@@ -113,20 +109,11 @@ void serve(shared_shelves& state, perdure::backup& copy, std::string const& addr
     state.async_close(use_future).get(); // It sends the last commands to the backup.
 }
 
-/// 0 unless the text is a number.
-std::uint32_t number(std::string_view text)
-{
-    std::uint32_t n = 0;
-    auto const* const end = text.data() + text.size();
-    return std::from_chars(text.data(), end, n).ptr == end ? n : 0;
-}
-
 int main(int argc, char** argv)
 {
-    std::string const id = argc == 2 || argc == 3 ? argv[1] : "";
-    auto const history = number(argc == 3 ? argv[2] : "1");
-    if ((id != "1" && id != "2" && id != "3") || history == 0) {
-        std::cerr << "usage: grpc_server ID [HISTORY]; ID is 1, 2 or 3, and HISTORY at least 1\n";
+    std::string const id = argc == 2 ? argv[1] : "";
+    if (id != "1" && id != "2" && id != "3") {
+        std::cerr << "usage: grpc_server ID; ID is 1, 2 or 3\n";
         return 2;
     }
     sigset_t stop_signals; // Blocked before any thread starts, so that only sigwait gets them.
@@ -140,7 +127,7 @@ int main(int argc, char** argv)
     shared_shelves state(
         loop.get_executor(),
         {.directory = "stock-" + id,
-         .self = number(id),
+         .self = static_cast<perdure::member_id>(std::stoi(id)),
          .members = {{1, "127.0.0.1:26401"}, {2, "127.0.0.1:26402"}, {3, "127.0.0.1:26403"}},
          .remote_admin = true, // For perdure-ctl. On other addresses than these, also use TLS.
          .remote_backup = true});
@@ -148,7 +135,7 @@ int main(int argc, char** argv)
     auto const storage = [] {
         return perdure::directory_backend(perdure::posix_files<>(), "backup");
     };
-    perdure::backup copy(loop.get_executor(), state, storage, {.history = history});
+    perdure::backup copy(loop.get_executor(), state, storage);
     perdure::loop_thread::join_guard const joins(loop);
     //]
     try {

@@ -1,5 +1,5 @@
 # For Kubernetes 1.28 or newer. Set your image, the bank's address and the backup's place, and create two Secrets:
-# - orders: the AWS_... variables, ORDERS_JOINS once the group exists, and ORDERS_HISTORY after a restore
+# - orders: the AWS_... variables, ORDERS_JOINS once the group exists, and ORDERS_HISTORY after a lost majority
 # - orders-tls: node.pem, node.key and members.pem. All pods share this certificate, so give it no role
 # Members find each other by the names of this Service. They get ready only together, so it must also name pods that are not ready.
 apiVersion: v1

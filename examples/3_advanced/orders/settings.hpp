@@ -8,7 +8,7 @@
 // events. docs/operations.md lists the environment variables.
 
 #include "shop.hpp"
-#include <perdure/backup/backup.hpp>
+#include <perdure/backup.hpp>
 #include <perdure/replicated.hpp>
 
 #include <boost/asio/io_context.hpp>

@@ -1,0 +1,81 @@
+# Copyright (c) 2026 The perdure authors
+# SPDX-License-Identifier: BSL-1.0
+"""Compares the two tables of dependencies in docs/architecture.md with the includes, in both directions."""
+
+import re
+from collections.abc import Iterator
+from pathlib import Path
+from typing import NamedTuple
+
+PAGE = "docs/architecture.md"
+
+
+class Include(NamedTuple):
+    place: str  # file:line
+    user: str  # This path and the next are relative to include/perdure.
+    used: str
+
+
+def includes_in(root: Path) -> Iterator[Include]:
+    for path in sorted((root / "include/perdure").rglob("*.hpp")):
+        for number, line in enumerate(path.read_text().splitlines(), 1):
+            if found := re.match(r"\s*#\s*include <perdure/([^>]+)>", line):
+                yield Include(f"{path.relative_to(root)}:{number}", path.relative_to(root / "include/perdure").as_posix(), found[1])
+
+
+def table(page: str, head: str) -> dict[str, list[str]]:
+    """For each name in the first column, the names in the last."""
+    rows = [line.split("|") for line in page.partition(head)[2].partition("\n\n")[0].splitlines() if line.startswith("| `")]
+    return {name: re.findall(r"`(.+?)`", row[-2]) for row in rows for name in re.findall(r"`(.+?)`", row[1])}
+
+
+def missing_rows(listed: set[str], folders: set[str]) -> Iterator[str]:
+    yield from (f"{PAGE}:1: {name} has no row" for name in sorted(folders - listed))
+    yield from (f"{PAGE}:1: {name} has a row, but no folder" for name in sorted(listed - folders))
+
+
+def part_of(header: str) -> str:
+    return re.split(r"[/.]", header)[0]
+
+
+def check_parts(listed: dict[str, list[str]], parts: set[str], includes: list[Include]) -> Iterator[str]:
+    def below(part: str) -> set[str]:
+        found = [part]
+        for known in found:
+            found += [other for other in listed.get(known, []) if other not in found]
+        return set(found)
+
+    yield from missing_rows(set(listed), parts)
+    for place, user, used in includes:
+        if {part_of(user), part_of(used)} <= parts and part_of(used) not in below(part_of(user)):
+            yield f"{place}: by {PAGE}, the part {part_of(user)} does not include {part_of(used)}"
+    real = {(part_of(user), part_of(used)) for _, user, used in includes}
+    for part, others in listed.items():
+        for other in others:
+            if (part, other) not in real:
+                yield f"{PAGE}:1: the part {part} includes nothing of {other}"
+            elif part in below(other):
+                yield f"{PAGE}:1: the parts {part} and {other} include each other"
+
+
+def check_folders(listed: dict[str, list[str]], folders: set[str], includes: list[Include]) -> Iterator[str]:
+    yield from missing_rows(set(listed), folders)
+    for folder, others in listed.items():
+        inner = [(place, used.removeprefix("replicated/")) for place, user, used in includes
+                 if user.startswith(f"replicated/{folder}") and part_of(used) == "replicated"]
+        for place, used in inner:
+            if not used.startswith((folder, *others)):
+                yield f"{place}: by {PAGE}, {folder} does not include {used}"
+        for other in others:
+            if not any(used.startswith(other) for _, used in inner):
+                yield f"{PAGE}:1: {folder} includes nothing of {other}"
+
+
+def breaches(root: Path) -> Iterator[str]:
+    def folders_in(path: str) -> set[str]:
+        return {folder.name for folder in (root / path).iterdir() if folder.is_dir()} - {"detail"}
+
+    page, includes = (root / PAGE).read_text(), list(includes_in(root))
+    yield from check_parts(table(page, "| part | includes |"), folders_in("include/perdure"), includes)
+    yield from check_folders(table(page, "| folder | job | includes |"),
+                             {f"{name}/" for name in folders_in("include/perdure/replicated")}, includes)
