@@ -5,6 +5,7 @@
 #include "support/temporary_directory.hpp"
 #include "tools/inspect/backup_end.hpp"
 #include <perdure/backup/detail/backup_contents.hpp>
+#include <perdure/durable/detail/directory/epochs_file.hpp>
 #include <perdure/simulation/crash_search.hpp>
 #include <perdure/simulation/disk_files.hpp>
 #include <perdure/snapshot/directory_backend.hpp>
@@ -394,11 +395,11 @@ TEST_CASE("backup: a restore carries the epochs, and does without a damaged mani
     epochs.begin({.number = 7, .primary = 2, .life = 3, .first = 2});
     simulation::disk_files files(s.disk());
     error_code ec;
-    detail::standby_disk::write_epochs(files, "state", epochs, ec);
+    detail::epochs_file::write_epochs(files, "state", epochs, ec);
     s.execute(1, 1);
     REQUIRE_FALSE(s.reach());
     REQUIRE_FALSE(s.restore_as("restored"));
-    auto const restored = detail::standby_disk::read_epochs(files, "restored", ec);
+    auto const restored = detail::state_directory("restored").read_epochs(files, ec);
     CHECK(restored.newest().number == 7);
     CHECK(restored.common(5, epochs, 5) == 2); // Both may get other records after the backup's end.
 

@@ -244,8 +244,9 @@ using rm = detail::replica_membership;
 template struct fields<rm, &rm::is_member_, &rm::was_just_removed_, &rm::recent_commit_indexes_,
                        &rm::first_settings_>;
 using r = detail::replica_core;
-template struct fields<r, &r::s_, &r::heartbeats_, &r::elections_, &r::membership_, &r::invariants_,
-                       &r::forwarder_, &r::command_memory_, &r::effects_, &r::starts_at_snapshot_>;
+template struct fields<r, &r::s_, &r::heartbeat_timer_, &r::elections_, &r::membership_,
+                       &r::invariants_, &r::forwarder_, &r::command_memory_, &r::effects_,
+                       &r::starts_at_snapshot_>;
 
 } // namespace test::print
 

@@ -127,7 +127,7 @@ public:
         s_.election.seen({}, now);
         s_.discovery.start(now);
         s_.started_at = now;
-        heartbeats_.schedule(now);
+        heartbeat_timer_.schedule(now);
         membership_.apply_configuration(s_, s_.applied.members);
     }
 
@@ -280,7 +280,7 @@ public:
             t->on_arriving(arriving, now);
         }
     }
-    bool is_heartbeat_due(time_point now) const { return now >= heartbeats_.next_heartbeat(); }
+    bool is_heartbeat_due(time_point now) const { return now >= heartbeat_timer_.next_heartbeat(); }
     member_connections const& connections() const { return s_.connections; }
 
     // -- memory
@@ -303,7 +303,7 @@ public:
         s_.update_timeout();
     }
     /// Moves the next regular heartbeats.
-    void tick_at(time_point when) { heartbeats_.schedule(when); }
+    void tick_at(time_point when) { heartbeat_timer_.schedule(when); }
     /// That member's last heartbeat response was still true at this time. It confirms no read.
     void repeat_response(member_id id, time_point at)
     {
@@ -360,7 +360,7 @@ public:
         s_.retention.drop_stored(s_.me(), s_.log, s_.outbox.stored_entries(), s_.last_heartbeat);
         // A member is silent until its disk has stored a new start, or the founding of the group.
         if (!s_.outbox.silent()) {
-            if (is_heartbeat_due(now) && heartbeats_.send_regular_heartbeats(s_, now))
+            if (is_heartbeat_due(now) && heartbeat_timer_.send_regular_heartbeats(s_, now))
                 tick(now);
             elections_.campaign_if_due(s_, now);
             if (s_.role.preparing() && s_.outbox.stored_promise() >= s_.role.attempt())
@@ -370,8 +370,8 @@ public:
         }
         replication::apply_committed_entries(s_, membership_);
         if (!s_.outbox.silent()) {
-            elections_.campaign_if_transferred(
-                s_, now); // The entries before the transfer are applied by now.
+            // The entries before the transfer are applied by now.
+            elections_.campaign_if_transferred(s_, now);
             replication::forward_commands(s_, forwarder_, membership_.is_member(), now);
             if (s_.role.leading())
                 replication::append_and_replicate(s_, now);
@@ -500,12 +500,12 @@ private:
                        s_.me().is_sending(f.id, f.through + 1);
             },
             [this](follower_progress const& f) {
-                return heartbeats_.is_tick_for(s_, s_.me().timeout_of(f.id));
+                return heartbeat_timer_.is_tick_for(s_, s_.me().timeout_of(f.id));
             });
         s_.role.ask_for_promises(s_.log, s_.outbox);
         if (s_.role.leading())
             catching_up::resync_caught_up(s_);
-        membership_.promote_learners(s_, heartbeats_, now);
+        membership_.promote_learners(s_, heartbeat_timer_, now);
         s_.catch_up.tick(s_.me(), s_.group_to_follow(now), s_.follower, s_.outbox, now);
         forwarder_.tick(s_.me(), s_.commands, now);
         membership_.bootstrap_if_due(s_, now);
@@ -528,7 +528,7 @@ private:
         if (s_.outbox.next().commands.size() == replication::applied_per_step ||
             s_.retention.is_unfinished())
             return now;
-        auto const heartbeat = heartbeats_.next_heartbeat();
+        auto const heartbeat = heartbeat_timer_.next_heartbeat();
         if (s_.role.leading())
             return (std::min)(heartbeat, s_.delay.deadline(s_.role.holds_entries()));
         auto const deadline = elections_.election_deadline(s_);
@@ -536,7 +536,7 @@ private:
     }
 
     replica_state s_;
-    replica_heartbeats heartbeats_;
+    replica_heartbeats heartbeat_timer_;
     replica_elections elections_;
     replica_membership membership_;
     replica_invariants invariants_;
