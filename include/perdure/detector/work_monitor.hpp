@@ -199,7 +199,10 @@ work_progress progress_of(State const& s)
 {
     if constexpr (requires { engine_of(s); }) {
         auto const* const engine = engine_of(s);
-        return engine ? progress_of(*engine) : work_progress();
+        if (!engine)
+            return {};
+        auto const status = engine->status();
+        return {.done = status.applied, .pending = status.under_way};
     } else {
         return {.done = s.applied(), .pending = s.under_way()};
     }
