@@ -18,6 +18,7 @@ perdure_test(compression.cpp PARTS snapshot_lz4 snapshot_zstd LABELS core format
 perdure_test(incremental.cpp PARTS snapshot simulation LABELS core)
 perdure_test(encryption.cpp PARTS durable wal_aes_gcm snapshot_lz4 LABELS core format)
 perdure_test(slices.cpp PARTS snapshot LABELS asio threads)
+perdure_test(shapes.cpp PARTS durable wal_aes_gcm LABELS asio format extended ALONE)
 perdure_test(object_backend.cpp PARTS snapshot LABELS asio threads large)
 perdure_test(http_object_client.cpp PARTS snapshot LABELS asio threads large)
 perdure_test(s3.cpp PARTS snapshot_s3 LABELS asio threads large)

@@ -46,6 +46,9 @@ enum class durable_event_kind : std::uint8_t {
     option_ignored,
     /// A close could not send all commands to a backup. `at` is the first one that it may lack.
     backup_incomplete,
+    /// A class loads a snapshot or a command differently than it was saved, but the state continues.
+    /// `detail` names the class and the remedy. It is no problem for health.
+    type_changed,
 };
 
 /// In a few words, for people.
@@ -74,6 +77,8 @@ constexpr std::string_view to_string(durable_event_kind k) noexcept
         return "an option is ignored";
     case durable_event_kind::backup_incomplete:
         return "the state closes with an incomplete backup";
+    case durable_event_kind::type_changed:
+        return "a stored type has changed";
     }
     return "unknown event";
 }

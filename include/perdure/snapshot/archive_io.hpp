@@ -17,6 +17,10 @@
 
 namespace perdure {
 
+namespace detail {
+class shape_watch;
+}
+
 /** Where a portable_oarchive puts its bytes: a supplier of buffers.
  *
  *  The archive writes into the buffer that it was given last and calls `exchange` only when that
@@ -38,6 +42,11 @@ public:
 
 protected:
     ~byte_sink() = default;
+
+private:
+    // The first archive on this sink takes the watch.
+    friend detail::shape_watch*& shape_watch_of(byte_sink& s) noexcept { return s.shape_watch_; }
+    detail::shape_watch* shape_watch_ = nullptr;
 };
 
 /** Where a portable_iarchive gets its bytes: a supplier of segments.
@@ -59,6 +68,10 @@ public:
 
 protected:
     ~byte_source() = default;
+
+private:
+    friend detail::shape_watch*& shape_watch_of(byte_source& s) noexcept { return s.shape_watch_; }
+    detail::shape_watch* shape_watch_ = nullptr;
 };
 
 /// Collects an archive in memory.

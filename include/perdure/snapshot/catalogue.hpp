@@ -69,6 +69,15 @@ public:
 
     private:
         friend class snapshot_catalogue;
+        friend void reserve_shapes(writer& w)
+        {
+            if (w.whole_)
+                reserve_shapes(*w.whole_);
+        }
+        friend void add_shapes(writer& w, std::vector<std::byte> shapes)
+        {
+            w.whole_ ? add_shapes(*w.whole_, std::move(shapes)) : add_shapes(*w.shared_, std::move(shapes));
+        }
         using whole = snapshot_writer<typename Backend::upload>;
         using incremental = incremental_writer<Backend>;
         writer(snapshot_header h, whole&& w) : header_(std::move(h)), whole_(std::move(w)) {}

@@ -65,6 +65,10 @@ public:
 
     private:
         friend class directory_backend;
+        friend void rewrite_front(upload& u, std::span<std::byte const> bytes, error_code& ec)
+        {
+            u.file_.rewrite_front(bytes, ec);
+        }
 
         std::string directory_;
         std::string name_;

@@ -166,6 +166,43 @@ inline std::array<std::byte, header_size> encode_header(snapshot_header const& h
     return bytes;
 }
 
+} // namespace snapshot_format
+
+namespace detail {
+
+/// Where a header of version 1.1 has the size of its shapes, and their bytes.
+inline constexpr std::size_t shapes_size_at = 204, shapes_at = snapshot_format::header_size - 4;
+
+/// A header with the record of a shape_watch, of at least `size` bytes.
+inline std::vector<std::byte> header_with_shapes(snapshot_header const& h,
+                                                 std::span<std::byte const> shapes, std::size_t size)
+{
+    auto const plain = snapshot_format::encode_header(h);
+    std::vector<std::byte> bytes(plain.begin(), plain.end());
+    size = (std::max)(size, plain.size() + shapes.size());
+    if (size == plain.size())
+        return bytes;
+    bytes.resize(shapes_at);
+    bytes.insert(bytes.end(), shapes.begin(), shapes.end());
+    bytes.resize(size);
+    store_little<std::uint16_t>(bytes.data() + 10, 1);
+    store_little(bytes.data() + 12, static_cast<std::uint32_t>(size));
+    store_little(bytes.data() + shapes_size_at, static_cast<std::uint16_t>(shapes.size()));
+    store_little(bytes.data() + size - 4, crc32c(std::span(bytes).first(size - 4)));
+    return bytes;
+}
+
+/// The record in a header that decode_header has accepted. Empty if there is none.
+inline std::span<std::byte const> shapes_in(std::span<std::byte const> header)
+{
+    std::size_t const size = load_little<std::uint16_t>(header.data() + shapes_size_at);
+    return header.subspan(shapes_at, shapes_at + size + 4 <= header.size() ? size : 0);
+}
+
+} // namespace detail
+
+namespace snapshot_format {
+
 /** Reads the header at the front of a file; `size` receives its length.
  *
  *  @par Errors  errc::truncated, errc::bad_magic, errc::unsupported_version (a newer major version, or a flag

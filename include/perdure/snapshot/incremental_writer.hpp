@@ -121,7 +121,7 @@ public:
         format::footer footer;
         std::uint64_t size = 0;
         if (!failed_) {
-            auto const header = format::encode_header(header_);
+            auto const header = encoder_.header(header_);
             auto const end = encoder_.end(chunks_, header_, header.size(), partitions_, failed_);
             std::array<std::span<std::byte const>, 2> const parts{header, end};
             size = header.size() + end.size();
@@ -153,6 +153,11 @@ public:
     snapshot_counters const& counters() const noexcept { return counters_; }
 
 private:
+    friend void add_shapes(incremental_writer& w, std::vector<std::byte> shapes)
+    {
+        w.encoder_.add_shapes(std::move(shapes), w.failed_);
+    }
+
     static snapshot_header sharing(snapshot_header h)
     {
         h.flags |= snapshot_format::flag_shared;

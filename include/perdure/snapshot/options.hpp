@@ -68,6 +68,13 @@ struct snapshot_options {
 
     /// Encrypts new snapshots with `keys`. Plain ones still load.
     bool encrypts = false;
+
+    /** Loads a class that has changed without a new version, even if it certainly misreads a value.
+     *
+     *  By default, such a load fails with errc::wrong_type. With this option, the change is only reported,
+     *  in snapshot_report::changed_types. In a durable state, it applies to logged commands too.
+     */
+    bool accepts_changed_types = false;
 };
 
 namespace detail {

@@ -106,11 +106,9 @@ private:
         sliced_containers_.clear();
         return !objects_ && registered_.empty() && classes_.empty() && !has_helpers_;
     }
-    void attach(memory_source& source)
-    {
-        archive_reader::attach(source);
-        size_ = remaining();
-    }
+    using archive_reader::attach;
+    // The bytes of `inner` come next in this archive.
+    friend void watch_inside(portable_iarchive& outer, byte_source& inner) { outer.lend_watch(inner); }
     boost::archive::detail::helper_collection& get_helper_collection()
     {
         has_helpers_ = true;
@@ -139,6 +137,8 @@ private:
     {
         std::size_t const first_part = parts_;
         failure_note note{depth_ == 0 ? this : nullptr};
+        if (depth_ <= watched_depth_ && depth_ != 0) [[unlikely]]
+            watch_member(detail::passed_value_of(t));
         get(t);
         note.archive = nullptr;
         newest_ = first_part;
@@ -184,7 +184,7 @@ private:
     void get_array(T* p, std::size_t n)
     {
         if constexpr (detail::wire_bulk<T>)
-            get_bytes(reinterpret_cast<std::byte*>(p), n * sizeof(T));
+            get_bytes(reinterpret_cast<std::byte*>(p), n * sizeof(T), detail::number_type_of<T>);
         else
             for (; n != 0; --n)
                 get(*p++);
@@ -528,15 +528,19 @@ private:
         return version;
     }
 
+    // `object` is null unless its `serialize` comes next.
     template <class T>
-    unsigned get_class_version()
+    unsigned get_class_version([[maybe_unused]] void const* object = nullptr)
     {
         if constexpr (detail::has_class_version<T>) {
             void const* const key = detail::class_table::key<T>();
-            if (auto const* known = versions_.find(key, typeid(T)))
-                return *known;
-            return *versions_.insert(key, typeid(T),
-                                     get_known_version(detail::class_version_of<T>));
+            auto* known = versions_.find(key, typeid(T));
+            if (!known)
+                known = versions_.insert(key, typeid(T), get_known_version(detail::class_version_of<T>),
+                                         watch_ != nullptr);
+            if (known->is_watched && object != nullptr) [[unlikely]]
+                watch_object(*known, {object, sizeof(T), known->version == detail::class_version_of<T>});
+            return known->version;
         }
         return detail::class_version_of<T>;
     }
@@ -566,12 +570,14 @@ private:
             constructing_ = nullptr;
         deeper const guard(*this);
         auto const* const outer = std::exchange(within_, &typeid(object));
-        unsigned const version = get_class_version<object>();
+        unsigned const version = get_class_version<object>(std::addressof(v));
         remember(const_cast<object&>(v));
         if constexpr (detail::has_own_bytes<T>)
             get_own_bytes(v, version);
         else
             boost::serialization::serialize_adl(*this, const_cast<object&>(v), version);
+        if (depth_ <= watched_depth_) [[unlikely]]
+            end_watched_object();
         within_ = outer;
     }
 
@@ -580,6 +586,7 @@ private:
     {
         std::size_t const n = get_count();
         std::string joined;
+        show_hidden();
         auto const* first = reinterpret_cast<char const*>(take(n));
         if (first == nullptr) { // They lie in several segments.
             joined.resize(n);
@@ -778,8 +785,6 @@ private:
     void* address_of(std::uint32_t id);
 
     archive_limits limits_;
-    std::uint64_t size_ = remaining();
-    std::uint32_t depth_ = 0;
     bool has_helpers_ = false;
     bool holds_command_ = false; // see detail::has_schema
     std::type_info const* within_ = nullptr; // the innermost object's type, also after an exception
@@ -805,8 +810,10 @@ PERDURE_DECL portable_iarchive::~portable_iarchive() = default;
 PERDURE_DECL void portable_iarchive::note_failure() noexcept
 {
     try {
+        if (watched_depth_ != 0)
+            end_watched_object();
         source().failed(
-            detail::archive_place(std::exchange(within_, nullptr), size_ - remaining()));
+            detail::archive_place(std::exchange(within_, nullptr), offset()));
     } catch (...) { // It is only for people.
     }
 }
@@ -848,12 +855,12 @@ portable_iarchive::get_class(pointer_serializer const* own)
     if (number > classes_.size())
         detail::throw_archive_error(errc::malformed, "a pointer names a class that was not read");
     pointer_serializer const* serializer = nullptr;
+    std::string key;
     switch (get_number<std::uint8_t>()) {
     case 0:
         serializer = own;
         break;
     case 1: {
-        std::string key;
         get(key);
         auto const* const type = boost::serialization::extended_type_info::find(key.c_str());
         if (type != nullptr)
@@ -870,8 +877,13 @@ portable_iarchive::get_class(pointer_serializer const* own)
     default:
         break;
     }
-    if (serializer == nullptr)
-        detail::throw_archive_error(errc::malformed, "a class is neither exported nor registered");
+    if (serializer == nullptr) {
+        key = key.substr(0, 200);
+        auto const remedy = key.empty() ? "call register_type for the same classes as when it was saved"
+                                        : "export it with BOOST_CLASS_EXPORT_GUID(the class, \"" + key + "\")";
+        detail::throw_archive_error(errc::malformed,
+                                    ("a class is neither exported nor registered: " + remedy).c_str());
+    }
     boost::archive::version_type const newest = serializer->get_basic_serializer().version();
     auto const version = get_known_version(static_cast<std::uint32_t>(newest));
     classes_.emplace_back(serializer, version);

@@ -7,12 +7,14 @@
 #include <perdure/snapshot/archive_io.hpp>
 #include <perdure/snapshot/detail/archive_types.hpp>
 #include <perdure/snapshot/detail/has_serialize.hpp>
+#include <perdure/snapshot/detail/member_kind.hpp>
 #include <perdure/snapshot/detail/serializer_map.hpp>
 #include <perdure/snapshot/detail/std_types.hpp>
 #include <perdure/snapshot/detail/versioned_class.hpp>
 #include <perdure/snapshot/own_bytes.hpp>
 #if PERDURE_SNAPSHOT_BODIES
 #include <perdure/snapshot/detail/saved_objects.hpp>
+#include <perdure/snapshot/detail/shape_watch.hpp>
 #endif
 
 #include <boost/archive/detail/basic_pointer_oserializer.hpp>
@@ -27,6 +29,7 @@
 #include <algorithm>
 #include <cstring>
 #include <memory>
+#include <stdexcept>
 #include <string_view>
 #include <utility>
 
@@ -141,9 +144,11 @@ private:
     template <class T>
     void save_override(T const& t)
     {
-        if (depth_ != 0)
+        if (depth_ > watched_depth_)
             return put(t);
-        failure_note note{this};
+        failure_note note{depth_ == 0 ? this : nullptr};
+        if (depth_ != 0) [[unlikely]]
+            watch_member(detail::passed_value_of(t));
         put(t);
         note.archive = nullptr;
     }
@@ -158,6 +163,16 @@ private:
         }
     };
     void note_failure() noexcept;
+
+    // -- see detail::shape_watch ------------------------------------------------------------------
+
+    void watch_object(detail::class_table::entry& type, detail::passed_object object);
+    void watch_member(detail::passed_value value);
+    void end_watched_object();
+    void follow_watch() noexcept;
+    // The bytes of `inner` come next in this archive.
+    friend void watch_inside(portable_oarchive& outer, byte_sink& inner) { outer.lend_watch(inner); }
+    void lend_watch(byte_sink& inner);
 
     // -- numbers ---------------------------------------------------------------------------------
 
@@ -190,24 +205,24 @@ private:
         } else {
             std::byte bytes[sizeof wire];
             std::memcpy(bytes, &wire, sizeof wire);
-            put_bytes_slowly(bytes, sizeof wire);
+            put_bytes_slowly(bytes, sizeof wire, detail::number_type_of<T>);
         }
     }
 
     void put_count(std::size_t n) { put_number(static_cast<std::uint64_t>(n)); }
 
-    void put_bytes(std::byte const* p, std::size_t n)
+    void put_bytes(std::byte const* p, std::size_t n, detail::number_type type = {})
     {
         if (static_cast<std::size_t>(end_ - next_) >= n) [[likely]] {
             if (n != 0)
                 std::memcpy(next_, p, n);
             next_ += n;
         } else {
-            put_bytes_slowly(p, n);
+            put_bytes_slowly(p, n, type);
         }
     }
 
-    void put_bytes_slowly(std::byte const* p, std::size_t n);
+    void put_bytes_slowly(std::byte const* p, std::size_t n, detail::number_type type);
     void refill();
 
     // -- sequences -------------------------------------------------------------------------------
@@ -217,7 +232,7 @@ private:
     void put_array(T const* p, std::size_t n)
     {
         if constexpr (detail::wire_bulk<T>)
-            put_bytes(reinterpret_cast<std::byte const*>(p), n * sizeof(T));
+            put_bytes(reinterpret_cast<std::byte const*>(p), n * sizeof(T), detail::number_type_of<T>);
         else
             for (; n != 0; --n)
                 put(*p++);
@@ -435,20 +450,23 @@ private:
         ~deeper() { --ar.depth_; }
     };
 
+    // `object` is null unless its `serialize` comes next.
     template <class T>
-    unsigned put_class_version()
+    unsigned put_class_version([[maybe_unused]] void const* object = nullptr)
     {
         if constexpr (detail::has_class_version<T>) {
             void const* const key = detail::class_table::key<T>();
-            auto const* known = versions_.find(key, typeid(T));
+            auto* known = versions_.find(key, typeid(T));
             if (!known) {
                 auto const version = version_for_readers(
                     detail::noted_class<T>.name, detail::class_version_of<T>);
-                known = versions_.insert(key, typeid(T), version);
+                known = versions_.insert(key, typeid(T), version, watch_ != nullptr);
                 put_number(version);
             }
+            if (known->is_watched && object != nullptr) [[unlikely]]
+                watch_object(*known, {object, sizeof(T), true});
             if constexpr (detail::class_version_of<T> != 0)
-                return *known;
+                return known->version;
         }
         return detail::class_version_of<T>;
     }
@@ -473,12 +491,14 @@ private:
                       "primitive_type): give it a serialize function");
         deeper const guard(*this);
         auto const* const outer = std::exchange(within_, &typeid(T));
-        unsigned const version = put_class_version<T>();
+        unsigned const version = put_class_version<T>(std::addressof(v));
         remember(v);
         if constexpr (detail::has_own_bytes<T>)
             put_own_bytes(v, version);
         else
             boost::serialization::serialize_adl(*this, const_cast<T&>(v), version);
+        if (depth_ <= watched_depth_) [[unlikely]]
+            end_watched_object();
         within_ = outer;
     }
 
@@ -570,8 +590,7 @@ private:
             auto const& own = boost::serialization::singleton<eti_type>::get_const_instance();
             auto const* const actual = own.get_derived_extended_type_info(*p);
             if (actual == nullptr)
-                throw archive_exception(archive_exception::unregistered_class,
-                                        "a derived class is not exported or registered");
+                throw_unregistered(typeid(*p).name());
             if (*actual != own) {
                 derived = true;
                 object = boost::serialization::void_downcast(*actual, own, p);
@@ -579,8 +598,7 @@ private:
                     boost::archive::detail::archive_serializer_map<portable_oarchive>::find(
                         *actual));
                 if (object == nullptr || serializer == nullptr)
-                    throw archive_exception(archive_exception::unregistered_class,
-                                            actual->get_debug_info());
+                    throw_unregistered(typeid(*p).name());
             }
         }
         if (serializer == nullptr) {
@@ -594,6 +612,7 @@ private:
         put_object_at(object, *serializer, derived, kind, track, owner);
     }
 
+    [[noreturn]] static void throw_unregistered(char const* name);
     std::uint32_t version_for_readers(char const* name, std::uint32_t own) const noexcept;
     // 1: a new object; 2: one that was written through a pointer before; 3: one that was written by value.
     void put_object_at(void const* object, pointer_serializer const& serializer, bool derived,
@@ -609,11 +628,14 @@ private:
     std::byte* begin_ = nullptr;
     std::byte* next_ = nullptr;
     std::byte* end_ = nullptr;
+    std::size_t hidden_ = 0;   // bytes of the buffer after end_, while the watch wants the slow path
     std::uint64_t before_ = 0; // bytes in buffers that were handed to the sink
     byte_sink* sink_;
     archive_limits limits_;
     class_versions const* readers_ = nullptr; // null: they know what this program knows
     std::uint32_t depth_ = 0;
+    std::uint32_t watched_depth_ = 0;
+    detail::shape_watch* watch_;
     bool has_helpers_ = false;
     bool holds_command_ = false; // see detail::has_schema
     std::type_info const* within_ = nullptr; // the innermost object's type, also after an exception
@@ -624,7 +646,8 @@ private:
 
 #if PERDURE_SNAPSHOT_BODIES
 PERDURE_DECL portable_oarchive::portable_oarchive(byte_sink& sink, archive_limits limits)
-    : base(boost::archive::no_header), sink_(&sink), limits_(limits)
+    : base(boost::archive::no_header), sink_(&sink), limits_(limits),
+      watch_(std::exchange(shape_watch_of(sink), nullptr))
 {
 }
 
@@ -645,13 +668,53 @@ PERDURE_DECL void portable_oarchive::state_changed() noexcept
 PERDURE_DECL void portable_oarchive::note_failure() noexcept
 {
     try {
+        if (watched_depth_ != 0)
+            end_watched_object();
         sink_->failed(detail::archive_place(std::exchange(within_, nullptr), position()));
     } catch (...) { // It is only for people.
     }
 }
 
-PERDURE_DECL void portable_oarchive::put_bytes_slowly(std::byte const* p, std::size_t n)
+PERDURE_DECL void portable_oarchive::watch_object(detail::class_table::entry& type,
+                                                  detail::passed_object object)
 {
+    type.is_watched = watch_->begin_object(type, object, position(), depth_);
+    follow_watch();
+}
+
+PERDURE_DECL void portable_oarchive::watch_member(detail::passed_value value)
+{
+    watch_->begin_member(value, position(), depth_);
+    follow_watch();
+}
+
+PERDURE_DECL void portable_oarchive::end_watched_object()
+{
+    watch_->end_object(depth_);
+    follow_watch();
+}
+
+PERDURE_DECL void portable_oarchive::follow_watch() noexcept
+{
+    watched_depth_ = watch_->depth();
+    end_ += hidden_;
+    hidden_ = watch_->wants_bytes() ? static_cast<std::size_t>(end_ - next_) : 0;
+    end_ -= hidden_;
+}
+
+PERDURE_DECL void portable_oarchive::lend_watch(byte_sink& inner)
+{
+    if (watch_ != nullptr)
+        watch_->origin = position();
+    shape_watch_of(inner) = watch_;
+}
+
+PERDURE_DECL void portable_oarchive::put_bytes_slowly(std::byte const* p, std::size_t n,
+                                                      detail::number_type type)
+{
+    if (watched_depth_ != 0)
+        watch_->copied({p, n}, type, position(), depth_);
+    end_ += std::exchange(hidden_, 0);
     while (n != 0) {
         if (next_ == end_)
             refill();
@@ -661,6 +724,8 @@ PERDURE_DECL void portable_oarchive::put_bytes_slowly(std::byte const* p, std::s
         p += part;
         n -= part;
     }
+    if (watched_depth_ != 0)
+        follow_watch();
 }
 
 PERDURE_DECL void portable_oarchive::refill()
@@ -670,6 +735,7 @@ PERDURE_DECL void portable_oarchive::refill()
     before_ += filled;
     begin_ = next_ = buffer.data();
     end_ = begin_ + buffer.size();
+    hidden_ = 0;
 }
 
 PERDURE_DECL detail::saved_pointers& portable_oarchive::pointers()
@@ -738,15 +804,27 @@ PERDURE_DECL void portable_oarchive::put_class(pointer_serializer const& seriali
         auto const& registered = pointers().registered;
         auto const at = std::find(registered.begin(), registered.end(), &serializer);
         if (at == registered.end())
-            throw boost::archive::archive_exception(
-                boost::archive::archive_exception::unregistered_class,
-                serializer.get_eti().get_debug_info());
+            throw_unregistered(serializer.get_eti().get_debug_info());
         put_number(std::uint8_t{2});
         put_number(static_cast<std::uint32_t>(at - registered.begin()));
     }
     boost::archive::version_type const version = serializer.get_basic_serializer().version();
     put_number(version_for_readers(serializer.get_eti().get_debug_info(),
                                    static_cast<std::uint32_t>(version)));
+}
+
+PERDURE_DECL void portable_oarchive::throw_unregistered(char const* name)
+{
+    // Boost's own text has room for 128 characters.
+    struct unregistered : boost::archive::archive_exception {
+        explicit unregistered(std::string const& t) : archive_exception(unregistered_class), text(t) {}
+        char const* what() const noexcept override { return text.what(); }
+        std::runtime_error text; // Its copies cannot throw.
+    };
+    auto const type = boost::core::demangle(name != nullptr ? name : "");
+    throw unregistered("unregistered class " + type + " behind a pointer to its base: write "
+                       "BOOST_CLASS_EXPORT(" + type + ") in one source file, after perdure's "
+                       "headers, and pass its base to the archive with base_object");
 }
 
 PERDURE_DECL std::uint32_t portable_oarchive::version_for_readers(char const* name,

@@ -58,6 +58,7 @@ struct snapshot_frame {
     std::uint64_t size = 0; // of the file
     // The number of each partition's first chunk, and of each chunk's successor; chunks.size() ends them.
     std::vector<std::uint32_t> first_chunk{}, next_chunk{};
+    std::vector<std::byte> shapes{}; // as stored
 };
 
 /// Reads header, index and footer, and no chunk.
@@ -79,6 +80,8 @@ snapshot_frame read_frame(Object& object, std::uint64_t size, error_code& ec)
     if (ec)
         return {};
     header.resize(header_size);
+    auto const shapes = shapes_in(header);
+    result.shapes.assign(shapes.begin(), shapes.end());
 
     std::array<std::byte, format::footer_size> footer_bytes;
     read_exactly(object, size - footer_bytes.size(), footer_bytes, ec);
@@ -153,6 +156,16 @@ public:
         if (!ec && cipher_.encrypts())
             cipher_.check_index(frame_->outline, frame_->tag, ec);
         is_authenticated_ = !ec;
+    }
+
+    // The record of a shape_watch for the first partition. Empty if there is none.
+    std::vector<std::byte> shapes(error_code& ec)
+    {
+        authenticate(ec);
+        auto record = ec ? std::vector<std::byte>() : frame_->shapes;
+        if (cipher_.encrypts())
+            cipher_.open_shapes(record);
+        return record;
     }
 
     // Reads all chunks, with memory for one.
@@ -355,7 +368,7 @@ snapshot_content read_snapshot(Object& object, std::span<compressor const> known
             return {};
         return content;
     }
-    chunks.authenticate(ec);
+    content.shapes_ = chunks.shapes(ec);
     if (ec)
         return {};
     content.views_.resize(frame.footer.partitions);

@@ -77,6 +77,8 @@ struct snapshot_report {
         0; ///< Snapshots that were there, not counting those put aside earlier.
     std::uint32_t aside_before = 0;  ///< Put aside by earlier loads.
     std::vector<passed_over> passed{}; ///< Newest first; empty if the newest one was loaded.
+    /// For people: each class that this program loads differently than the snapshot has saved it.
+    std::vector<std::string> changed_types{};
 
     /// The newest snapshot was not the one that was loaded: the log is needed from an older position.
     bool fell_back() const noexcept { return !passed.empty(); }
@@ -117,6 +119,8 @@ inline std::ostream& operator<<(std::ostream& os, snapshot_report const& r)
     }
     if (r.aside_before != 0)
         os << "; " << r.aside_before << " put aside earlier";
+    for (auto const& change : r.changed_types)
+        os << "; " << change;
     return os;
 }
 

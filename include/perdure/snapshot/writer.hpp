@@ -94,10 +94,30 @@ public:
     }
 
 private:
+    static constexpr bool rewrites = requires(Upload& u, std::span<std::byte const> b, error_code& ec) {
+        rewrite_front(u, b, ec);
+    };
+
+    // See detail::chunk_encoder. The header comes first, so late shapes need an upload that rewrites it.
+    friend void reserve_shapes(snapshot_writer& w)
+    {
+        if constexpr (rewrites)
+            w.encoder_.reserve_shapes();
+    }
+    friend void add_shapes(snapshot_writer& w, std::vector<std::byte> shapes)
+    {
+        if (w.failed_ || shapes.empty() || (w.size_ != 0 && !w.encoder_.has_reserved_shapes()))
+            return;
+        w.encoder_.add_shapes(std::move(shapes), w.failed_);
+        if constexpr (rewrites)
+            if (w.size_ != 0 && !w.failed_)
+                rewrite_front(w.upload_, w.encoder_.header(w.header_), w.failed_);
+    }
+
     void begin()
     {
         if (!failed_ && size_ == 0)
-            write(snapshot_format::encode_header(header_), {});
+            write(encoder_.header(header_), {});
     }
 
     void write(std::span<std::byte const> a, std::span<std::byte const> b)

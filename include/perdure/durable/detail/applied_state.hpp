@@ -8,8 +8,10 @@
 #include <perdure/bytes/crc32c.hpp>
 #include <perdure/detail/invariant.hpp>
 #include <perdure/durable/detail/command_record.hpp>
+#include <perdure/durable/detail/commands/command_archives.hpp>
 #include <perdure/durable/detail/commands/command_fingerprint.hpp>
 #include <perdure/durable/detail/commands/command_limit.hpp>
+#include <perdure/durable/detail/commands/command_shapes.hpp>
 #include <perdure/durable/detail/commands/stored_errors.hpp>
 #include <perdure/durable/detail/durable_image.hpp>
 #include <perdure/durable/detail/durable_types.hpp>
@@ -63,6 +65,7 @@ public:
     /// The last one that value() holds.
     position shown() const noexcept { return coming_ ? shown_ : reached_; }
     client_sessions const& sessions() const noexcept { return sessions_; }
+    command_shapes& shapes() noexcept { return shapes_; }
     /// Whether a client's command is new, so that it must be logged.
     bool accepts(client_command const& c) const
     {
@@ -103,6 +106,7 @@ public:
     /// Loads a snapshot's contents, which end before `next`.
     void load(durable_image image, position next)
     {
+        shapes_.record_again();
         shown_ = shown();
         coming_ = std::move(image.loaded);
         sessions_ = std::move(image.sessions);
@@ -201,7 +205,15 @@ public:
                       error_code& ec, char const*& reason, error_code& refused)
     {
         auto const* const record = decode_(bytes);
+        if (command.archives)
+            command.archives->watch = shapes_.begin(at, bytes);
         decode_command(types_, command, record, reason, refused);
+        if (command.archives)
+            command.archives->watch = nullptr;
+        if (auto const* const misread = shapes_.end(at, bytes); misread && !refused) {
+            refused = errc::wrong_type;
+            reason = misread;
+        }
         if (refused)
             return;
         reached_ = at;
@@ -393,6 +405,7 @@ private:
     position complete_ = 0, loaded_complete_ = 0;
     client_sessions sessions_when_complete_;
     record_decoder decode_;
+    command_shapes shapes_;
     stored_errors errors_;
     bool is_replay_ = false;
     bool broken_ = false;

@@ -6,6 +6,10 @@
 
 #include <perdure/snapshot/archive_io.hpp>
 #include <perdure/snapshot/detail/archive_types.hpp>
+#include <perdure/snapshot/detail/member_kind.hpp>
+#if PERDURE_SNAPSHOT_BODIES
+#include <perdure/snapshot/detail/shape_watch.hpp>
+#endif
 
 #include <algorithm>
 #include <cstddef>
@@ -20,7 +24,10 @@ namespace perdure::detail {
  */
 class archive_reader {
 public:
-    explicit archive_reader(byte_source& source) : source_(&source), rest_(source.rest()) {}
+    explicit archive_reader(byte_source& source)
+        : watch_(std::exchange(shape_watch_of(source), nullptr)), source_(&source), rest_(source.rest())
+    {
+    }
 
     // Bytes that were not read yet.
     std::uint64_t remaining() const noexcept
@@ -38,19 +45,19 @@ public:
             std::memcpy(&wire, next_, sizeof wire);
             next_ += sizeof wire;
         } else {
-            get_bytes_slowly(reinterpret_cast<std::byte*>(&wire), sizeof wire);
+            get_bytes_slowly(reinterpret_cast<std::byte*>(&wire), sizeof wire, number_type_of<T>);
         }
         return from_wire<T>(wire);
     }
 
-    void get_bytes(std::byte* p, std::size_t n)
+    void get_bytes(std::byte* p, std::size_t n, number_type type = {})
     {
         if (static_cast<std::size_t>(end_ - next_) >= n) [[likely]] {
             if (n != 0)
                 std::memcpy(p, next_, n);
             next_ += n;
         } else {
-            get_bytes_slowly(p, n);
+            get_bytes_slowly(p, n, type);
         }
     }
 
@@ -102,24 +109,83 @@ protected:
         next_ = all.data();
         end_ = next_ + all.size();
         rest_ = 0;
+        size_ = all.size();
+        watch_ = shape_watch_of(source);
     }
     void detach() noexcept { source_ = nullptr; }
 
+    std::uint64_t offset() const noexcept { return size_ - remaining(); }
+
+    // See shape_watch.
+    void watch_object(class_table::entry& type, passed_object object);
+    void watch_member(passed_value value);
+    void end_watched_object();
+    void lend_watch(byte_source& inner);
+    void show_hidden() noexcept
+    {
+        end_ += hidden_;
+        rest_ -= std::exchange(hidden_, 0);
+    }
+
+    std::uint32_t depth_ = 0;
+    std::uint32_t watched_depth_ = 0;
+    shape_watch* watch_;
+
 private:
-    void get_bytes_slowly(std::byte* p, std::size_t n);
+    void get_bytes_slowly(std::byte* p, std::size_t n, number_type type);
     void refill();
+    void follow_watch() noexcept;
 
     std::byte const* next_ = nullptr;
     std::byte const* end_ = nullptr;
     byte_source* source_;
     std::uint64_t rest_; // bytes behind end_
+    std::size_t hidden_ = 0; // those of them in the segment, while the watch wants the slow path
+    std::uint64_t size_ = rest_;
 };
 
 #if PERDURE_SNAPSHOT_BODIES
-PERDURE_DECL void archive_reader::get_bytes_slowly(std::byte* p, std::size_t n)
+PERDURE_DECL void archive_reader::watch_object(class_table::entry& type, passed_object object)
+{
+    type.is_watched = watch_->begin_object(type, object, offset(), depth_);
+    if (type.is_watched)
+        follow_watch();
+}
+
+PERDURE_DECL void archive_reader::watch_member(passed_value value)
+{
+    watch_->begin_member(value, offset(), depth_);
+    follow_watch();
+}
+
+PERDURE_DECL void archive_reader::end_watched_object()
+{
+    watch_->end_object(depth_);
+    follow_watch();
+}
+
+PERDURE_DECL void archive_reader::lend_watch(byte_source& inner)
+{
+    if (watch_ != nullptr)
+        watch_->origin = offset();
+    shape_watch_of(inner) = watch_;
+}
+
+PERDURE_DECL void archive_reader::follow_watch() noexcept
+{
+    watched_depth_ = watch_->depth();
+    show_hidden();
+    hidden_ = watch_->wants_bytes() ? static_cast<std::size_t>(end_ - next_) : 0;
+    end_ -= hidden_;
+    rest_ += hidden_;
+}
+
+PERDURE_DECL void archive_reader::get_bytes_slowly(std::byte* p, std::size_t n, number_type type)
 {
     if (n > remaining())
         throw_archive_error(errc::truncated, "the archive ends within a value");
+    std::span<std::byte const> const all(p, n);
+    show_hidden();
     while (n != 0) {
         if (next_ == end_)
             refill();
@@ -129,6 +195,10 @@ PERDURE_DECL void archive_reader::get_bytes_slowly(std::byte* p, std::size_t n)
         p += part;
         n -= part;
     }
+    if (watched_depth_ == 0)
+        return;
+    watch_->copied(all, type, offset() - all.size(), depth_);
+    follow_watch();
 }
 
 PERDURE_DECL void archive_reader::refill()

@@ -206,6 +206,13 @@ concept only_bytes = std::is_class_v<T> && std::is_trivially_copyable_v<T> &&
  */
 class class_table {
 public:
+    struct entry {
+        void const* key = nullptr;
+        std::type_info const* type = nullptr;
+        std::uint32_t version = 0;
+        bool is_watched = false; // The archive's shape_watch wants more objects of the class.
+    };
+
     class_table() = default;
     class_table(class_table const&) = delete;
     class_table& operator=(class_table const&) = delete;
@@ -217,15 +224,16 @@ public:
         return &tag;
     }
 
-    // The version of a class met before, or nullptr.
-    std::uint32_t const* find(void const* key, std::type_info const& type)
+    // A class met before, or nullptr.
+    entry* find(void const* key, std::type_info const& type)
     {
-        if (slot const& first = slots_[first_slot(key)]; first.key == key)
-            return &first.version;
+        if (slot& first = slots_[first_slot(key)]; first.key == key)
+            return &first;
         return size_ == 0 ? nullptr : find_on(key, type);
     }
 
-    std::uint32_t const* insert(void const* key, std::type_info const& type, std::uint32_t version);
+    entry* insert(void const* key, std::type_info const& type, std::uint32_t version,
+                  bool is_watched = false);
 
     void clear() noexcept
     {
@@ -236,11 +244,7 @@ public:
     }
 
 private:
-    struct slot {
-        void const* key = nullptr;
-        std::type_info const* type = nullptr;
-        std::uint32_t version = 0;
-    };
+    using slot = entry;
 
     std::size_t first_slot(void const* key) const noexcept
     {
@@ -248,8 +252,8 @@ private:
         return static_cast<std::size_t>(k ^ k >> 7) & (slots_.size() - 1);
     }
 
-    std::uint32_t const* find_on(void const* key, std::type_info const& type);
-    std::uint32_t const* place(slot const& s);
+    entry* find_on(void const* key, std::type_info const& type);
+    entry* place(slot const& s);
 
     // Most commands have one or two classes. Those allocate nothing.
     std::array<slot, 4> few_{};
@@ -259,22 +263,22 @@ private:
 };
 
 #if PERDURE_SNAPSHOT_BODIES
-PERDURE_DECL std::uint32_t const* class_table::find_on(void const* key, std::type_info const& type)
+PERDURE_DECL class_table::entry* class_table::find_on(void const* key, std::type_info const& type)
 {
     for (std::size_t i = first_slot(key);; i = (i + 1) & (slots_.size() - 1)) {
         if (slots_[i].key == key)
-            return &slots_[i].version;
+            return &slots_[i];
         if (slots_[i].key == nullptr)
             break;
     }
     for (auto const& s : slots_)
         if (s.key != nullptr && *s.type == type)
-            return insert(key, type, s.version);
+            return insert(key, type, s.version, s.is_watched);
     return nullptr;
 }
 
-PERDURE_DECL std::uint32_t const* class_table::insert(void const* key, std::type_info const& type,
-                                                      std::uint32_t version)
+PERDURE_DECL class_table::entry* class_table::insert(void const* key, std::type_info const& type,
+                                                     std::uint32_t version, bool is_watched)
 {
     if (2 * (size_ + 1) > slots_.size()) {
         auto const old = slots_;
@@ -285,16 +289,16 @@ PERDURE_DECL std::uint32_t const* class_table::insert(void const* key, std::type
                 place(s);
     }
     ++size_;
-    return place({key, &type, version});
+    return place({key, &type, version, is_watched});
 }
 
-PERDURE_DECL std::uint32_t const* class_table::place(slot const& s)
+PERDURE_DECL class_table::entry* class_table::place(slot const& s)
 {
     std::size_t i = first_slot(s.key);
     while (slots_[i].key != nullptr)
         i = (i + 1) & (slots_.size() - 1);
     slots_[i] = s;
-    return &slots_[i].version;
+    return &slots_[i];
 }
 #endif
 

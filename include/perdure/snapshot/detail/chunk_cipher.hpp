@@ -143,8 +143,26 @@ public:
             ec = errc::checksum_mismatch;
     }
 
+    /// Encrypts the record of a shape_watch, which reveals the sizes of values. Call it once.
+    void seal_shapes(std::vector<std::byte>& shapes, error_code& ec)
+    {
+        tag result{};
+        if (!own_->seal(nonce_of(use::shapes, 0), {}, shapes, result))
+            ec = errc::wrong_key;
+        shapes.insert(shapes.end(), result.begin(), result.end());
+    }
+    /// Leaves the record empty if it is not authentic.
+    void open_shapes(std::vector<std::byte>& shapes)
+    {
+        std::span const all(shapes);
+        auto const size = all.size() - (std::min)(all.size(), snapshot_cipher::tag_bytes);
+        bool const is_authentic = size != 0 && own_->open(nonce_of(use::shapes, 0), {}, all.first(size),
+                                                          all.last<snapshot_cipher::tag_bytes>());
+        shapes.resize(is_authentic ? size : 0);
+    }
+
 private:
-    enum class use : std::uint8_t { chunk, index, key_check };
+    enum class use : std::uint8_t { chunk, index, key_check, shapes };
     static constexpr std::size_t front_size = 20;
     static_assert(front_size + snapshot_cipher::tag_bytes == snapshot_format::encryption_overhead);
 

@@ -11,6 +11,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <span>
+#include <utility>
 #include <vector>
 
 namespace perdure::detail {
@@ -45,12 +46,28 @@ public:
         return stored;
     }
 
+    /// Gives the header its greatest size, so that add_shapes() may be called after it was written.
+    void reserve_shapes() noexcept { header_size_ = snapshot_format::header_size_max; }
+    bool has_reserved_shapes() const noexcept { return header_size_ != 0; }
+    /// Puts the record of a shape_watch into the header. Call it once.
+    void add_shapes(std::vector<std::byte> shapes, error_code& ec)
+    {
+        shapes_ = std::move(shapes);
+        if (cipher_.encrypts() && !shapes_.empty())
+            cipher_.seal_shapes(shapes_, ec);
+    }
+
+    std::vector<std::byte> header(snapshot_header const& h) const
+    {
+        return header_with_shapes(h, shapes_, header_size_);
+    }
+
     /// The index and the footer.
     std::vector<std::byte> end(std::span<snapshot_chunk const> chunks, snapshot_header const& h,
                                std::uint64_t index_offset, std::uint32_t partitions, error_code& ec)
     {
         namespace format = snapshot_format;
-        auto const header = format::encode_header(h);
+        auto const header = this->header(h);
         if (!cipher_.encrypts())
             return format::encode_end(chunks, header, h.id, index_offset, partitions, h.flags);
         auto const untagged = format::encode_end(chunks, header, h.id, 0, partitions, h.flags);
@@ -75,7 +92,8 @@ private:
 
     compressor how_;
     chunk_cipher cipher_;
-    std::vector<std::byte> scratch_;
+    std::vector<std::byte> scratch_, shapes_;
+    std::size_t header_size_ = 0;
 };
 
 } // namespace perdure::detail

@@ -6,6 +6,7 @@
 
 #include <perdure/detail/fifo.hpp>
 #include <perdure/detail/new_shared.hpp>
+#include <perdure/snapshot/detail/shape_watch.hpp>
 #include <perdure/snapshot/detail/snapshot_engine.hpp>
 #include <perdure/snapshot/detail/store_state.hpp>
 #include <perdure/snapshot/writer.hpp>
@@ -48,6 +49,8 @@ public:
         BOOST_ASSERT(writing_ && !*writer_);
         if (failed_)
             return dropped({});
+        // A user's codec may use archives in any way.
+        needs_shapes_ = codec < first_user_codec;
         auto const& world = state_->world;
         auto const salt = state_->catalogue.options().encrypts
                               ? hash128{world.entropy(), world.entropy()}
@@ -150,6 +153,11 @@ protected:
     {
         BOOST_ASSERT(*writer_ && !bytes.empty());
         BOOST_ASSERT(partition < partitions_.value_or(1));
+        // A short chunk is the last one, so the watch has seen everything.
+        if (needs_shapes_ && !std::exchange(has_chunks_, true))
+            is_watched_whole_ || (partition == 0 && bytes.size() < snapshot_format::chunk_size)
+                ? give_shapes()
+                : reserve_shapes(**writer_);
         (*writer_)->append(bytes, ec, partition);
     }
     /// Continues on the loop after a job that has written.
@@ -169,8 +177,11 @@ protected:
     bool writing_ = true; ///< A job is under way, or it has not started, or has ended.
     error_code failed_;
     std::string detail_; ///< Describes the error.
+    shape_watch shapes_; ///< For the archive of the first partition.
+    bool is_watched_whole_ = false; ///< The watch sees nothing after start().
 
 private:
+    static constexpr std::uint32_t first_user_codec = 1000;
     static constexpr std::size_t chunks_of_large = 4;
 
     struct then {
@@ -184,6 +195,12 @@ private:
         state_->run(
             jobs_, [this, job](error_code& ec) { (this->*job)(ec); },
             then{this->shared_from_this(), step});
+    }
+
+    void give_shapes()
+    {
+        if (std::exchange(needs_shapes_, false))
+            add_shapes(**writer_, shapes_.take_record());
     }
 
     static bool lacks_space(error_code const& ec)
@@ -212,6 +229,7 @@ private:
     void commit(error_code& ec)
     {
         BOOST_ASSERT(*writer_);
+        give_shapes();
         info_ = state_->catalogue.commit(**writer_, ec);
         writer_->reset();
         if (lacks_space(ec))
@@ -271,6 +289,7 @@ private:
     bool has_log_;
     typename State::positions kept_;
     bool has_kept_ = false;
+    bool needs_shapes_ = false, has_chunks_ = false;
     chunk chunk_;
     std::size_t chunks_begun_ = 0;
     snapshot_info info_;

@@ -6,6 +6,7 @@
 
 #include <perdure/detail/fifo.hpp>
 #include <perdure/snapshot/archive_io.hpp>
+#include <perdure/snapshot/detail/shape_watch.hpp>
 #include <perdure/snapshot/detail/snapshot_engine.hpp>
 
 #include <algorithm>
@@ -25,7 +26,7 @@ public:
     explicit encoded_value(snapshot_value const& value)
     {
         try {
-            value.encode(*this);
+            shapes_ = record_shapes(*this, [&] { value.encode(*this); });
         } catch (...) {
             thrown_ = std::current_exception();
         }
@@ -39,6 +40,7 @@ public:
             sink.failed(where_);
             std::rethrow_exception(thrown_);
         }
+        pass_shapes(shapes_, sink);
         auto room = sink.exchange(0);
         for (; !pieces_.empty(); pieces_.pop_front())
             for (std::span<std::byte const> rest = pieces_.front(); !rest.empty();) {
@@ -66,6 +68,7 @@ private:
     /// Each is freed when the store has it, so that a large value is not in memory twice.
     mutable fifo<std::vector<std::byte>> pieces_;
     std::size_t used_ = 0; ///< Of the last piece.
+    std::vector<std::byte> shapes_;
     std::exception_ptr thrown_;
     std::string where_;
 };

@@ -7,6 +7,7 @@
 #include <perdure/detail/shared_function.hpp>
 #include <perdure/detail/waiting_word.hpp>
 #include <perdure/snapshot/codec.hpp>
+#include <perdure/snapshot/detail/shape_watch.hpp>
 #include <perdure/snapshot/detail/snapshot_engine.hpp>
 #include <perdure/snapshot/detail/store_state.hpp>
 #include <perdure/snapshot/detail/unreadable.hpp>
@@ -70,10 +71,12 @@ std::string decode_partition(partition_source<Chunks>& source, std::uint32_t par
 
 /// Decodes a snapshot from its file, with memory for one chunk in each thread. Each chunk is
 /// verified again before it is decoded. Returns the reason if the loader has failed.
+/// @param changes  gets snapshot_report::changed_types
 template <class Backend>
 std::string decode_snapshot(snapshot_inventory<Backend>& store, std::uint64_t id,
                             snapshot_loader& loader,
-                            std::optional<asio::any_io_executor> const& elsewhere, error_code& ec)
+                            std::optional<asio::any_io_executor> const& elsewhere,
+                            std::vector<std::string>& changes, error_code& ec)
 {
     snapshot_frame frame;
     auto object = store.find(id, frame, ec);
@@ -90,11 +93,16 @@ std::string decode_snapshot(snapshot_inventory<Backend>& store, std::uint64_t id
 
     auto packs = store.packs();
     chunk_reader chunks(object, frame, store.known, packs, store.options.keys.get());
+    std::optional<shape_watch> watch;
+    if (error_code reported_later; !frame.shapes.empty()) // By the first read.
+        watch.emplace(chunks.shapes(reported_later));
     std::mutex turns; // A back end takes one call at a time. It also guards the results.
     std::string reason;
     std::uint32_t ended = 0, first_failed = count;
     auto const decode = [&](std::uint32_t partition) {
         partition_source source(chunks, frame, partition, &turns);
+        if (watch && partition == 0)
+            shape_watch_of(source) = &*watch;
         error_code failed;
         auto why = decode_partition(source, partition, loader, failed);
         std::lock_guard const held(turns);
@@ -111,6 +119,11 @@ std::string decode_snapshot(snapshot_inventory<Backend>& store, std::uint64_t id
         decode(0);
     if (!ec && ended != count)
         ec = make_error_code(boost::system::errc::operation_canceled);
+    if (!ec && watch) {
+        reason = judge_changes(*watch, store.options.accepts_changed_types, changes);
+        if (!reason.empty()) // An older snapshot would be misread too.
+            ec = errc::wrong_type;
+    }
     if (ec)
         loader.clear();
     return reason;
@@ -129,7 +142,8 @@ snapshot_info load_chosen(snapshot_choice<Backend>& choice, snapshot_inventory<B
                                                 : error_code();
     };
     auto const decode = [&](verified_snapshot const& snapshot, error_code& failed) {
-        return decode_snapshot(store, snapshot.header().id, loader, elsewhere, failed);
+        return decode_snapshot(store, snapshot.header().id, loader, elsewhere,
+                               choice.changed_types, failed);
     };
     return choice.load(&snapshot_inventory<Backend>::verified, refusal, decode, ec);
 }

@@ -25,6 +25,7 @@ public:
     save_operation(std::shared_ptr<State> const& state, std::function<void(byte_source&)> trial)
         : chunked_save<State>(state, std::move(trial), std::nullopt)
     {
+        this->is_watched_whole_ = true;
     }
     ~save_operation() override { this->leave(); }
 
@@ -32,6 +33,7 @@ public:
     {
         BOOST_ASSERT(!whole_ && this->chunks_.empty());
         std::string said;
+        shape_watch_of(sink_) = &this->shapes_;
         translate_encode(
             [&] {
                 value.encode(sink_);

@@ -23,8 +23,8 @@ namespace perdure::detail {
 // Turns one source into chunks. Used by one slice at a time, on the loop or elsewhere.
 class slice_producer {
 public:
-    slice_producer(std::unique_ptr<slice_source> source, archive_limits limits)
-        : source_(std::move(source)), sink_(take_chunk{&chunks_}), archive_(sink_, limits)
+    slice_producer(std::unique_ptr<slice_source> source, archive_limits limits, shape_watch* watch)
+        : source_(std::move(source)), sink_(take_chunk{&chunks_}), archive_(watched(sink_, watch), limits)
     {
     }
     slice_producer(slice_producer const&) = delete;
@@ -55,6 +55,12 @@ public:
     fifo<chunk_buffer> take() { return chunks_.take_all(); }
 
 private:
+    static byte_sink& watched(byte_sink& sink, shape_watch* watch) noexcept
+    {
+        shape_watch_of(sink) = watch;
+        return sink;
+    }
+
     struct take_chunk {
         fifo<chunk_buffer>* to;
         chunk_buffer operator()(chunk_buffer b) const
@@ -95,14 +101,19 @@ public:
           elsewhere_(std::move(elsewhere))
     {
         std::uint16_t partition = 0;
+        auto* watch = &this->shapes_;
         for (auto& s : sources)
-            parts_.emplace_back(std::move(s), options_.archive).partition = partition++;
+            parts_.emplace_back(std::move(s), options_.archive, std::exchange(watch, nullptr)).partition =
+                partition++;
     }
     ~sliced_save() override { this->leave(); }
 
 private:
     struct part {
-        part(std::unique_ptr<slice_source> s, archive_limits limits) : producer(std::move(s), limits) {}
+        part(std::unique_ptr<slice_source> s, archive_limits limits, shape_watch* watch)
+            : producer(std::move(s), limits, watch)
+        {
+        }
         slice_producer producer;
         std::uint16_t partition = 0;
         std::uint32_t waiting = 0; // chunks

@@ -43,6 +43,8 @@ public:
     {
     }
 
+    std::vector<std::string> changed_types; ///< For the report. `decode` fills it.
+
     /// See snapshot_catalogue::load_newest_of.
     /// @param read  the inventory's read() or verified(). `decode` gets its result. After verified(),
     ///              it reads the file again, and returns the reason if it rejects the bytes.
@@ -82,6 +84,7 @@ public:
         snapshot_report result;
         result.candidates = static_cast<std::uint32_t>(all_.snapshots().size());
         result.aside_before = all_.aside;
+        result.changed_types = changed_types;
         for (auto at = verdicts_.rbegin(); at != verdicts_.rend() && at->first > loaded_; ++at)
             result.passed.push_back(at->second.passed);
         return result;

@@ -34,6 +34,7 @@ public:
           encode_(std::move(encode)),
           encoded_(std::move(encoded))
     {
+        shape_watch_of(pipe_) = &this->shapes_;
     }
     ~streamed_save() override { this->leave(); }
 

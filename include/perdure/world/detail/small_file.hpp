@@ -32,10 +32,10 @@ std::vector<std::byte> read_small_file(Files& files, std::string const& path, er
     return bytes;
 }
 
-/// After a crash there are the old bytes or the new ones.
+/// After a crash there are the old bytes or the new ones. Without `syncs`, a power cut may leave any.
 template <class Files>
 void write_small_file(Files& files, std::string const& directory, std::string const& name,
-                      std::span<std::byte const> bytes, error_code& ec)
+                      std::span<std::byte const> bytes, error_code& ec, bool syncs = true)
 {
     auto const path = directory + '/' + name;
     auto file = files.open(path + ".new", open_mode::create, ec);
@@ -50,11 +50,11 @@ void write_small_file(Files& files, std::string const& directory, std::string co
         file.truncate(0, ec);
     if (!ec)
         file.write_at(0, bytes, ec);
-    if (!ec)
+    if (!ec && syncs)
         file.sync(sync_mode::all, ec);
     if (!ec)
         files.rename(path + ".new", path, rename_mode::replace, ec);
-    if (!ec)
+    if (!ec && syncs)
         files.sync_directory(directory, ec);
 }
 

@@ -77,6 +77,9 @@ public:
             write_back_.reached(file_, size_);
     }
 
+    /// Replaces the first bytes.
+    void rewrite_front(std::span<std::byte const> bytes, error_code& ec) { file_.write_at(0, bytes, ec); }
+
     /// Makes what was written durable and closes the file.
     void finish(error_code& ec)
     {

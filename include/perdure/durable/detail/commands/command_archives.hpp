@@ -24,6 +24,8 @@ namespace perdure::detail {
  */
 class command_archives {
 public:
+    shape_watch* watch = nullptr; ///< The next decode() takes it.
+
     template <class T>
     void encode(T const& value, byte_sink& sink)
     {
@@ -38,6 +40,7 @@ public:
     void decode(std::span<std::byte const> bytes, T& value)
     {
         memory_source source(bytes);
+        shape_watch_of(source) = std::exchange(watch, nullptr);
         auto ar = borrow(in_, source);
         *ar >> value;
         if (ar->remaining() != 0)

@@ -7,6 +7,7 @@
 #include <perdure/bytes/codec.hpp>
 #include <perdure/detail/directory_lock.hpp>
 #include <perdure/durable/detail/commands/command_alternatives.hpp>
+#include <perdure/durable/detail/commands/command_shapes.hpp>
 #include <perdure/durable/detail/commands/skipped_commands.hpp>
 #include <perdure/durable/detail/directory/epochs_file.hpp>
 #include <perdure/durable/detail/directory/manifest.hpp>
@@ -35,6 +36,7 @@ namespace perdure::detail {
  *     manifest     the identity and the history of the data
  *     commands     a copy of the manifest's list of commands, which perdure 0.2 and 0.3 check
  *     skipped      see skipped_commands
+ *     shapes       see command_shapes
  *     log/         the log. Its lock is the lock of the whole directory
  *     snapshots/
  *     database/    see database_files
@@ -88,6 +90,7 @@ public:
         bool has_commands_file = false;
         std::vector<std::byte> skipped{}; ///< The file of skipped_commands.
         bool has_moved = false;
+        std::vector<std::byte> shapes{}; ///< The file of command_shapes.
     };
 
     /// @par Errors  those of reading, unsupported_version, and locked until finish_switch() has run.
@@ -112,6 +115,8 @@ public:
         found.has_moved = !ec && exists(files, path(moved_name), ec);
         if (ec)
             return {};
+        error_code dispensable;
+        found.shapes = read_small_file(files, path(command_shapes::name), dispensable);
         // A released version updates only this file.
         auto const text = read(files, commands_name, ec);
         found.has_commands_file = text.has_value();

@@ -23,7 +23,11 @@ inline constexpr std::size_t nested_buffer_bytes = 1 << 16;
 /// Counts its bytes, and passes them on to an archive if it has one.
 class nested_sink final : public byte_sink {
 public:
-    explicit nested_sink(portable_oarchive* outer) : outer_(outer) {}
+    explicit nested_sink(portable_oarchive* outer) : outer_(outer)
+    {
+        if (outer)
+            watch_inside(*outer, *this);
+    }
 
     std::span<std::byte> exchange(std::size_t filled) override
     {
@@ -64,6 +68,7 @@ public:
     {
         if (size > outer.remaining())
             throw_archive_error(errc::malformed, "the bytes end within a named state");
+        watch_inside(outer, *this);
     }
 
     std::span<std::byte const> next() override
