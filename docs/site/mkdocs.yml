@@ -105,6 +105,7 @@ nav:
       - Versions: docs/formats/versions.md
       - Log: docs/formats/wal.md
       - Snapshot: docs/formats/snapshot.md
+      - Shapes: docs/formats/shapes.md
       - Archive: docs/formats/archive.md
       - Durable state: docs/formats/durable.md
       - Workflow journal: docs/formats/workflow.md

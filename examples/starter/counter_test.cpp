@@ -1,7 +1,11 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-// Checks that a restart restores the state, from a snapshot and from a command in the log.
+// Checks that a restart restores the state, from a snapshot and from a command in the log. The data
+// of the previous release must give the same state, which finds changes that perdure cannot notice.
+//
+//     counter_test --open previous_release     runs the test
+//     counter_test --store previous_release    replaces the sample; do that at each release
 
 #include "counter.hpp"
 #include <perdure/durable.hpp>
@@ -13,42 +17,77 @@
 #include <filesystem>
 #include <iostream>
 #include <stdexcept>
+#include <string>
 
 namespace {
 
-boost::asio::awaitable<void> test_restart(boost::asio::io_context& io)
+namespace fs = std::filesystem;
+using boost::asio::awaitable;
+using durable_counter = perdure::durable<starter::counter, starter::add>;
+
+constexpr char const* directory = "counter_test.state";
+
+perdure::durable_options options()
 {
-    using durable_counter = perdure::durable<starter::counter, starter::add>;
-    perdure::durable_options const options{.directory = "counter_test.state"};
-    std::filesystem::remove_all(options.directory);
+    perdure::durable_options o{.directory = directory};
+    o.log.segment_bytes = 8192; // The sample stays small.
+    o.log.owner = "sample";
+    return o;
+}
 
-    durable_counter before(io, options);
-    starter::add const two{.amount = 2};
-    co_await before.async_open();
-    co_await before.async_execute(two);
-    co_await before.async_snapshot();
-    co_await before.async_execute(two);
-    starter::counter const expected = before.state();
-    co_await before.async_close();
-    if (expected.value != 4)
-        throw std::runtime_error("the commands did not add up to 4");
+awaitable<void> write_state(boost::asio::io_context& io)
+{
+    durable_counter counter(io, options());
+    starter::add const two{.amount = 2}, three{.amount = 3};
+    co_await counter.async_open();
+    co_await counter.async_execute(two);
+    co_await counter.async_snapshot();
+    co_await counter.async_execute(three);
+    co_await counter.async_close();
+}
 
-    durable_counter after(io, options);
-    co_await after.async_open();
-    if (after.state() != expected)
-        throw std::runtime_error("the restart changed the state: check apply and serialize");
-    co_await after.async_close();
+awaitable<void> check_state(boost::asio::io_context& io, std::string whose)
+{
+    // Give each member another value, so that swapped members are found.
+    starter::counter const expected{.value = 5};
+    durable_counter counter(io, options());
+    co_await counter.async_open();
+    if (counter.state() != expected)
+        throw std::runtime_error(whose + " data gives another state: check apply and serialize");
+    co_await counter.async_close();
+}
+
+awaitable<void> test(boost::asio::io_context& io, bool stores, fs::path sample)
+{
+    fs::remove_all(directory);
+    co_await write_state(io);
+    if (stores) {
+        if (fs::exists(sample / "manifest")) // Never another directory.
+            fs::remove_all(sample);
+        fs::copy(directory, sample, fs::copy_options::recursive);
+    }
+    co_await check_state(io, "this program's");
+
+    fs::remove_all(directory);
+    fs::copy(sample, directory, fs::copy_options::recursive); // An opening changes the files.
+    co_await check_state(io, "the previous release's");
 }
 
 } // namespace
 
-int main()
+int main(int argc, char** argv)
 {
+    std::string const mode = argc == 3 ? argv[1] : "";
+    if (mode != "--open" && mode != "--store") {
+        std::cerr << "usage: counter_test --open|--store DIRECTORY\n";
+        return 2;
+    }
     boost::asio::io_context io;
-    boost::asio::co_spawn(io, test_restart(io), [](std::exception_ptr const& error) {
-        if (error)
-            std::rethrow_exception(error);
-    });
+    boost::asio::co_spawn(io, test(io, mode == "--store", argv[2]),
+                          [](std::exception_ptr const& error) {
+                              if (error)
+                                  std::rethrow_exception(error);
+                          });
     try {
         io.run();
     } catch (std::exception const& error) {
