@@ -17,6 +17,7 @@ perdure_test(first_calls.cpp PARTS durable LABELS asio threads)
 perdure_test(keys.cpp PARTS durable simulation LABELS sim search large)
 perdure_test(changes.cpp PARTS durable simulation LABELS sim)
 perdure_test(versions.cpp PARTS durable LABELS asio threads)
+perdure_test(shapes.cpp PARTS durable LABELS asio threads large)
 perdure_test(golden.cpp PARTS durable LABELS asio format)
 perdure_test(checkpointer.cpp PARTS durable simulation LABELS asio sim)
 

@@ -37,6 +37,7 @@ perdure_test(group/long_commands.cpp PARTS replicated simulation LABELS sim larg
 perdure_test(group/rehearse.cpp PARTS replicated durable LABELS asio threads large)
 perdure_test(group/upgrade.cpp PARTS replicated simulation LABELS sim long ALONE)
 perdure_test(group/several_states.cpp PARTS replicated standby workflow simulation LABELS sim large)
+perdure_test(group/shapes.cpp PARTS replicated simulation LABELS sim large)
 perdure_test(group/shared_log.cpp PARTS replicated simulation LABELS sim format large)
 
 perdure_test(clients/client.cpp PARTS replicated simulation LABELS sim large)

@@ -136,11 +136,15 @@ private:
     void load_override(T& t)
     {
         std::size_t const first_part = parts_;
-        failure_note note{depth_ == 0 ? this : nullptr};
-        if (depth_ <= watched_depth_ && depth_ != 0) [[unlikely]]
-            watch_member(detail::passed_value_of(t));
-        get(t);
-        note.archive = nullptr;
+        if (depth_ > watched_depth_) {
+            get(t);
+        } else {
+            failure_note note{depth_ == 0 ? this : nullptr};
+            if (depth_ != 0) [[unlikely]]
+                watch_member(detail::passed_value_of(t));
+            get(t);
+            note.archive = nullptr;
+        }
         newest_ = first_part;
     }
 

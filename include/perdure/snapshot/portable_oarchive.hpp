@@ -166,9 +166,9 @@ private:
 
     // -- see detail::shape_watch ------------------------------------------------------------------
 
-    void watch_object(detail::class_table::entry& type, detail::passed_object object);
-    void watch_member(detail::passed_value value);
-    void end_watched_object();
+    [[gnu::cold]] void watch_object(detail::class_table::entry& type, detail::passed_object object);
+    [[gnu::cold]] void watch_member(detail::passed_value value);
+    [[gnu::cold]] void end_watched_object();
     void follow_watch() noexcept;
     // The bytes of `inner` come next in this archive.
     friend void watch_inside(portable_oarchive& outer, byte_sink& inner) { outer.lend_watch(inner); }
@@ -203,9 +203,7 @@ private:
             std::memcpy(next_, &wire, sizeof wire);
             next_ += sizeof wire;
         } else {
-            std::byte bytes[sizeof wire];
-            std::memcpy(bytes, &wire, sizeof wire);
-            put_bytes_slowly(bytes, sizeof wire, detail::number_type_of<T>);
+            put_number_slowly(detail::to_little(wire), detail::number_type_of<T>);
         }
     }
 
@@ -222,7 +220,8 @@ private:
         }
     }
 
-    void put_bytes_slowly(std::byte const* p, std::size_t n, detail::number_type type);
+    [[gnu::cold]] void put_bytes_slowly(std::byte const* p, std::size_t n, detail::number_type type);
+    [[gnu::cold]] void put_number_slowly(std::uint64_t value, detail::number_type type);
     void refill();
 
     // -- sequences -------------------------------------------------------------------------------
@@ -726,6 +725,12 @@ PERDURE_DECL void portable_oarchive::put_bytes_slowly(std::byte const* p, std::s
     }
     if (watched_depth_ != 0)
         follow_watch();
+}
+
+PERDURE_DECL void portable_oarchive::put_number_slowly(std::uint64_t value, detail::number_type type)
+{
+    auto const wire = detail::to_little(value);
+    put_bytes_slowly(reinterpret_cast<std::byte const*>(&wire), type.width, type);
 }
 
 PERDURE_DECL void portable_oarchive::refill()

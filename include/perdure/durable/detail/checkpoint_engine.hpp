@@ -35,6 +35,13 @@ namespace perdure::detail {
 struct encoded_portable_codec : bytes_codec {
     static constexpr auto id() noexcept { return portable_codec::id(); }
     static constexpr auto version() noexcept { return portable_codec::version(); }
+    std::span<std::byte const> shapes;
+
+    void encode(std::vector<std::byte> const& bytes, byte_sink& sink) const
+    {
+        pass_shapes(shapes, sink);
+        bytes_codec::encode(bytes, sink);
+    }
 };
 
 /// A portable_codec that notes whether the loaded value has pointers to its own members.
@@ -88,7 +95,7 @@ public:
 
     /// The bytes of a state, or the reason why there are none.
     struct encoded {
-        std::vector<std::byte> bytes;
+        std::vector<std::byte> bytes, shapes;
         error_code error;
         snapshot_info failure;
     };
@@ -96,7 +103,8 @@ public:
     {
         encoded result;
         memory_sink sink;
-        translate_encode([&] { portable_codec().encode(state, sink); }, result.error,
+        auto const encode = [&] { portable_codec().encode(state, sink); };
+        translate_encode([&] { result.shapes = record_shapes(sink, encode); }, result.error,
                          &result.failure.detail);
         result.bytes = sink.release();
         return result;
@@ -167,8 +175,8 @@ public:
 
         log_waiter durable;
         durable.at = last;
-        durable.handler = [self = this->shared_from_this(), bytes = std::move(state.bytes),
-                           last](error_code ec, position) { self->write(ec, bytes, last + 1); };
+        durable.handler = [self = this->shared_from_this(), state = std::move(state),
+                           last](error_code ec, position) { self->write(ec, state, last + 1); };
         log_calls<any_world>{*log}.wait_durable(std::move(durable));
         caller_ = std::move(caller);
     }
@@ -198,13 +206,13 @@ private:
         reach(log.next());
     }
 
-    void write(error_code ec, std::vector<std::byte> const& bytes, position next)
+    void write(error_code ec, encoded const& state, position next)
     {
         if (ec || !store_)
             return finish(ec, {});
         BOOST_ASSERT(caller_);
         BOOST_ASSERT(next >= kept_.back());
-        store_->async_save(bytes, next, encoded_portable_codec(),
+        store_->async_save(state.bytes, next, encoded_portable_codec{{}, state.shapes},
                            [self = this->shared_from_this()](
                                error_code ec, snapshot_info const& info) { self->trim(ec, info); });
     }

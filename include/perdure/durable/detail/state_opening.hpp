@@ -217,6 +217,7 @@ private:
         if (auto const ec = parts_.recovery.check_commands(commands))
             return advance(ec);
         commands_changed_ = !stored_.has_commands_file || commands != stored_.commands;
+        parts_.recovery.load_shapes(std::exchange(stored_.shapes, {}));
         if (auto file = parts_.recovery.choose_skipped(stored_.manifest, stored_.skipped);
             file != stored_.skipped && !file.empty())
             skipped_ = std::move(file);

@@ -121,8 +121,11 @@ struct state_parts {
         if (compared) // State::fingerprint gets the caller's object, as in a group.
             translate_encode([&] { take_own_fingerprint(command); }, ec);
         command.becomes_decoded = !returns_records;
+        // If the log returns its records, they are sampled when they are applied.
+        auto* const watch = archives.watch = returns_records ? nullptr : state.shapes().begin();
         if (!ec)
             encode_command(buffer, codec.types, command, header, readers, ec);
+        archives.watch = nullptr;
         if (compared && !ec && !types_for(codec.types, command).fingerprint)
             translate_encode([&] { add_fingerprint(command, readers); }, ec);
         if (!ec && codec.types.database)
@@ -136,6 +139,8 @@ struct state_parts {
                                "cannot read this command; upgrade and start all members");
         if (!ec)
             storage->proposed(buffer);
+        if (watch) // If refused requests are in flight, the position is wrong, and the sample unused.
+            state.shapes().end(ec ? 0 : state.reached() + in_flight + 1, buffer);
         if (buffer.capacity() > buffer_bytes_max)
             buffer = std::vector<std::byte>();
     }

@@ -50,6 +50,13 @@ public:
         return errc::wrong_type;
     }
 
+    /// Makes replay() compare commands with the file of command_shapes.
+    void load_shapes(std::span<std::byte const> stored)
+    {
+        if (!codec_.types.database) // A database applies its commands on another thread.
+            state_.shapes().load(stored, options_.snapshots.accepts_changed_types);
+    }
+
     /// Decides which records skip() passes over. Returns the new contents of the `stored` file.
     std::vector<std::byte> choose_skipped(std::optional<manifest> const& m,
                                           std::span<std::byte const> stored)

@@ -264,6 +264,7 @@ public:
         }
         callers_.submit(who, request);
         times_.submitted(world_);
+        save_shapes(); // Now, because the program may end as soon as the command is acknowledged.
     }
 
     void when_current(callback f) override
@@ -372,6 +373,12 @@ private:
         openers_.complete_all({}, report);
         for (auto const& [at, thrown] : opening_.take_thrown())
             threw(at, thrown);
+        for (auto const& change : report.snapshots.changed_types)
+            tell({durable_event_kind::type_changed,
+                  parts_.codec.next_position(report.loaded.position), {}, change, {}});
+        // Shapes would reveal the sizes of values in an encrypted log.
+        if (!options().log.read_only && !options().log.packing.encryption && !types().database)
+            parts_.state.shapes().record();
         // The next opening would meet a skipped command again, and a fallback would meet the gap.
         if (core_.may_save() &&
             (saver_.schedule().exceeds_log_bound() || report.commands_skipped != 0 ||
@@ -563,6 +570,8 @@ private:
         }
         post(completed);
         times_.completed(core_.requests(), world_);
+        while (auto const* const change = parts_.state.shapes().next_change())
+            tell({durable_event_kind::type_changed, change->first, {}, change->second, {}});
         if (!batch_listeners_.empty())
             std::erase_if(batch_listeners_, [](auto const& f) { return !f(); });
         if (health_.is_outdated())
@@ -599,6 +608,7 @@ private:
             return core_.halt(asio::error::operation_aborted); // The loop has shut down.
         saver_.logged((std::max)(who ? request.bytes : 0, c.record.size()));
         auto const thrown = parts_.storage->apply(c, who ? request.command : nullptr);
+        save_shapes();
         core_.on_progress(applied(), parts_.state.whole());
         if (who && !request.command->key.text.empty()) // The table of keys may be full.
             parts_.refusals.count(request.command->outcome());
@@ -678,6 +688,25 @@ private:
         });
     }
 
+    /// An error is ignored, because the state works without that file.
+    void save_shapes()
+    {
+        if (!parts_.state.shapes().is_unsaved() || is_saving_shapes_ || has_ended())
+            return;
+        is_saving_shapes_ = true;
+        core_.on_job_begun();
+        world_.file_job(
+            [root = options().directory, file = parts_.state.shapes().take_file()](auto& files, error_code& ec) {
+                write_small_file(files, root, command_shapes::name, file, ec, false);
+            },
+            [this, self = this->shared_from_this()](error_code) {
+                is_saving_shapes_ = false;
+                core_.on_job_ended();
+                save_shapes(); // Before a close can release the directory.
+                this->run();
+            });
+    }
+
     state_core core_;
     state_parts<durable_types> parts_;
     state_opening<World> opening_{
@@ -692,6 +721,7 @@ private:
     bool asked_to_open_ = false; ///< By open(). Named states only join.
     bool following_ = false;
     bool is_applying_ = false;
+    bool is_saving_shapes_ = false;
     bool has_yielded_ = false; ///< A later turn of the loop is posted.
 
     command_callers callers_{executor_, core_};

@@ -152,6 +152,7 @@ public:
         auto resume = parts_.log->begin_snapshot();
         if (!resume)
             return callers_.complete_all(errc::overloaded, snapshot_info());
+        parts_.state.shapes().record_again();
         core_.on_save_begun();
         awaits_turn_ = false;
         schedule_.begun(world_.now());

@@ -209,10 +209,11 @@ private:
 };
 
 /// The oldest readable snapshot from which this log continues. `first` is the log's first command.
-/// If there is no such snapshot, `why` may hold the reason.
+/// If there is no such snapshot, `why` may hold the reason. `misread` is why an opening would refuse it.
 inline std::optional<durable_image> oldest_image(durable_codec const& codec,
                                                  durable_options const& options, position first,
-                                                 snapshot_info& info, error_code& why)
+                                                 snapshot_info& info, error_code& why,
+                                                 std::string& misread)
 {
     asio::io_context io; // Nothing runs on it.
     snapshot_store store(io, state_directory(options.directory).snapshots(), options.snapshots);
@@ -223,7 +224,13 @@ inline std::optional<durable_image> oldest_image(durable_codec const& codec,
             continue;
         durable_image image{.use = state_use::trial};
         segmented_source source(content.bytes());
+        shape_watch watch(shapes_of(content));
+        shape_watch_of(source) = &watch;
         translate_decode([&] { codec.decode(source, image); }, why);
+        std::vector<std::string> harmless;
+        misread = why ? "" : judge_changes(watch, options.snapshots.accepts_changed_types, harmless);
+        if (!misread.empty())
+            break;
         if (why)
             continue;
         info.position = content.header().position;
@@ -308,6 +315,7 @@ inline rehearsal_report rehearse(durable_types const& types, durable_options opt
     durable_codec const codec{types, options.archive,
                               is_member ? snapshot_layout::of_member() : snapshot_layout()};
     rehearsal all(codec, options, state_every, digests);
+    all.recovery().load_shapes(stored.shapes);
     all.recovery().choose_skipped(stored.manifest, stored.skipped);
     if (all.recovery().check_commands(stored.commands)) {
         all.refuse((std::max)(first, position{1}),
@@ -318,12 +326,15 @@ inline rehearsal_report rehearse(durable_types const& types, durable_options opt
     log_point point;
     error_code why;
     snapshot_info info;
-    if (auto image = oldest_image(codec, options, first, info, why)) {
+    std::string misread;
+    if (auto image = oldest_image(codec, options, first, info, why, misread)) {
         if (is_member)
             point = decode_log_point(image->resume, ec);
         next = all.recovery().load(std::move(*image), info);
     }
-    if (first > next)
+    if (!misread.empty())
+        all.refuse(next, "is in a snapshot that would be misread: " + misread);
+    else if (first > next)
         all.refuse(next, why ? "is only in snapshots, which cannot be loaded: " + why.message()
                              : "is lost here, and there is no snapshot that has it");
     if (!is_member)

@@ -45,7 +45,7 @@ public:
             std::memcpy(&wire, next_, sizeof wire);
             next_ += sizeof wire;
         } else {
-            get_bytes_slowly(reinterpret_cast<std::byte*>(&wire), sizeof wire, number_type_of<T>);
+            wire = to_little(static_cast<wire_type<T>>(get_number_slowly(number_type_of<T>)));
         }
         return from_wire<T>(wire);
     }
@@ -117,9 +117,9 @@ protected:
     std::uint64_t offset() const noexcept { return size_ - remaining(); }
 
     // See shape_watch.
-    void watch_object(class_table::entry& type, passed_object object);
-    void watch_member(passed_value value);
-    void end_watched_object();
+    [[gnu::cold]] void watch_object(class_table::entry& type, passed_object object);
+    [[gnu::cold]] void watch_member(passed_value value);
+    [[gnu::cold]] void end_watched_object();
     void lend_watch(byte_source& inner);
     void show_hidden() noexcept
     {
@@ -132,7 +132,8 @@ protected:
     shape_watch* watch_;
 
 private:
-    void get_bytes_slowly(std::byte* p, std::size_t n, number_type type);
+    [[gnu::cold]] void get_bytes_slowly(std::byte* p, std::size_t n, number_type type);
+    [[gnu::cold]] std::uint64_t get_number_slowly(number_type type);
     void refill();
     void follow_watch() noexcept;
 
@@ -199,6 +200,13 @@ PERDURE_DECL void archive_reader::get_bytes_slowly(std::byte* p, std::size_t n, 
         return;
     watch_->copied(all, type, offset() - all.size(), depth_);
     follow_watch();
+}
+
+PERDURE_DECL std::uint64_t archive_reader::get_number_slowly(number_type type)
+{
+    std::uint64_t wire = 0;
+    get_bytes_slowly(reinterpret_cast<std::byte*>(&wire), type.width, type);
+    return to_little(wire);
 }
 
 PERDURE_DECL void archive_reader::refill()

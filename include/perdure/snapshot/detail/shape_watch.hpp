@@ -288,8 +288,7 @@ PERDURE_DECL std::string judge_changes(shape_watch const& watch, bool accepts,
         if (change.is_misread && !accepts)
             return change.text + ", or set snapshot_options::accepts_changed_types";
     for (auto const& change : watch.changes())
-        if (std::ranges::find(reported, change.text) == reported.end())
-            reported.push_back(change.text);
+        reported.push_back(change.text);
     return {};
 }
 #endif

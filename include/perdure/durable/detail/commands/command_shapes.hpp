@@ -33,6 +33,7 @@ namespace perdure::detail {
 class command_shapes {
 public:
     static constexpr char const* name = "shapes";
+    using change = std::pair<position, std::string>; ///< See shape_change::text.
 
     /// A damaged file has no samples.
     /// @param accepts  see snapshot_options::accepts_changed_types
@@ -83,12 +84,16 @@ public:
             add(at, {crc32c(record), recorder_->take_record()});
         if (!checker_)
             return nullptr;
-        reason_ = judge_changes(*std::exchange(checker_, nullptr), accepts_, changes_);
+        std::vector<std::string> changes;
+        reason_ = judge_changes(*std::exchange(checker_, nullptr), accepts_, changes);
+        for (auto& text : changes)
+            if (std::ranges::find(changes_, text, &change::second) == changes_.end())
+                changes_.emplace_back(at, std::move(text));
         return reason_.empty() ? nullptr : reason_.insert(0, "would be misread: ").c_str();
     }
 
     /// The next change that is no reason to refuse, once; null if there is none.
-    std::string const* next_change() noexcept
+    change const* next_change() noexcept
     {
         return reported_ == changes_.size() ? nullptr : &changes_[reported_++];
     }
@@ -136,7 +141,7 @@ private:
     std::unique_ptr<shape_watch> recorder_, checker_;
     bool accepts_ = false, is_unsaved_ = false;
     std::string reason_;
-    std::vector<std::string> changes_;
+    std::vector<change> changes_;
     std::size_t reported_ = 0;
 };
 
