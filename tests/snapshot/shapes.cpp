@@ -336,9 +336,8 @@ TEST_CASE("shapes: a program that loads rightly hears nothing", "[snapshot][form
     CHECK(unchanged(vector(40, hand_written{1.5, 2.5, {3, 4.5}, {5, 6}, {7.5, 8.5}})) == silent);
     CHECK(unchanged(named<'a', 'a', long, double>{1, 2}) == silent);
     CHECK(unchanged(named<'a', 'b', std::monostate, long>{{}, 2}) == silent);
-    CHECK(unchanged(vector<plain<variant<long, double>>>{plain<variant<long, double>>(1L),
-                                                         plain<variant<long, double>>(2.0)}) ==
-          silent);
+    CHECK(unchanged(vector<plain<variant<long, double>>>{
+              plain<variant<long, double>>(1L), plain<variant<long, double>>(2.0)}) == silent);
     CHECK(unchanged(graph(3.5)) == silent);
     CHECK(unchanged(vector<catches>(40, {{7}})) == silent);
 }
@@ -349,8 +348,9 @@ TEST_CASE("shapes: the error names the class and the remedies", "[snapshot]")
     r.save(named<'a', 'b'>{1, 2});
     auto const before = test::names_in(r.directory / "store");
     REQUIRE(r.load(named<'a', 'b', long, double>()) == refused);
-    for (auto const* const part : {"shapes_test::named<", "member 'b' reads a double where an integer",
-                                   "BOOST_CLASS_VERSION", "accepts_changed_types"})
+    for (auto const* const part :
+         {"shapes_test::named<", "member 'b' reads a double where an integer",
+          "BOOST_CLASS_VERSION", "accepts_changed_types"})
         CHECK(r.text.find(part) != string::npos);
     CHECK(test::names_in(r.directory / "store") == before);
     r.options.accepts_changed_types = true;
@@ -397,7 +397,8 @@ TEST_CASE("shapes: the header has the bytes of version 1.1", "[snapshot][format]
         test::write_file(golden, now);
     auto const released = test::read_file(golden);
     REQUIRE(released.size() == now.size());
-    CHECK(std::ranges::equal(perdure::detail::shapes_in(now), perdure::detail::shapes_in(released)));
+    CHECK(
+        std::ranges::equal(perdure::detail::shapes_in(now), perdure::detail::shapes_in(released)));
     test::write_file(r.directory / "store/" + name, released);
     CHECK(r.load(sample{7, {0, 1.5}}) == silent);
     CHECK(r.load(named<'a', 'b', long, vector<long long>>()) == refused);

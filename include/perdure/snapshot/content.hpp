@@ -70,7 +70,10 @@ private:
     friend snapshot_content read_snapshot(Object& object, std::span<compressor const> known,
                                           Find&& find, snapshot_keys const* keys, error_code& ec);
 
-    friend std::span<std::byte const> shapes_of(snapshot_content const& c) noexcept { return c.shapes_; }
+    friend std::span<std::byte const> shapes_of(snapshot_content const& c) noexcept
+    {
+        return c.shapes_;
+    }
 
     snapshot_header header_;
     std::vector<std::byte> shapes_; // see detail::shape_watch

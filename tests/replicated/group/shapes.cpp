@@ -33,18 +33,24 @@ struct member {
     perdure::basic_replicated<amount<changed::state>, deposit, world> first;
     perdure::basic_replicated<amount<changed::named_state>, deposit, world> second{first, "second"};
     std::optional<error_code> opened;
+    /// A command that the member did not know to be committed is applied after the opening.
+    error_code refusal;
     std::string trouble;
 
     member(world const& w, perdure::replicated_options o) : first(w, with_events(std::move(o)))
     {
         first.async_open([this](error_code ec, auto const&) {
             opened = ec;
-            trouble += ec ? ec.what() : "";
+            if (ec)
+                trouble += (refusal = ec).what();
         });
     }
     perdure::replicated_options with_events(perdure::replicated_options o)
     {
-        o.storage.on_event = [this](perdure::durable_event const& e) { trouble += e.detail; };
+        o.storage.on_event = [this](perdure::durable_event const& e) {
+            refusal = e.cause;
+            trouble += e.detail;
+        };
         return o;
     }
 };
@@ -61,7 +67,8 @@ TEST_CASE("replicated: a member refuses the data that it would misread", "[repli
     });
     auto const third = [&group] { return group.process_of<member>(3); };
     auto const give = [&group](auto& state) {
-        REQUIRE(!group.error_of([&](auto done) { state.async_execute(deposit{.whole = 7}, done); }));
+        REQUIRE(
+            !group.error_of([&](auto done) { state.async_execute(deposit{.whole = 7}, done); }));
     };
     REQUIRE(group.machines.run_until([&] { return third() && third()->opened; }, 20s));
     give(third()->first);
@@ -79,7 +86,7 @@ TEST_CASE("replicated: a member refuses the data that it would misread", "[repli
         CHECK(third()->trouble.empty());
         CHECK(third()->first.state().whole == 14);
     } else {
-        CHECK(third()->opened == perdure::errc::wrong_type);
+        CHECK(third()->refusal == perdure::errc::wrong_type);
         CHECK_THAT(third()->trouble, Catch::Contains("has changed without a new version"));
     }
 }

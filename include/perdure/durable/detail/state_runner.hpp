@@ -375,7 +375,10 @@ private:
             threw(at, thrown);
         for (auto const& change : report.snapshots.changed_types)
             tell({durable_event_kind::type_changed,
-                  parts_.codec.next_position(report.loaded.position), {}, change, {}});
+                  parts_.codec.next_position(report.loaded.position),
+                  {},
+                  change,
+                  {}});
         // Shapes would reveal the sizes of values in an encrypted log.
         if (!options().log.read_only && !options().log.packing.encryption && !types().database)
             parts_.state.shapes().record();
@@ -696,7 +699,8 @@ private:
         is_saving_shapes_ = true;
         core_.on_job_begun();
         world_.file_job(
-            [root = options().directory, file = parts_.state.shapes().take_file()](auto& files, error_code& ec) {
+            [root = options().directory, file = parts_.state.shapes().take_file()](auto& files,
+                                                                                   error_code& ec) {
                 write_small_file(files, root, command_shapes::name, file, ec, false);
             },
             [this, self = this->shared_from_this()](error_code) {

@@ -228,7 +228,8 @@ inline std::optional<durable_image> oldest_image(durable_codec const& codec,
         shape_watch_of(source) = &watch;
         translate_decode([&] { codec.decode(source, image); }, why);
         std::vector<std::string> harmless;
-        misread = why ? "" : judge_changes(watch, options.snapshots.accepts_changed_types, harmless);
+        misread =
+            why ? "" : judge_changes(watch, options.snapshots.accepts_changed_types, harmless);
         if (!misread.empty())
             break;
         if (why)

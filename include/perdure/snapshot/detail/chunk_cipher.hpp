@@ -156,8 +156,9 @@ public:
     {
         std::span const all(shapes);
         auto const size = all.size() - (std::min)(all.size(), snapshot_cipher::tag_bytes);
-        bool const is_authentic = size != 0 && own_->open(nonce_of(use::shapes, 0), {}, all.first(size),
-                                                          all.last<snapshot_cipher::tag_bytes>());
+        bool const is_authentic =
+            size != 0 && own_->open(nonce_of(use::shapes, 0), {}, all.first(size),
+                                    all.last<snapshot_cipher::tag_bytes>());
         shapes.resize(is_authentic ? size : 0);
     }
 

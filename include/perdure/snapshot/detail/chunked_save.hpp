@@ -176,8 +176,8 @@ protected:
     fifo<chunk> chunks_;  ///< Not written yet.
     bool writing_ = true; ///< A job is under way, or it has not started, or has ended.
     error_code failed_;
-    std::string detail_; ///< Describes the error.
-    shape_watch shapes_; ///< For the archive of the first partition.
+    std::string detail_;            ///< Describes the error.
+    shape_watch shapes_;            ///< For the archive of the first partition.
     bool is_watched_whole_ = false; ///< The watch sees nothing after start().
 
 private:

@@ -142,8 +142,8 @@ snapshot_info load_chosen(snapshot_choice<Backend>& choice, snapshot_inventory<B
                                                 : error_code();
     };
     auto const decode = [&](verified_snapshot const& snapshot, error_code& failed) {
-        return decode_snapshot(store, snapshot.header().id, loader, elsewhere,
-                               choice.changed_types, failed);
+        return decode_snapshot(store, snapshot.header().id, loader, elsewhere, choice.changed_types,
+                               failed);
     };
     return choice.load(&snapshot_inventory<Backend>::verified, refusal, decode, ec);
 }

@@ -93,9 +93,9 @@ constexpr std::uint32_t kind_of_other()
     else if constexpr (std::is_enum_v<T>)
         return kind_from('e', wire_width<std::underlying_type_t<T>>());
     else if constexpr (std::is_arithmetic_v<T>)
-        return kind_from(
-            std::is_signed_v<T> && sizeof(T) > 1 && !std::is_same_v<T, wchar_t> ? 'i' : 'u',
-            wire_width<T>());
+        return kind_from(std::is_signed_v<T> && sizeof(T) > 1 && !std::is_same_v<T, wchar_t> ? 'i'
+                                                                                             : 'u',
+                         wire_width<T>());
     else if constexpr (plain_sequence<T> || set_or_map<T>)
         return kind_from('s', kind_of<typename T::value_type>);
     else
@@ -128,7 +128,8 @@ passed_value passed_value_of(T const& value, char const* name = nullptr) noexcep
             static_cast<std::uint8_t>(is_number ? sizeof(T) : 0)};
 }
 template <class T>
-passed_value passed_value_of(boost::serialization::nvp<T> const& pair, char const* = nullptr) noexcept
+passed_value passed_value_of(boost::serialization::nvp<T> const& pair,
+                             char const* = nullptr) noexcept
 {
     return detail::passed_value_of(pair.const_value(), pair.name());
 }

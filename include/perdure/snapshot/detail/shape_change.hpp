@@ -27,10 +27,10 @@ namespace perdure::detail {
 struct seen_member {
     void const* address = nullptr;
     std::string name{};
-    std::uint32_t call = 0;        ///< Its number among the values of its `serialize`, from 1.
-    std::uint8_t number_size = 0;  ///< See passed_value.
-    std::uint8_t copies = 0;       ///< The archive's copies that were looked at.
-    std::uint32_t digest = 0;      ///< Of those bytes; 0 if all are zero.
+    std::uint32_t call = 0;           ///< Its number among the values of its `serialize`, from 1.
+    std::uint8_t number_size = 0;     ///< See passed_value.
+    std::uint8_t copies = 0;          ///< The archive's copies that were looked at.
+    std::uint32_t digest = 0;         ///< Of those bytes; 0 if all are zero.
     std::array<std::byte, 8> front{}; ///< Its first bytes in the archive.
 
     /// Whether the program has changed the number after it was loaded, as an upgrade may do.
