@@ -136,16 +136,22 @@ private:
     void load_override(T& t)
     {
         std::size_t const first_part = parts_;
-        if (depth_ > watched_depth_) {
+        if (depth_ > watched_depth_) [[likely]]
             get(t);
-        } else {
-            failure_note note{depth_ == 0 ? this : nullptr};
-            if (depth_ != 0) [[unlikely]]
-                watch_member(detail::passed_value_of(t));
-            get(t);
-            note.archive = nullptr;
-        }
+        else
+            get_outermost_or_watched(t);
         newest_ = first_part;
+    }
+
+    // Apart, so that compilers inline the usual case.
+    template <class T>
+    [[gnu::noinline]] void get_outermost_or_watched(T& t)
+    {
+        failure_note note{depth_ == 0 ? this : nullptr};
+        if (depth_ != 0)
+            watch_member(detail::passed_value_of(t));
+        get(t);
+        note.archive = nullptr;
     }
 
     // Says where the archive was when an exception leaves it.

@@ -144,10 +144,18 @@ private:
     template <class T>
     void save_override(T const& t)
     {
-        if (depth_ > watched_depth_)
-            return put(t);
+        if (depth_ > watched_depth_) [[likely]]
+            put(t);
+        else
+            put_outermost_or_watched(t);
+    }
+
+    // Apart, so that compilers inline the usual case.
+    template <class T>
+    [[gnu::noinline]] void put_outermost_or_watched(T const& t)
+    {
         failure_note note{depth_ == 0 ? this : nullptr};
-        if (depth_ != 0) [[unlikely]]
+        if (depth_ != 0)
             watch_member(detail::passed_value_of(t));
         put(t);
         note.archive = nullptr;
@@ -678,7 +686,8 @@ PERDURE_DECL void portable_oarchive::watch_object(detail::class_table::entry& ty
                                                   detail::passed_object object)
 {
     type.is_watched = watch_->begin_object(type, object, position(), depth_);
-    follow_watch();
+    if (type.is_watched)
+        follow_watch();
 }
 
 PERDURE_DECL void portable_oarchive::watch_member(detail::passed_value value)

@@ -205,14 +205,16 @@ public:
                       error_code& ec, char const*& reason, error_code& refused)
     {
         auto const* const record = decode_(bytes);
-        if (command.archives)
-            command.archives->watch = shapes_.begin(at, bytes);
+        auto* const watch = command.archives ? shapes_.begin(at, bytes) : nullptr;
+        if (watch)
+            command.archives->watch = watch;
         decode_command(types_, command, record, reason, refused);
-        if (command.archives)
+        if (watch) {
             command.archives->watch = nullptr;
-        if (auto const* const misread = shapes_.end(at, bytes); misread && !refused) {
-            refused = errc::wrong_type;
-            reason = misread;
+            if (auto const* const misread = shapes_.end(at, bytes); misread && !refused) {
+                refused = errc::wrong_type;
+                reason = misread;
+            }
         }
         if (refused)
             return;

@@ -254,6 +254,7 @@ private:
 
     entry* find_on(void const* key, std::type_info const& type);
     entry* place(slot const& s);
+    [[gnu::cold]] void grow();
 
     // Most commands have one or two classes. Those allocate nothing.
     std::array<slot, 4> few_{};
@@ -280,16 +281,20 @@ PERDURE_DECL class_table::entry* class_table::find_on(void const* key, std::type
 PERDURE_DECL class_table::entry* class_table::insert(void const* key, std::type_info const& type,
                                                      std::uint32_t version, bool is_watched)
 {
-    if (2 * (size_ + 1) > slots_.size()) {
-        auto const old = slots_;
-        auto const kept = std::exchange(many_, std::vector<slot>(4 * old.size()));
-        slots_ = many_;
-        for (auto const& s : old)
-            if (s.key != nullptr)
-                place(s);
-    }
+    if (2 * (size_ + 1) > slots_.size())
+        grow();
     ++size_;
     return place({key, &type, version, is_watched});
+}
+
+PERDURE_DECL void class_table::grow()
+{
+    auto const old = slots_;
+    auto const kept = std::exchange(many_, std::vector<slot>(4 * old.size()));
+    slots_ = many_;
+    for (auto const& s : old)
+        if (s.key != nullptr)
+            place(s);
 }
 
 PERDURE_DECL class_table::entry* class_table::place(slot const& s)

@@ -70,26 +70,15 @@ public:
     /// The same for a record of the log.
     shape_watch* begin(position at, std::span<std::byte const> record)
     {
-        checker_ = nullptr;
-        if (auto const s = at <= last_loaded_ ? samples_.find(at) : samples_.end();
-            s != samples_.end() && s->second.checksum == crc32c(record))
-            checker_ = std::make_unique<shape_watch>(s->second.shapes);
-        return checker_ ? checker_.get() : begin();
+        return at <= last_loaded_ && find_sample(at, record) ? checker_.get() : begin();
     }
     /// Returns why the record must be refused, until the next call; null if it is good.
     /// @param at  0 if the command is not in the log
     char const* end(position at, std::span<std::byte const> record)
     {
         if (recorder_ && recorder_->has_record())
-            add(at, {crc32c(record), recorder_->take_record()});
-        if (!checker_)
-            return nullptr;
-        std::vector<std::string> changes;
-        reason_ = judge_changes(*std::exchange(checker_, nullptr), accepts_, changes);
-        for (auto& text : changes)
-            if (std::ranges::find(changes_, text, &change::second) == changes_.end())
-                changes_.emplace_back(at, std::move(text));
-        return reason_.empty() ? nullptr : reason_.insert(0, "would be misread: ").c_str();
+            add_sample(at, record);
+        return checker_ ? judge(at) : nullptr;
     }
 
     /// The next change that is no reason to refuse, once; null if there is none.
@@ -123,8 +112,27 @@ private:
         std::vector<std::byte> shapes{};
     };
 
-    void add(position at, sample s)
+    bool find_sample(position at, std::span<std::byte const> record)
     {
+        if (auto const s = samples_.find(at);
+            s != samples_.end() && s->second.checksum == crc32c(record))
+            checker_ = std::make_unique<shape_watch>(s->second.shapes);
+        return checker_ != nullptr;
+    }
+
+    [[gnu::cold]] char const* judge(position at)
+    {
+        std::vector<std::string> changes;
+        reason_ = judge_changes(*std::exchange(checker_, nullptr), accepts_, changes);
+        for (auto& text : changes)
+            if (std::ranges::find(changes_, text, &change::second) == changes_.end())
+                changes_.emplace_back(at, std::move(text));
+        return reason_.empty() ? nullptr : reason_.insert(0, "would be misread: ").c_str();
+    }
+
+    [[gnu::cold]] void add_sample(position at, std::span<std::byte const> record)
+    {
+        sample s{crc32c(record), recorder_->take_record()};
         if (at == 0)
             return;
         samples_[at] = std::move(s);
