@@ -508,6 +508,10 @@ private:
 
     // -- objects of classes ----------------------------------------------------------------------
 
+    // The classes so far whose version in the bytes is not 0. One may occur twice.
+    friend class_versions raised_classes(portable_iarchive const& ar) { return ar.raised(); }
+    class_versions raised() const;
+
     struct deeper {
         portable_iarchive& ar;
         explicit deeper(portable_iarchive& a) : ar(a)
@@ -801,6 +805,15 @@ PERDURE_DECL portable_iarchive::portable_iarchive(byte_source& source, archive_l
 }
 
 PERDURE_DECL portable_iarchive::~portable_iarchive() = default;
+
+PERDURE_DECL class_versions portable_iarchive::raised() const
+{
+    auto all = versions_.raised();
+    for (auto const& [serializer, version] : classes_)
+        if (char const* const name = serializer->get_eti().get_debug_info(); version != 0)
+            all.push_back({name != nullptr ? name : "", version});
+    return all;
+}
 
 PERDURE_DECL void portable_iarchive::note_failure() noexcept
 {
