@@ -27,6 +27,7 @@
 #include <filesystem>
 #include <map>
 #include <memory>
+#include <optional>
 #include <span>
 #include <stdexcept>
 #include <string>
@@ -365,6 +366,24 @@ TEST_CASE("opening: damage brings back no commands that were cut off", "[durable
         GENERATE(recovery_mode::tail, recovery_mode::point_in_time, recovery_mode::salvage);
     CHECK(process(d, o).open() == errc::acknowledged_data_lost);
     CHECK((image_of(d) == before));
+
+    { // A source that gives up, and destroys the state, must outlive its own call.
+        boost::asio::io_context io;
+        std::optional<decltype(process::state)> state;
+        long destroyed_copies = -1;
+        o.lost_ranges = [&, token = std::make_shared<int>()](perdure::position_range,
+                                                             auto const& done) {
+            std::weak_ptr const watched = token;
+            auto& destroyed = destroyed_copies = watched.use_count();
+            done(errc::closed, {});
+            state.reset();
+            destroyed -= watched.use_count();
+        };
+        state.emplace(process::world(io, files, 1), o);
+        state->async_open([](error_code, auto const&) {});
+        io.poll();
+        CHECK(destroyed_copies == 0);
+    }
 
     perdure::position_range asked;
     o.lost_ranges = [&](perdure::position_range range, auto const& done) {

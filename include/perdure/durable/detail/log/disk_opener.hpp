@@ -217,11 +217,12 @@ private:
             return;
         // The source may keep its callback, or call it twice.
         fetching_ = new_shared<bool>();
-        disk_->lost_ranges(gaps_.first_gap(), guard([this, wanted = std::weak_ptr(fetching_)](
-                                                        error_code ec, fetched_records found) {
-                               if (!wanted.expired())
-                                   on_fetched(ec, std::move(found));
-                           }));
+        auto const disk = disk_; // The source may end the opening, and then destroy the state.
+        disk->lost_ranges(gaps_.first_gap(), guard([this, wanted = std::weak_ptr(fetching_)](
+                                                       error_code ec, fetched_records found) {
+                              if (!wanted.expired())
+                                  on_fetched(ec, std::move(found));
+                          }));
     }
 
     void on_fetched(error_code ec, fetched_records found)

@@ -27,8 +27,7 @@ struct replay_facts {
     log_extent log{};
     recovery_mode mode = recovery_mode::tail; ///< As the program has chosen it.
     bool can_fetch = false;                   ///< durable_options::lost_ranges is set.
-    bool is_second_scan =
-        false; ///< perdure has chosen salvage, to see if a snapshot covers damage.
+    bool is_second_scan = false; ///< perdure has chosen salvage: a snapshot may cover the damage.
     bool has_lost_snapshots = false; ///< The directory has snapshots, but none has loaded.
 };
 
