@@ -139,6 +139,48 @@ TEST_CASE("transaction: the coordinator repeats a decision by itself", "[transac
     CHECK(t.money.untold().empty());
 }
 
+TEST_CASE("transaction: a missed decision is repeated soon, and seldom in a long outage",
+          "[transaction][sim]")
+{
+    struct restarting_database final : locking_database {
+        using locking_database::locking_database;
+        void prepare(std::string const&, std::vector<std::any>,
+                     std::function<void(error_code, vote)> voted) override
+        {
+            asio::post(executor, [voted, ec = outage] { voted(ec, vote::yes); });
+        }
+        void decide(std::string const&, bool, std::function<void(error_code, bool)> done) override
+        {
+            asio::post(executor, [done, ec = outage] { done(ec, true); });
+        }
+    };
+    bank city;
+    std::string unused;
+    restarting_database x(city.here->get_executor(), "x", unused);
+    basic_transactions<world> money(*city.here, {.directory = "other"});
+    money.add("x", x);
+    REQUIRE(!outcome(city, money.async_open()).first);
+    int id = 0;
+    auto const questions_under_load = [&](std::chrono::milliseconds time) {
+        x.questions = 0;
+        for (auto const end = city.machines.now() + time; city.machines.now() < end;) {
+            money.async_commit(std::to_string(++id), {{x, {}}})([](error_code, auto const&) {});
+            city.machines.run_for(50ms);
+        }
+        return x.questions;
+    };
+    for (int outage = 0; outage != 2; ++outage) {
+        x.outage = asio::error::connection_refused;
+        CHECK(questions_under_load(1200ms) == 3); // After about 0.1, 0.3 and 0.7 s.
+        x.outage = {};
+        CHECK(questions_under_load(1200ms) == 1);
+        CHECK(questions_under_load(8s) == 0);
+    }
+    x.outage = asio::error::connection_refused;
+    CHECK(questions_under_load(20s) == 7);
+    CHECK(questions_under_load(60s) <= 6);
+}
+
 TEST_CASE("transaction: settling in the background does not keep the loop running", "[transaction]")
 {
     temporary_directory const directory;

@@ -15,6 +15,7 @@
 #include <optional>
 #include <stdexcept>
 #include <string>
+#include <system_error>
 #include <utility>
 #include <vector>
 
@@ -157,6 +158,23 @@ workflow<int> persistent(steps& run, int needed)
     co_return co_await run("flaky", flaky, needed)
         .retry({.attempts = 4, .backoff = {.first = 10min, .factor = 1, .longest = 10min}});
 }
+/// The card is declined after two failures that may pass.
+template <class Error>
+void charge_card(step_info info)
+{
+    did(info);
+    if (info.attempt() == 1)
+        throw std::runtime_error("no code");
+    throw Error(info.attempt() == 2 ? errc::overloaded : errc::too_large);
+}
+struct std_error : std::system_error {
+    explicit std_error(errc e) : std::system_error(make_error_code(e)) {}
+};
+workflow<void> declined(steps& run, bool judges, bool is_std)
+{
+    auto* const f = is_std ? charge_card<std_error> : charge_card<boost::system::system_error>;
+    co_await run("charge", f).retry({.attempts = 10, .judge = judges ? judge : nullptr});
+}
 workflow<int> impatient(steps& run, int signs)
 {
     co_return co_await run("silent", silent, signs).retry({.attempts = 2, .silence_max = 1s});
@@ -197,6 +215,16 @@ TEST_CASE("workflow: a step is tried again, and no restart shortens the pauses",
         s.machines.run_for(1h);
         CHECK(out->order.size() == 4);
     }
+}
+
+TEST_CASE("workflow: an error that the policy calls final ends the attempts", "[workflow][sim]")
+{
+    bool const judges = GENERATE(false, true), is_std = GENERATE(false, true);
+    shop s([](sim_workflows& f) { f.add("declined", 1, declined); });
+    s.now()->async_start("1", declined, judges, is_std)(ignore);
+    s.machines.run_for(1ms);
+    CHECK(s.result("1", 1h).failed());
+    CHECK(out->order.size() == (judges ? 3 : 10));
 }
 
 TEST_CASE("workflow: who is cancelled does not wait for another attempt", "[workflow][sim]")

@@ -4,6 +4,7 @@
 #include "support/catch.hpp"
 #include "support/simulated_group.hpp"
 #include "support/temporary_directory.hpp"
+#include "workflow/shop.hpp"
 #include <perdure/replicated/rehearse.hpp>
 #include <perdure/replicated/replicated.hpp>
 #include <perdure/simulation/cluster.hpp>
@@ -11,6 +12,7 @@
 #include <perdure/workflow/workflows.hpp>
 
 #include <boost/asio/io_context.hpp>
+#include <boost/serialization/version.hpp>
 
 #include <array>
 #include <chrono>
@@ -356,3 +358,168 @@ TEST_CASE("rehearsal: a program whose workflows do something else is found", "[w
         CHECK(!ec);
     }
 }
+
+namespace rollback {
+
+using workflow_test::ignore, workflow_test::shop, workflow_test::sim_workflows;
+
+int release = 0; ///< Of the program that starts next.
+void deploy(shop& s, int next)
+{
+    release = next;
+    s.crash();
+}
+
+template <int Version>
+struct parcel {
+    std::string number = "17", carrier{};
+    void serialize(auto& archive, unsigned version)
+    {
+        archive& number;
+        if (version >= 1)
+            archive& carrier;
+    }
+};
+
+} // namespace rollback
+BOOST_CLASS_VERSION(rollback::parcel<1>, 1)
+namespace rollback {
+
+/// Returns the place of the winner. After `delay`, the timeout may be over before the wait begins.
+template <class Parcel>
+workflow<std::size_t> buy(steps& run, std::chrono::hours delay)
+{
+    auto sent = run.signal<Parcel>("sent");
+    auto late = run.sleep(24h);
+    co_await run.sleep(delay);
+    auto const first = co_await run.first(sent, late);
+    co_await run.sleep(100h);
+    co_return first;
+}
+workflow<std::size_t> buy_either(steps& run, std::chrono::hours)
+{
+    auto old = run.signal<parcel<0>>("sent");
+    auto newer = run.signal<parcel<1>>("sent");
+    auto late = run.sleep(24h);
+    auto const first = co_await run.first(old, late);
+    co_await newer;
+    co_return first;
+}
+/// Takes all signals over into a backlog first.
+template <class Parcel>
+workflow<std::size_t> buy_later(steps& run, std::chrono::hours delay)
+{
+    co_await run.sleep(delay);
+    co_await run.again(buy<Parcel>, 0h);
+    co_return 0;
+}
+
+void add_buy(sim_workflows& f)
+{
+    // Release 2 stands for a perdure that passed over newer signals: it waits for another type.
+    f.add("buy", 1, release == 0 ? buy<parcel<0>> : release == 1 ? buy<parcel<1>> : buy<int>);
+    f.add("later", 1, release == 0 ? buy_later<parcel<0>> : buy_later<parcel<1>>);
+    f.add("either", 1, buy_either);
+}
+
+TEST_CASE("workflow: no timeout wins against a signal of a newer program", "[workflow][sim]")
+{
+    release = 1;
+    shop s(add_buy);
+    auto* function = &buy<parcel<1>>;
+    auto delay = 2h, deployed = 1h;
+    bool is_repeated = false, was_taken = false;
+    SECTION("the wait begins after the rollback") {}
+    SECTION("the wait begins after its timeout")
+    {
+        delay = 30h;
+    }
+    SECTION("the signal is from an earlier round")
+    {
+        function = &buy_later<parcel<1>>;
+    }
+    SECTION("a readable signal follows")
+    {
+        is_repeated = true;
+    }
+    SECTION("the newer program has taken the signal, and the timeout has passed since")
+    {
+        deployed = 30h;
+        was_taken = true;
+    }
+    s.now()->async_start("1", function, delay)(ignore);
+    s.now()->async_signal("1", "sent", parcel<1>(), ignore);
+    if (is_repeated)
+        s.now()->async_signal("1", "sent", parcel<0>(), ignore);
+    s.machines.run_for(deployed);
+    deploy(s, 0);
+    for (int start = 0; start != 2; ++start) {
+        s.machines.run_for(200h);
+        auto const all = s.now()->list();
+        REQUIRE(all.size() == 1);
+        CHECK_THAT(all[0].parked, Catch::Contains(was_taken ? "'signal sent'" : "newer program"));
+        s.crash();
+    }
+    deploy(s, 1);
+    CHECK(s.result("1", 200h).get<std::size_t>() == 0);
+}
+
+TEST_CASE("workflow: other unreadable signals leave the decision to the timeout", "[workflow][sim]")
+{
+    release = 0;
+    shop s(add_buy);
+    SECTION("another type, whose first bytes look like a version")
+    {
+        s.now()->async_start("1", buy<parcel<0>>, 0h)(ignore);
+        s.now()->async_signal("1", "sent", std::string("17"), ignore);
+    }
+    SECTION("a newer version, for which the workflow has another wait")
+    {
+        s.now()->async_start("1", buy_either, 0h)(ignore);
+        s.now()->async_signal("1", "sent", parcel<1>(), ignore);
+    }
+    SECTION("a newer version, against which the timeout has already won")
+    {
+        deploy(s, 2);
+        s.now()->async_start("1", buy<int>, 0h)(ignore);
+        s.now()->async_signal("1", "sent", parcel<1>(), ignore);
+        s.machines.run_for(25h);
+        deploy(s, 0);
+    }
+    s.machines.run_for(1s);
+    CHECK(s.result("1", 200h).get<std::size_t>() == 1);
+}
+
+int bills = 0, mails = 0;
+
+/// Release 1 knows version 2, and release 2 uses it.
+template <int Version>
+workflow<void> nightly(steps& run)
+{
+    co_await run.sleep(24h);
+    co_await run("bill", [] { ++bills; });
+    if (Version == 2)
+        co_await run("mail", [] { ++mails; });
+    co_await run.again(release == 2 ? nightly<2> : nightly<1>);
+}
+
+TEST_CASE("workflow: a recurring job changes in two deployments, each with a way back",
+          "[workflow][sim]")
+{
+    release = bills = mails = 0;
+    shop s([](sim_workflows& f) {
+        f.add("nightly", 1, nightly<1>);
+        if (release != 0)
+            f.add("nightly", 2, nightly<2>);
+    });
+    s.now()->async_start("1", nightly<1>)(ignore);
+    s.machines.run_for(1h);
+    for (int const next : {1, 0, 1, 2, 1, 0}) {
+        deploy(s, next);
+        s.machines.run_for(48h);
+    }
+    CHECK(bills == 12);
+    CHECK(mails == 2);
+}
+
+} // namespace rollback

@@ -45,7 +45,11 @@ kill_some() {
             kill -KILL "$victim" 2>/dev/null && killed=$((killed + 1))
         fi
     done
-    wait "$job" || { tail -n 30 "$work"/*.log; echo "the job failed"; exit 1; }
+    await_job "$job"
+}
+
+await_job() {
+    wait "$1" || { tail -n 30 "$work"/*.log; echo "the job failed"; exit 1; }
 }
 
 judge() {

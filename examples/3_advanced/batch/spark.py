@@ -22,7 +22,7 @@ def main(program: str, shared: str, files: list[str]) -> None:
         told = {"TASK": str(context.partitionId()), "ATTEMPT": str(context.taskAttemptId())}
         for file in partition:
             done = subprocess.run([program, file, shared], env=os.environ | told, stdout=subprocess.PIPE, check=True, text=True)
-            yield done.stdout.strip()
+            yield done.stdout.strip() + ("; Spark has repeated this task" if context.attemptNumber() else "")
 
     spark = SparkSession.builder.appName("word count").getOrCreate()
     for line in spark.sparkContext.parallelize(files, len(files)).mapPartitions(count).collect():

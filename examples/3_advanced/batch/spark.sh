@@ -38,7 +38,26 @@ until curl -s "http://127.0.0.1:$((port + 1))/json/" | grep -q '"aliveworkers" :
 say "counting ${#files[@]} files"
 "$SPARK_HOME/bin/spark-submit" --master spark://127.0.0.1:$port --conf spark.driver.host=127.0.0.1 --conf spark.driver.bindAddress=127.0.0.1 \
     --conf spark.executor.memory=512m --conf spark.speculation=true --conf spark.task.maxFailures=20 --conf spark.ui.enabled=false \
-    examples/3_advanced/batch/spark.py "$program" "$work/shared" "${files[@]}" 2>"$work/spark.log" &
+    --conf spark.cores.max=2 --conf spark.scheduler.minRegisteredResourcesRatio=1 \
+    examples/3_advanced/batch/spark.py "$program" "$work/shared" "${files[@]}" >"$work/results" 2>"$work/spark.log" &
 job=$!
-kill_some "$job" "java.*CoarseGrainedExecutorBackend.*Worker@127.0.0.[23]:270[0-9][0-9]"
+
+# An idle executor loses nothing, so both are killed while both run a task. Each worker has its own session.
+workers=("${background[@]:1}")
+task_of() { pgrep -s "$1" -f "^$program "; }
+killed=0
+while kill -0 "$job" 2>/dev/null && (( killed < 4 )); do
+    sleep 0.1
+    if ! compgen -G "$work/shared/checkpoints/task-*" >/dev/null || ! task_of "${workers[0]}" >/dev/null; then continue; fi
+    task=$(task_of "${workers[1]}") || continue
+    for worker in "${workers[@]}"; do
+        if pkill -KILL -P "$worker" -f CoarseGrainedExecutorBackend; then killed=$((killed + 1)); fi
+    done
+    # One task dies with its executor, as when a machine fails. The other one continues beside its next attempt.
+    kill -KILL "${task%%$'\n'*}" 2>/dev/null || true
+done
+await_job "$job"
+cat "$work/results"
+repeated=$(grep -c "Spark has repeated" "$work/results" || true)
+(( repeated >= 2 )) || { echo "Spark repeated $repeated tasks, and not one of each worker: pass more megabytes"; exit 1; }
 judge

@@ -41,6 +41,10 @@ struct step_retry {
     /// The heartbeat timeout. An attempt that shows no sign of life for this long is stopped, and
     /// has failed: see step_info::alive. 0: no limit.
     std::chrono::nanoseconds silence_max{};
+    /// The retry predicate, such as perdure::judge. It gets the code of a `system_error`, Boost's or
+    /// the standard's, that the step's function throws in this process. With verdict::final the step
+    /// fails at once. All other failures are retried, and so are those of tasks. It must not throw.
+    verdict (*judge)(error_code) = nullptr;
 };
 
 /// Information about a running step. A step's function gets it if it takes it as its first

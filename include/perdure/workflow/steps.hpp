@@ -333,18 +333,22 @@ public:
     /** Ends when a signal of this name has arrived. Each signal is kept until the first `co_await`
      *  that wants one of its type, in the order in which they were sent.
      *
-     *  `first` takes the one that it names.
+     *  `first` takes the one that it names. A signal with a newer class version than T parks the
+     *  workflow, so that no timeout wins against it. That needs journals of format 2.
      */
     template <class T>
     step<T> signal(std::string const& name)
     {
         auto waits_as = detail::journal_reader::wait_for(name);
-        return {*this, ask(std::move(waits_as), []([[maybe_unused]] workflow_entry const& e) {
-                    if constexpr (std::is_void_v<T>)
-                        return true;
-                    else
-                        return detail::read_archive<T>(e.result, e.type).has_value();
-                })};
+        auto& s = ask(std::move(waits_as), []([[maybe_unused]] workflow_entry const& e) {
+            if constexpr (std::is_void_v<T>)
+                return true;
+            else
+                return detail::read_archive<T>(e.result, e.type).has_value();
+        });
+        if constexpr (!std::is_void_v<T>)
+            s.is_newer = &detail::newer_version<T>;
+        return {*this, s};
     }
 
     /// Waits for the first of several steps. Without any, the workflow is parked until it is cancelled.
@@ -480,6 +484,38 @@ private:
         return place <= reached_ ? place : 0;
     }
 
+    /** Parks the workflow if this wait would pass over a signal of a newer program, which would take
+     *  that signal. `winner` is the place of the entry that ends the `co_await`; 0: none does yet.
+     */
+    void park_at_newer_signal(detail::asked_step const& s, detail::entry_place winner)
+    {
+        if (!s.is_newer || s.place != 0 || !detail::rules_of(journal_->format).has_extensions)
+            return;
+        auto const untaken = reader_.untaken().find(*s.name);
+        if (untaken == reader_.untaken().end())
+            return;
+        for (auto const place : untaken->second) {
+            if (winner != 0 && place >= winner)
+                return;
+            auto const& e = entry(place);
+            auto const reads_it = [&](auto* o) { return o->reads && o->name == s.name && o->reads(e); };
+            if (auto const why = s.is_newer(e.result, e.type);
+                !why.empty() && std::ranges::none_of(under_way_, reads_it)) {
+                if (!has_continued(winner))
+                    diverged_ = "'" + *s.name + "' is for a newer program: " + why;
+                return;
+            }
+        }
+    }
+    /// Whether the journal shows that an earlier run got beyond this point. A replay must follow it.
+    bool has_continued(detail::entry_place winner) const
+    {
+        auto const last = reader_.last_step();
+        return last > reached_ || (last == reached_ && last == winner && last != 0) ||
+               std::ranges::any_of(journal_->attempts,
+                                   [this](auto const& a) { return !find(a.name, a.number); });
+    }
+
     /// Ends the wait that has the signal's number, if the type fits. Does nothing once signals go
     /// to the first wait that wants them.
     void give(detail::asked_step& s, detail::entry_place place)
@@ -531,7 +567,9 @@ private:
     template <class T>
     bool take(detail::asked_step& s, std::optional<T>& value)
     {
-        if (place_of(s) == 0 || !diverged_.empty())
+        auto const place = place_of(s);
+        park_at_newer_signal(s, place);
+        if (place == 0 || !diverged_.empty())
             return false;
         took(s);
         if (entry(s.place).failed && ++failures_thrown_[&s] > throws_max) {

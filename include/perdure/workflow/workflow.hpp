@@ -115,6 +115,8 @@ public:
                             best = place;
                             picked = i;
                         }
+                    for (auto const* const s : of.all_)
+                        of.of_->park_at_newer_signal(*s, best);
                     if (best == 0 || !of.of_->diverged_.empty())
                         return false;
                     of.of_->took(*of.all_[picked]);

@@ -123,10 +123,17 @@ public:
     void expect_leftovers()
     {
         leftovers_ = true;
-        if (log_ && pause_ != period())
+        if (log_ && pause_ > period())
             settle_after(period());
         if (settling_)
             settling_->leftovers = true;
+    }
+    /// A participant has missed a decision, and may hold locks until it hears it. One that has
+    /// failed a settlement too does not shorten the pauses again, so an outage gets few questions.
+    void hurry(std::string const& name)
+    {
+        if (log_ && pause_ > pause_min && !absent_.contains(name))
+            settle_after(pause_min);
     }
 
     /// Whether the outcome of a try that does not run here is final.
@@ -196,7 +203,7 @@ public:
 
 private:
     static constexpr std::chrono::nanoseconds period_max = std::chrono::seconds(10);
-    static constexpr std::chrono::milliseconds end_delay_max{20};
+    static constexpr std::chrono::milliseconds pause_min{100}, end_delay_max{20};
     /// After this time, a question without an answer counts as lost.
     static constexpr std::chrono::minutes question_age_max{5};
 
@@ -235,7 +242,7 @@ private:
     std::chrono::nanoseconds period() const { return (std::min)(silence_max_, period_max); }
 
     /// Other members may leave something at any time. Without members or leftovers, only a prepare
-    /// that was sent long ago can still arrive, so the pauses double.
+    /// that was sent long ago can still arrive, so the pauses double beyond period().
     void settle_after(std::chrono::nanoseconds pause)
     {
         pause_ = pause;
@@ -243,7 +250,8 @@ private:
         if (!log_->is_shared() && leftovers_)
             pause += pause / 32 * static_cast<int>(world_.entropy() % 16);
         again_.set(pause, log_->is_shared(), on_loop([this] {
-                       settle_after(log_->is_shared() || leftovers_ ? period() : 2 * pause_);
+                       bool const is_limited = log_->is_shared() || leftovers_;
+                       settle_after(is_limited ? (std::min)(2 * pause_, period()) : 2 * pause_);
                        if (!settling_)
                            begin({});
                    }));
@@ -422,6 +430,8 @@ private:
         leftovers_ = false;
         if (s.leftovers || !silent.empty())
             expect_leftovers();
+        else if (pause_ < period())
+            settle_after(period());
         if (silent.empty())
             lost_ids_.clear();
         for (auto const& key : s.lost)

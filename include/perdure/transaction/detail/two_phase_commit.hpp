@@ -691,6 +691,8 @@ private:
         BOOST_ASSERT(t->untold.empty());
         if (!t->result.late.empty() || t->unanswered != 0)
             settler_->expect_leftovers();
+        for (auto const& name : t->result.late)
+            settler_->hurry(name);
         if (t->yields) // If an operator has made a part, another try would repeat it.
             return t->result.contradicted.empty() ? try_again(*t) : end(t, errc::timed_out);
         if (t->commit && t->result.late.empty())

@@ -36,6 +36,8 @@ struct asked_step {
     std::shared_ptr<step_work> work{};
     /// Whether a signal has the type that is waited for; null for all but signals.
     bool (*reads)(workflow_entry const&) = nullptr;
+    /// See newer_version; null for all but signals with a value.
+    std::string (*is_newer)(std::vector<std::byte> const&, std::uint64_t type) = nullptr;
     /// The longest pause of its retries. It outlives `work`, because the undo needs it.
     std::chrono::nanoseconds pause_max = (std::chrono::nanoseconds::max)();
     std::uint64_t attempt = 0; ///< The serial number of the attempt that it waits for; 0: none.

@@ -43,6 +43,15 @@ public:
     /// The number of entries that a replay reads.
     std::size_t length() const noexcept { return from_backlog_.size() + journal_->entries.size(); }
 
+    /// The place of the last entry that ends a step or a sleep, or 0.
+    entry_place last_step() const noexcept
+    {
+        for (auto i = journal_->entries.size(); i != 0; --i)
+            if (journal_->entries[i - 1].what == workflow_entry::kind::step)
+                return place_of(i - 1);
+        return 0;
+    }
+
     void add_signal(std::string const& wait, entry_place place) { untaken_[wait].insert(place); }
     void take_signal(std::string const& wait, entry_place place) { untaken_[wait].erase(place); }
     /// By the names of their waits. It lacks the unread part of the backlog.

@@ -28,6 +28,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <system_error>
 #include <utility>
 #include <vector>
 
@@ -144,10 +145,15 @@ inline workflow_entry failed_entry(std::exception_ptr const& e)
 /// A step threw.
 inline void end_failed(attempt_ptr const& a, std::exception_ptr const& e)
 {
+    auto const judge = a->work ? a->work->retry.judge : nullptr; // A worker has no policy.
     try {
         std::rethrow_exception(e);
     } catch (workflow_diverged const& d) {
         a->parked = d.what();
+    } catch (boost::system::system_error const& s) {
+        a->is_final = judge && judge(s.code()) == verdict::final;
+    } catch (std::system_error const& s) {
+        a->is_final = judge && judge(s.code()) == verdict::final;
     } catch (...) { // The user's.
     }
     a->end(failed_entry(e));

@@ -11,6 +11,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <cstring>
+#include <exception>
 #include <optional>
 #include <stdexcept>
 #include <string>
@@ -114,6 +115,28 @@ std::optional<T> read_archive([[maybe_unused]] std::vector<std::byte> const& byt
         return saved<T>::explain(), std::nullopt;
     }
 }
+/// The archive's refusal, if the bytes hold a T with a newer class version than this program reads.
+/// Otherwise it is empty. Only equal fingerprints count, because any number can look like a version.
+template <class T>
+std::string newer_version([[maybe_unused]] std::vector<std::byte> const& bytes,
+                          [[maybe_unused]] std::uint64_t type)
+{
+    if constexpr (std::is_class_v<T> && !byte_command<T> && saved<T>::value) {
+        try {
+            if (type == fingerprint_of<T>()) {
+                T value{};
+                memory_source source(bytes);
+                portable_codec{}.decode(source, value);
+            }
+        } catch (boost::system::system_error const& e) {
+            if (e.code() == errc::unsupported_version)
+                return e.what();
+        } catch (std::exception const&) { // The bytes hold another type.
+        }
+    }
+    return {};
+}
+
 template <class T>
 T from_archive(std::vector<std::byte> const& bytes, std::string const& what,
                std::uint64_t type = any_type)
