@@ -35,7 +35,7 @@ enum class errc {
 
     /// The bytes do not begin with the format's magic. Nothing was read beyond them.
     bad_magic = 1,
-    /// The format's major version is newer than this library reads. Nothing was changed.
+    /// A format, a class or a command is newer than this program reads. Nothing was changed.
     unsupported_version = 2,
     /// A checksum does not match its bytes. Nothing behind it was believed; the bytes stay where they are.
     checksum_mismatch = 3,
@@ -185,7 +185,7 @@ public:
     {
         switch (static_cast<errc>(value)) {
         case errc::bad_magic: return "the bytes are not of this format";
-        case errc::unsupported_version: return "the format is newer than this library reads";
+        case errc::unsupported_version: return "the data needs a newer program";
         case errc::checksum_mismatch: return "a checksum does not match its bytes";
         case errc::truncated: return "the bytes end too early";
         case errc::malformed: return "a field holds a value that its format forbids";

@@ -312,7 +312,7 @@ TEST_CASE("durable: a record that is no command fails the opening, which says wh
     SECTION("newer")
     {
         CHECK(opened_on(perdure::encode_durable_record({.version = 2, .command = command})) == errc::unsupported_version);
-        CHECK(f.report.detail == "record 1 of the log is a command of a newer program");
+        CHECK(f.report.detail.starts_with("record 1 of the log is a command of a newer program: "));
     }
     SECTION("a client's, where no sessions are kept")
     {

@@ -8,11 +8,13 @@
 #include <boost/asio/any_io_executor.hpp>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/thread_pool.hpp>
+#include <boost/serialization/version.hpp>
 
 #include <algorithm>
 #include <map>
 #include <memory>
 #include <set>
+#include <stdexcept>
 #include <string>
 #include <string_view>
 #include <thread>
@@ -108,10 +110,12 @@ template <class State, class Command>
 struct program {
     asio::io_context io;
     perdure::durable<State, Command> state;
+    std::string refusal;
     explicit program(std::string const& directory, asio::any_io_executor elsewhere = {})
         : state(io, options(directory, elsewhere))
     {
     }
+    explicit program(perdure::durable_options o) : state(io, std::move(o)) {}
     static perdure::durable_options options(std::string const& directory,
                                             asio::any_io_executor elsewhere)
     {
@@ -131,6 +135,7 @@ struct program {
         error_code result;
         state.async_open([&](error_code ec, perdure::durable_report const&) { result = ec; });
         run();
+        refusal = result.what();
         return result;
     }
     void execute(Command c)
@@ -186,6 +191,7 @@ TEST_CASE("durable: states and commands of older programs are taken up step by s
     // An older program refuses what a newer one wrote, and changes nothing.
     program<bank_v1, pay_v1> first(directory / "bank");
     CHECK(first.open() == errc::unsupported_version);
+    CHECK_THAT(first.refusal, Catch::Contains("bank_v1 is stored in version 3, and this program reads up to version 1"));
 }
 
 TEST_CASE("durable: a newer command in the log is refused by an older program", "[durable][asio]")
@@ -199,6 +205,7 @@ TEST_CASE("durable: a newer command in the log is refused by an older program", 
     {
         program<bank_v1, pay_v1> first(directory / "bank");
         CHECK(first.open() == errc::unsupported_version);
+        CHECK_THAT(first.refusal, Catch::Contains("pay_v1 is stored in version 2, and this program reads up to version 1"));
     }
     program<bank, pay> third(directory / "bank");
     CHECK(!third.open());
@@ -322,3 +329,106 @@ TEST_CASE("durable: the record of a command says for which `apply` it is, if not
         }
     }
 }
+
+namespace way_back {
+
+template <int Version>
+struct ship {
+    int count = 0;
+    std::string carrier{};
+    void serialize(auto& archive, unsigned version)
+    {
+        archive& count;
+        if (version >= 1)
+            archive& carrier;
+    }
+};
+template <int Version>
+struct stock {
+    int shipped = 0;
+    std::string carriers{};
+    void serialize(auto& archive, unsigned version)
+    {
+        archive& shipped;
+        if (version >= 1)
+            archive& carriers;
+    }
+};
+template <int Version>
+struct whole {
+    stock<Version> goods;
+    void apply(ship<Version> const& c) { goods.shipped += c.count, goods.carriers += c.carrier; }
+    void serialize(auto& archive, unsigned) { archive& goods; }
+};
+template <int Version>
+struct viewed : whole<Version> {
+    auto view() const
+    {
+        return [copy = this->goods](perdure::portable_oarchive& ar) { return ar << copy, false; };
+    }
+    void load_slices(perdure::portable_iarchive& ar) { ar >> this->goods; }
+};
+
+} // namespace way_back
+BOOST_CLASS_VERSION(way_back::ship<1>, 1)
+BOOST_CLASS_VERSION(way_back::stock<1>, 1)
+namespace way_back {
+
+template <template <int> class State>
+void deploy_twice(bool second_takes_snapshot)
+{
+    temporary_directory const directory;
+    using old_program = program<State<0>, ship<0>>;
+    using new_program = program<State<1>, ship<1>>;
+    auto held = new_program::options(directory.path(), {});
+    held.written_versions = {perdure::class_version::of<ship<1>>(0),
+                             perdure::class_version::of<stock<1>>(0)};
+    for (int const before : {0, 7}) {
+        {
+            new_program first(held);
+            REQUIRE(!first.open());
+            first.execute({1});
+            first.snapshot();
+            first.execute({2, "not stored yet"});
+            CHECK(first.state.state().goods.carriers.empty());
+        }
+        old_program old(directory.path());
+        REQUIRE(!old.open());
+        CHECK(old.state.state().goods.shipped == before + 3);
+        old.execute({4});
+    }
+    {
+        new_program second(directory.path());
+        REQUIRE(!second.open());
+        second.execute({1, "by sea"});
+        if (second_takes_snapshot)
+            second.snapshot();
+    }
+    {
+        old_program old(directory.path());
+        CHECK(old.open());
+        CHECK_THAT(old.refusal, Catch::Contains(std::string(second_takes_snapshot ? "stock" : "ship") +
+                                                "<0> is stored in version 1, and this program reads up to version 0"));
+    }
+    // The first deployment returns with its option. Its snapshots must not drop the field.
+    for (int start = 0; start != 2; ++start) {
+        new_program first(held);
+        REQUIRE(!first.open());
+        CHECK(first.state.state().goods.carriers == "by sea");
+        first.execute({1});
+        first.snapshot();
+    }
+}
+
+TEST_CASE("durable: each of two deployments that add a field can be rolled back", "[durable][asio]")
+{
+    bool const second_takes_snapshot = GENERATE(false, true);
+    deploy_twice<whole>(second_takes_snapshot);
+    deploy_twice<viewed>(second_takes_snapshot);
+
+    perdure::durable_options wrong{.directory = "unused"};
+    wrong.written_versions = {perdure::class_version::of<ship<2>>(0)};
+    CHECK_THROWS_WITH((program<whole<1>, ship<1>>(wrong)), Catch::Contains("written_versions") && Catch::Contains("ship<2>"));
+}
+
+} // namespace way_back

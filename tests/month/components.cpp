@@ -32,8 +32,14 @@ using record = std::span<std::byte const>;
 using entries = std::map<unsigned, std::pair<perdure::position, std::uint64_t>>;
 std::map<unsigned, entries> acknowledged; // By node.
 
+struct filling {
+    std::string text{};
+    void serialize(auto& archive, unsigned) { archive& text; }
+};
+
+template <class Filling>
 struct table {
-    std::string ballast{};
+    Filling ballast{};
     entries values{};
     perdure::position applied = 0;
 
@@ -43,9 +49,17 @@ struct table {
         require(at == applied, rule::right_results, "record ", at, " comes in place of ", applied);
         values[static_cast<unsigned>(r[0])] = {at, perdure::hash_key(r)};
     }
-    void serialize(auto& archive, unsigned) { archive& ballast& values& applied; }
+    void serialize(auto& archive, unsigned)
+    {
+        // The first of two deployments reads the new version, and still writes the old one.
+        static perdure::class_versions const old{perdure::class_version::of<Filling>(0)};
+        if constexpr (requires { archive.write_for(&old); })
+            archive.write_for(&old);
+        archive& ballast& values& applied;
+    }
 };
 
+template <class Filling>
 struct server : process {
     using process::process;
 
@@ -113,8 +127,9 @@ struct server : process {
 
     perdure::basic_wal<world> log{w,
                                   {.directory = "log", .segment_bytes = here.given.cycle_bytes()}};
-    perdure::checkpointer<table> checkpoints{log, "snapshots"};
-    table data{std::string(std::size_t{4000} * here.given.state_factor, 'x')};
+    perdure::checkpointer<table<Filling>> checkpoints{log, "snapshots"};
+    table<Filling> data{
+        Filling(filling{std::string(std::size_t{4000} * here.given.state_factor, 'x')})};
     error_code save_error;
     perdure::basic_heartbeats<perdure::phi_accrual, world> peers{
         w,
@@ -132,13 +147,13 @@ struct server : process {
 };
 
 bool const has_row = add_row({.name = "components",
-                              .make = on_machines<server, 3>,
+                              .make = on_machines<server<filling>, 3, server<with_field<filling>>>,
                               .day = 10s,
                               .hour = 5min,
                               .minute = 500ms,
                               .snapshots_min = 3,
                               .cause = "node 3 is down",
                               .in_ci = "small_volume kill outage",
-                              .left_out = {no_versions, no_group, as_states}});
+                              .left_out = {no_group, as_states}});
 
 } // namespace month::components

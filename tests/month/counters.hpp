@@ -54,12 +54,14 @@ protected:
     using result_handler = std::function<void(error_code, long)>;
 
     /// Every eighth command has an idempotency key, so that keys expire too. It is sent twice.
+    template <class Command = std::string>
     void count(auto& service, request r, reply done)
     {
-        std::string command(cell_.given.command_bytes, 'x');
-        command[0] = static_cast<char>(r.key);
-        command[1] = static_cast<char>(cell_.given.state_factor);
-        command.back() = '.';
+        std::string text(cell_.given.command_bytes, 'x');
+        text[0] = static_cast<char>(r.key);
+        text[1] = static_cast<char>(cell_.given.state_factor);
+        text.back() = '.';
+        Command const command(std::move(text));
         auto& known = model_.at(r.key);
         ++known.sent;
         result_handler counted = [&known, before = known.highest,

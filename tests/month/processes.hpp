@@ -186,16 +186,19 @@ private:
     std::map<unsigned, request> unanswered_; ///< By caller.
 };
 
-template <class Process, unsigned Count>
+/// A deployment replaces `Process` with `Next`.
+template <class Process, unsigned Count, class Next = Process>
 std::unique_ptr<recipe> on_machines(cell& c)
 {
     return std::make_unique<processes>(c, Count, [](place const& p) -> std::shared_ptr<process> {
+        if (p.version == 2)
+            return std::make_shared<Next>(p);
         return std::make_shared<Process>(p);
     });
 }
 
 inline constexpr omission no_versions{"deployment",
-                                      "its program has no versions, so a deployment is a restart"};
+                                      "it stores none of the user's types, so a deployment is a restart"};
 inline constexpr omission as_states{"tight_volume", "the rows of states cover it"};
 
 } // namespace month

@@ -9,6 +9,8 @@
 #include <perdure/error.hpp>
 #include <perdure/simulation/cluster.hpp>
 
+#include <boost/serialization/version.hpp>
+
 #include <chrono>
 #include <cstdint>
 #include <functional>
@@ -16,6 +18,7 @@
 #include <sstream>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 namespace month {
@@ -87,6 +90,29 @@ public:
     virtual void adjust(usage&) {}
 };
 
+/// A type as the next release has it: with version 1, and one more field.
+template <class Old>
+struct with_field : Old {
+    with_field() = default;
+    explicit with_field(Old old) : Old(std::move(old)) {}
+    void serialize(auto& archive, unsigned version)
+    {
+        Old::serialize(archive, 0);
+        if (version >= 1)
+            archive& unused;
+    }
+    std::string unused{};
+};
+
+/// The options of a deployment that keeps a way back. It takes snapshots within its few seconds.
+template <class... Types>
+perdure::durable_options with_way_back(perdure::durable_options o)
+{
+    o.written_versions = {perdure::class_version::of<Types>(0)...};
+    o.snapshot_every_bytes = 256;
+    return o;
+}
+
 /// Columns that a row leaves out.
 struct omission {
     std::string_view columns{}; ///< Their names, with spaces between them.
@@ -144,5 +170,8 @@ std::unique_ptr<recipe> make(cell& c)
 std::string describe(std::vector<perdure::health_problem> const&);
 
 } // namespace month
+
+template <class Old>
+struct boost::serialization::version<month::with_field<Old>> : boost::mpl::int_<1> {};
 
 #endif

@@ -13,51 +13,108 @@
 #include <algorithm>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
+#include <type_traits>
 #include <utility>
+#include <variant>
 
 namespace month::states {
 
-using state = perdure::basic_durable<counters, std::string, world>;
+/// A text has no version, so the column `deployment` has this command.
+struct order {
+    std::string text{};
+    order() = default;
+    order(std::string t) : text(std::move(t)) {} // NOLINT(google-explicit-constructor)
+    operator std::string const&() const { return text; } // NOLINT(google-explicit-constructor)
+    void serialize(auto& archive, unsigned) { archive& text; }
+};
+
+template <class State, class Command>
+struct release {
+    using command = Command;
+    using state = perdure::basic_durable<State, Command, world>;
+    using standby = perdure::basic_standby<State, Command, world>;
+    static perdure::durable_options storage(perdure::durable_options o)
+    {
+        return std::is_same_v<State, counters> ? o : with_way_back<State, Command>(o);
+    }
+    state* running = nullptr;
+    standby* following = nullptr;
+};
+using plain_release = release<counters, std::string>;
+using old_release = release<counters, order>;
+using new_release = release<with_field<counters>, with_field<order>>;
+using program = std::variant<plain_release, old_release, new_release>;
 
 /// docs/state.md
 class alone : public counting_recipe {
 public:
     using counting_recipe::counting_recipe;
 
+    template <class F>
+    std::invoke_result_t<F, plain_release&> with_program(F f)
+    {
+        return std::visit(f, program_);
+    }
+
     void start() override
     {
         machines_.add("a", [this](world const& w) {
             is_open_ = false;
-            auto made = std::make_shared<state>(w, cell_.storage("state"));
-            state_ = made.get();
-            made->async_open(when_open([this, w] { opened(w); }));
-            return made;
+            program_ = installed_;
+            return with_program([&]<class R>(R& r) -> std::shared_ptr<void> {
+                auto made =
+                    std::make_shared<typename R::state>(w, R::storage(cell_.storage("state")));
+                r.running = made.get();
+                made->async_open(when_open([this, w] { opened(w); }));
+                return made;
+            });
         });
     }
     bool is_ready() override { return is_open_; }
     void call(request r, reply done) override
     {
         if (is_open_)
-            count(*state_, r, std::move(done));
+            with_program(
+                [&]<class R>(R& p) { count<typename R::command>(*p.running, r, std::move(done)); });
     }
-    void check() override { compare("the state", state_->state().values); }
-    std::string problems() override { return describe(state_->problems()); }
+    void check() override
+    {
+        with_program([&](auto& r) { compare("the state", r.running->state().values); });
+    }
+    std::string problems() override
+    {
+        return with_program([](auto& r) { return describe(r.running->problems()); });
+    }
     void restart() override
     {
-        close();
+        complete("closing", [&](completion done) {
+            with_program([&](auto& r) { r.running->async_close(std::move(done)); });
+        });
         machines_.restart("a");
     }
     void kill() override { machines_.restart("a"); }
+    void deploy() override
+    {
+        for (auto const& next : {program(new_release()), program(old_release())}) {
+            installed_ = next;
+            restart();
+            cell_.await("a restart", [&] { return is_ready(); });
+            machines_.run_for(3s); // Callers return after a second.
+        }
+    }
 
 protected:
     virtual void opened(world const&) { is_open_ = true; }
-    void close()
+    perdure::position applied()
     {
-        complete("closing", [&](completion done) { state_->async_close(std::move(done)); });
+        return with_program([](auto& r) { return r.running->applied(); });
     }
 
-    state* state_ = nullptr;
+    program installed_ = cell_.given.event == routine::deployment ? program(old_release())
+                                                                  : program(plain_release());
+    program program_;
     bool is_open_ = false;
 };
 
@@ -74,15 +131,15 @@ public:
     void check() override
     {
         alone::check();
-        if (state_->applied() == 0)
+        if (applied() == 0)
             return;
         machines_.run_for(5s); // The backup may lack about the last second.
         auto from = storage();
         error_code ec;
-        perdure::restore_backup(from, "restored", {}, state_->applied(), ec,
+        perdure::restore_backup(from, "restored", {}, applied(), ec,
                                 simulation::disk_files(machines_.disk("spare")));
         require(!ec, rule::right_results, "a restore fails: ", ec.message());
-        check_restored();
+        with_program([&]<class R>(R&) { check_restored<typename R::state>(); });
         machines_.kill("spare");
         machines_.wipe("spare");
         machines_.restart("spare");
@@ -124,16 +181,19 @@ private:
         perdure::backup_options o;
         o.keep_for = cell_.scaled(o.keep_for);
         o.unix_time_ms = [this] { return static_cast<std::uint64_t>(cell_.wall_time() / 1ms); };
-        backup_ = std::make_unique<perdure::basic_backup<world>>(w, *state_, storage(), o);
+        with_program([&](auto& r) {
+            backup_ = std::make_unique<perdure::basic_backup<world>>(w, *r.running, storage(), o);
+        });
         backup_->async_open([this](error_code ec) {
             require(!ec || store_->fail_at != 0, rule::recovers,
                     "the backup does not open: ", ec.message());
             is_open_ = true;
         });
     }
+    template <class State>
     void check_restored()
     {
-        state restored(machines_.world_of("spare"), cell_.storage("restored"));
+        State restored(machines_.world_of("spare"), cell_.storage("restored"));
         bool is_open = false;
         restored.async_open(when_open([&] { is_open = true; }));
         cell_.await("the restored state", [&] { return is_open; });
@@ -154,12 +214,8 @@ public:
         alone::start();
         machines_.add("b", [this](world const& w) {
             is_following_ = false;
-            perdure::standby_options o{.directory = "copy", .primary = "10.0.0.1:7001"};
-            o.storage = cell_.storage();
-            auto made = std::make_shared<standby>(w, o);
-            standby_ = made.get();
-            made->async_open(when_open([this] { is_following_ = true; }));
-            return made;
+            standby_ = installed_;
+            return std::visit([&](auto& r) { return follow(r, w); }, *standby_);
         });
         if (is_away_)
             machines_.kill("b");
@@ -168,20 +224,26 @@ public:
     void check() override
     {
         alone::check();
-        complete("catching up", [&](completion done) {
-            standby_->async_reach(state_->applied(), std::move(done));
-        });
-        compare("the standby", (*standby_)->state().values);
+        std::visit(
+            [&](auto& r) {
+                complete("catching up", [&](completion done) {
+                    r.following->async_reach(applied(), std::move(done));
+                });
+                compare("the standby", (*r.following)->state().values);
+            },
+            *standby_);
     }
     std::string problems() override
     {
+        auto const of_standby = [](auto& r) { return describe((*r.following)->problems()); };
         return alone::problems() +
-               (is_following_ && !is_away_ ? describe((*standby_)->problems()) : "");
+               (is_following_ && !is_away_ ? std::visit(of_standby, *standby_) : "");
     }
     void restart() override
     {
-        complete("closing the standby",
-                 [&](completion done) { standby_->async_close(std::move(done)); });
+        complete("closing the standby", [&](completion done) {
+            std::visit([&](auto& r) { r.following->async_close(std::move(done)); }, *standby_);
+        });
         machines_.restart("b");
         alone::restart();
     }
@@ -196,32 +258,38 @@ public:
     }
 
 private:
-    using standby = perdure::basic_standby<counters, std::string, world>;
-
+    template <class Release>
+    std::shared_ptr<void> follow(Release& r, world const& w)
+    {
+        perdure::standby_options o{.directory = "copy", .primary = "10.0.0.1:7001"};
+        o.storage = Release::storage(cell_.storage());
+        auto made = std::make_shared<typename Release::standby>(w, o);
+        r.following = made.get();
+        made->async_open(when_open([this] { is_following_ = true; }));
+        return made;
+    }
     void opened(world const& w) override
     {
         perdure::primary_options const o{.listen = "0.0.0.0:7001"};
-        primary_ = std::make_unique<perdure::basic_primary<world>>(w, *state_, o);
+        with_program([&](auto& r) {
+            primary_ = std::make_unique<perdure::basic_primary<world>>(w, *r.running, o);
+        });
         primary_->async_open(when_open([this] { is_open_ = true; }));
     }
 
     std::unique_ptr<perdure::basic_primary<world>> primary_;
-    standby* standby_ = nullptr;
+    std::optional<program> standby_;
     bool is_following_ = false, is_away_ = false;
     unsigned kills_ = 0;
 };
-
-constexpr omission no_rollback{
-    "deployment", "an older program refuses newer commands, so only a restart can be rolled back"};
 
 bool const has_alone = add_row(
     {.name = "durable",
      .make = make<alone>,
      .load = 8,
      .snapshots_min = 6,
-     .in_ci = "64_on_one_key one_a_minute small_volume kill month",
-     .left_out = {no_rollback,
-                  no_group,
+     .in_ci = "64_on_one_key one_a_minute small_volume kill deployment month",
+     .left_out = {no_group,
                   {"50_Mbit 100_ms_trip outage outage_at_start", "it uses no other machine"}}});
 
 bool const has_backup = add_row(
@@ -235,8 +303,7 @@ bool const has_backup = add_row(
      .cause = "backup_failed",
      .serves_in_outage = true,
      .in_ci = "kill outage outage_at_start month",
-     .left_out = {no_rollback,
-                  no_group,
+     .left_out = {no_group,
                   {"50_Mbit 100_ms_trip", "the object store is outside the simulated network"}}});
 
 bool const has_standby = add_row({.name = "standby",
@@ -248,6 +315,6 @@ bool const has_standby = add_row({.name = "standby",
                                   .snapshots_min = 6,
                                   .cause = "standby_away",
                                   .in_ci = "restart kill",
-                                  .left_out = {no_rollback, no_group}});
+                                  .left_out = {no_group}});
 
 } // namespace month::states

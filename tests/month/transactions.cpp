@@ -77,23 +77,43 @@ struct connection : perdure::transaction_participant {
     transaction_participant& to;
 };
 
-struct alone : process {
+/// The program in which the state and its changes have these types.
+template <class State, class Change>
+struct release : process {
     using process::process;
-    perdure::basic_transactional<accounts, booking, world> a{w, here.storage("a")},
-        b{w, here.storage("b")};
-    connection to_b{*this, b};
-    perdure::basic_transactions<world> money{
-        w, {.directory = "money", .ids_kept = ids_kept(), .storage = here.storage()}};
+    using change = Change;
+    perdure::durable_options storage(std::string directory = {}) const
+    {
+        auto const o = here.storage(std::move(directory));
+        return version == 1 ? o : with_way_back<State, Change>(o);
+    }
 };
 
-struct in_groups : process {
-    using process::process;
-    unsigned leader() override { return money.status().leader; }
+template <class State, class Change>
+struct alone : release<State, Change> {
+    using release<State, Change>::release, process::w, process::here;
+    perdure::basic_transactional<State, Change, world> a{w, this->storage("a")},
+        b{w, this->storage("b")};
+    connection to_b{*this, b};
+    perdure::basic_transactions<world> money{
+        w, {.directory = "money", .ids_kept = this->ids_kept(), .storage = here.storage()}};
+};
 
-    perdure::basic_replicated_transactional<accounts, booking, world> a{w, group("7001")},
-        b{w, group("7002")};
+template <class State, class Change>
+struct in_groups : release<State, Change> {
+    using release<State, Change>::release, process::w;
+    unsigned leader() override { return money.status().leader; }
+    perdure::replicated_options of_accounts(std::string const& port) const
+    {
+        auto o = this->group(port);
+        o.storage = this->storage();
+        return o;
+    }
+
+    perdure::basic_replicated_transactional<State, Change, world> a{w, of_accounts("7001")},
+        b{w, of_accounts("7002")};
     perdure::transaction_participant& to_b = b;
-    perdure::basic_replicated_transactions<world> money{w, group("7003"), {.ids_kept = ids_kept()}};
+    perdure::basic_replicated_transactions<world> money{w, this->group("7003"), {.ids_kept = this->ids_kept()}};
 };
 
 template <class Parts>
@@ -114,9 +134,10 @@ struct bank : Parts {
         bool const is_back = r.caller % 2 != 0, is_covered = r.id % 8 != 0;
         long const cents = (is_covered ? 5 : 2 * credit) * (is_back ? -1 : 1);
         auto const size = 4000 * this->here.given.state_factor;
-        std::vector parts{a.change(r.key, size, -cents, this->text_of(r))};
+        using change = typename Parts::change;
+        std::vector parts{a.change(booking{r.key, size, -cents, this->text_of(r)})};
         parts.emplace(is_back ? parts.begin() : parts.end(), this->to_b,
-                      booking{r.key, size, cents, this->text_of(r)});
+                      change(booking{r.key, size, cents, this->text_of(r)}));
         auto const id = std::to_string(r.id);
         auto const result = co_await money.async_commit(id, parts);
         if (result.reason)
@@ -151,10 +172,14 @@ struct bank : Parts {
     }
 };
 
+template <template <class, class> class Parts, unsigned Count>
+constexpr auto make_bank = on_machines<bank<Parts<accounts, booking>>, Count,
+                                       bank<Parts<with_field<accounts>, with_field<booking>>>>;
+
 // Three states share the volume. Participants cache their commits, and members six digests for each.
 bool const has_alone = add_row(
     {.name = "transactions",
-     .make = on_machines<bank<alone>, 1>,
+     .make = make_bank<alone, 1>,
      .hour = 5min,
      .snapshots_min = 3,
      .cached_per_call = 2 * 72,
@@ -162,10 +187,10 @@ bool const has_alone = add_row(
      .cause = "participant_away (cannot finish transactions with 'b'",
      .in_ci = "2_on_one_key kill outage outage_at_start",
      .left_out = {
-         no_versions, no_group, as_states, {"50_Mbit 100_ms_trip", "it uses no other machine"}}});
+         no_group, as_states, {"50_Mbit 100_ms_trip", "it uses no other machine"}}});
 
 bool const has_groups = add_row({.name = "transactions_3",
-                                 .make = on_machines<bank<in_groups>, 3>,
+                                 .make = make_bank<in_groups, 3>,
                                  .day = 1s,
                                  .hour = 1min,
                                  .minute = 100ms,
@@ -175,6 +200,6 @@ bool const has_groups = add_row({.name = "transactions_3",
                                  .cause = "member_unreachable",
                                  .has_group = true,
                                  .serves_in_outage = true,
-                                 .left_out = {no_versions, as_states}});
+                                 .left_out = {as_states}});
 
 } // namespace month::transfers

@@ -59,6 +59,8 @@ edits = {
         (r"seed <= last\b.*; \+\+seed", "seed <= last || (!only && repeated == 0 && seed <= 50 * last); ++seed"),
     "transaction: G5 to G7 and G13 who was away learns of the commit, however late":
         (r"city\.machines\.run_for\(1000h\);", "city.there.answers_questions = false; city.machines.run_for(1h);"),
+    "durable: a record that is no command fails the opening, which says which and why":
+        (r' == ("record 1 of the log is a command of a newer program")', r".starts_with(\1)"),
     "replica: what implementations get wrong is found":
         (r"CHECK\(violation_of\(\[&\] \{ w\.scenario\(w\.mistake\);", r"if (w.mistake != planted::reused_ballot) \g<0>"),
 }

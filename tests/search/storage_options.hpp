@@ -118,6 +118,7 @@ inline void draw(run const& r, cluster& c, perdure::durable_options& o)
     // Not drawn: lost_ranges, because it needs another copy. Standbys and groups fetch their own.
     // Not drawn: snapshot_interval_grows, because it matters only for states above 64 MiB.
     // Not drawn: on_health, because it only reports.
+    // Not drawn: written_versions, because it needs two programs. tests/month deploys them.
     r.draw("snapshot_every_bytes", o.snapshot_every_bytes, {0, 1, 2'000, 2'000, 20'000}, 8);
     r.draw("mean_time_between_failures", o.mean_time_between_failures, {10ms, 1h});
     r.draw("type", o.type, {"ledger"});

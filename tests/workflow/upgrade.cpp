@@ -457,7 +457,7 @@ TEST_CASE("workflow: no timeout wins against a signal of a newer program", "[wor
         s.machines.run_for(200h);
         auto const all = s.now()->list();
         REQUIRE(all.size() == 1);
-        CHECK_THAT(all[0].parked, Catch::Contains(was_taken ? "'signal sent'" : "newer program"));
+        CHECK_THAT(all[0].parked, Catch::Contains(was_taken ? "'signal sent'" : "parcel<0> is stored in version 1"));
         s.crash();
     }
     deploy(s, 1);
@@ -488,6 +488,66 @@ TEST_CASE("workflow: other unreadable signals leave the decision to the timeout"
     }
     s.machines.run_for(1s);
     CHECK(s.result("1", 200h).get<std::size_t>() == 1);
+}
+
+template <int Version>
+struct depot {
+    parcel<Version> last;
+    void apply(parcel<Version> const& p) { last = p; }
+    void serialize(auto& archive, unsigned) { archive& last; }
+};
+
+/// One run of a program, which ships a parcel unless `carrier` is null. Returns the stored carrier,
+/// or the opening's error. Version -1 lacks the state.
+template <int Version>
+std::string run_depot(workflow_options const& o, char const* carrier = nullptr)
+{
+    asio::io_context io;
+    workflows flows(io, o);
+    if (Version >= 0)
+        flows.keep<depot<Version>, parcel<Version>>("depot");
+    error_code error;
+    auto const finish = [&](auto operation) {
+        auto const work = asio::make_work_guard(io);
+        std::move(operation)([&](error_code ec, auto const&...) { error = ec, io.stop(); });
+        io.restart();
+        io.run();
+    };
+    finish(flows.async_open());
+    if (error || Version < 0)
+        return error ? error.what() : "";
+    auto const stored = flows.state<depot<Version>>().last.carrier;
+    for (int i = 0; carrier && i != 20; ++i)
+        finish(flows.async_apply<depot<Version>>(parcel<Version>{"18", carrier}));
+    CHECK(!error);
+    finish(flows.async_close());
+    return stored;
+}
+
+TEST_CASE("workflow: a kept state and its fields come in two deployments", "[workflow][asio]")
+{
+    temporary_directory const directory;
+    workflow_options const plain{.directory = directory.path()};
+    auto saving = plain;
+    saving.storage.snapshot_every_bytes = 1;
+    auto held = saving;
+    held.storage.written_versions = {class_version::of<parcel<1>>(0)};
+
+    CHECK(run_depot<0>(saving).empty());
+    CHECK(run_depot<-1>(plain).empty());
+    CHECK(run_depot<0>(plain, "").empty());
+    CHECK_THAT(run_depot<-1>(plain),
+               Catch::Contains("cannot be applied by this program: the workflows have a state "
+                               "'depot' beside them that this program does not keep"));
+
+    CHECK(run_depot<1>(held, "not stored yet").empty());
+    CHECK(run_depot<0>(plain).empty());
+    CHECK(run_depot<1>(plain, "by sea").empty());
+    CHECK_THAT(run_depot<0>(plain), Catch::Contains("parcel<0> is stored in version 1"));
+
+    // Each opening takes a snapshot, which must keep the field despite the option.
+    CHECK(run_depot<1>(held) == "by sea");
+    CHECK(run_depot<1>(held) == "by sea");
 }
 
 int bills = 0, mails = 0;

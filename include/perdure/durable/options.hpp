@@ -183,6 +183,18 @@ struct durable_options {
     /// Called when one of the state's `problems()` begins or ends, and when its group's leader
     /// changes. It runs on the state's executor, and may use or destroy the state.
     std::function<void(health_event const&)> on_health{};
+
+    /** Older class versions in which to write commands and snapshots, such as `class_version::of<ship>(0)`. The previous
+     *  release can then still open the directory, so a deployment can be rolled back. Newer versions are still read.
+     *
+     *  `serialize` gets the listed version, so newer fields are not stored, and the program must not use them yet. A command
+     *  whose type ignores that version fails with errc::unsupported_version. Once the state has read a newer version of a
+     *  listed class, its snapshots keep all fields. Each command is encoded twice.
+     *
+     *  It does not apply to `previous_version`, `apply_version`, the results that idempotency keys keep, or the arguments,
+     *  signals and results of workflows.
+     */
+    class_versions written_versions{};
 };
 
 namespace detail {

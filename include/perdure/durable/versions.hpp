@@ -5,11 +5,13 @@
 #define PERDURE_DURABLE_VERSIONS_HPP
 
 #include <perdure/error.hpp>
+#include <perdure/snapshot/detail/archive_types.hpp>
 
 #include <boost/system/system_error.hpp>
 
 #include <concepts>
 #include <cstdint>
+#include <typeinfo>
 #include <utility>
 
 namespace perdure {
@@ -53,6 +55,16 @@ constexpr std::uint16_t version_of() noexcept
 
 namespace detail {
 
+/// Throws errc::unsupported_version, for a version that T's chain lacks.
+template <class T>
+[[noreturn]] void refuse_version(std::uint16_t version)
+{
+    auto why = newer_than_known(typeid(T).name(), version, version_of<T>());
+    if (version < version_of<T>())
+        why += ", but has no previous_version that old";
+    throw_archive_error(errc::unsupported_version, why.c_str());
+}
+
 /* Reads a value of version `version` and takes it up to T. `read(value)` reads one version's bytes
  * into a fresh object.
  *
@@ -78,8 +90,7 @@ T read_version(std::uint16_t version, Read& read)
             }
         }
     }
-    throw boost::system::system_error(make_error_code(errc::unsupported_version),
-                                      "the version is not in the type's chain of versions");
+    refuse_version<T>(version);
 }
 
 /* Writes a value as the type of version `version` in its chain, by `write(value)`. A type that converts to the one before it can be

@@ -12,6 +12,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <typeinfo>
 #include <utility>
 #include <vector>
 
@@ -169,6 +170,12 @@ inline std::string with_place(std::string const& said, std::string const& where)
 struct class_version {
     std::string name{}; ///< typeid(T).name()
     std::uint32_t version = 0; ///< The newest that the program knows.
+    /// That version of the class T.
+    template <class T>
+    static class_version of(std::uint32_t version)
+    {
+        return {typeid(T).name(), version};
+    }
     friend bool operator==(class_version const&, class_version const&) = default;
 };
 /// Several, in any order.

@@ -8,6 +8,7 @@
 #include <perdure/snapshot/detail/archive_reader.hpp>
 #include <perdure/snapshot/detail/archive_types.hpp>
 #include <perdure/snapshot/detail/has_serialize.hpp>
+#include <perdure/snapshot/detail/held_versions.hpp>
 #include <perdure/snapshot/detail/serializer_map.hpp>
 #include <perdure/snapshot/detail/std_types.hpp>
 #include <perdure/snapshot/own_bytes.hpp>
@@ -518,15 +519,18 @@ private:
         ~deeper() { --ar.depth_; }
     };
 
-    std::uint32_t get_known_version(std::uint32_t newest)
+    std::uint32_t get_known_version(char const* name, std::uint32_t newest)
     {
         auto const version = get_number<std::uint32_t>();
         if (version > newest)
-            detail::throw_archive_error(
-                errc::unsupported_version,
-                "an object has a newer class version than the program knows");
+            refuse_version(name, version, newest);
+        if (held_ != nullptr)
+            held_->on_read(name, version);
         return version;
     }
+    [[noreturn]] static void refuse_version(char const* name, std::uint32_t stored, std::uint32_t newest);
+    // `held` outlives the archive, and may be null.
+    friend void report_versions(portable_iarchive& ar, detail::held_versions* held) noexcept { ar.held_ = held; }
 
     template <class T>
     unsigned get_class_version()
@@ -536,7 +540,7 @@ private:
             if (auto const* known = versions_.find(key, typeid(T)))
                 return *known;
             return *versions_.insert(key, typeid(T),
-                                     get_known_version(detail::class_version_of<T>));
+                                     get_known_version(typeid(T).name(), detail::class_version_of<T>));
         }
         return detail::class_version_of<T>;
     }
@@ -782,6 +786,7 @@ private:
     std::uint32_t depth_ = 0;
     bool has_helpers_ = false;
     bool holds_command_ = false; // see detail::has_schema
+    detail::held_versions* held_ = nullptr;
     std::type_info const* within_ = nullptr; // the innermost object's type, also after an exception
     void const* constructing_ = nullptr; // memory of a new object until its constructor has run
     std::set<void const*> sliced_containers_; // those that load_slices_of filled
@@ -801,6 +806,11 @@ PERDURE_DECL portable_iarchive::portable_iarchive(byte_source& source, archive_l
 }
 
 PERDURE_DECL portable_iarchive::~portable_iarchive() = default;
+
+PERDURE_DECL void portable_iarchive::refuse_version(char const* name, std::uint32_t stored, std::uint32_t newest)
+{
+    detail::throw_archive_error(errc::unsupported_version, detail::newer_than_known(name, stored, newest).c_str());
+}
 
 PERDURE_DECL void portable_iarchive::note_failure() noexcept
 {
@@ -873,7 +883,7 @@ portable_iarchive::get_class(pointer_serializer const* own)
     if (serializer == nullptr)
         detail::throw_archive_error(errc::malformed, "a class is neither exported nor registered");
     boost::archive::version_type const newest = serializer->get_basic_serializer().version();
-    auto const version = get_known_version(static_cast<std::uint32_t>(newest));
+    auto const version = get_known_version(serializer->get_eti().get_debug_info(), static_cast<std::uint32_t>(newest));
     classes_.emplace_back(serializer, version);
     return classes_.back();
 }

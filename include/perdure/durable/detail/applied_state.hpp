@@ -186,7 +186,10 @@ public:
             reason = unreadable;
         } else if (broken_) {
             ec = code_of(thrown_, errc::apply_threw);
-            reason = "made the state's apply throw: " + text_of(thrown_);
+            // Workflows decode the commands of their kept states in `apply`.
+            bool const is_unknown = ec == errc::unsupported_version || ec == errc::cannot_decode;
+            reason = is_unknown ? "cannot be applied by this program: " + reason_of(thrown_)
+                                : "made the state's apply throw: " + text_of(thrown_);
         }
         return result;
     }

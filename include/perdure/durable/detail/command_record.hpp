@@ -4,6 +4,7 @@
 #ifndef PERDURE_DURABLE_DETAIL_COMMAND_RECORD_HPP
 #define PERDURE_DURABLE_DETAIL_COMMAND_RECORD_HPP
 
+#include <perdure/durable/detail/commands/command_archives.hpp>
 #include <perdure/durable/detail/commands/command_forms.hpp>
 #include <perdure/durable/detail/durable_types.hpp>
 #include <perdure/durable/record.hpp>
@@ -119,7 +120,8 @@ std::vector<std::byte> encode_command(Types const& types, any_command& command,
 /** Decodes the command of a record, which is null if it was malformed. `command` must be one of the
  *  state that the record names: see other_commands.
  *
- *  If this program cannot read it, `ec` is set, and `reason` continues "record 17 of the log".
+ *  If this program cannot read it, `ec` is set, and `reason` continues "record 17 of the log". That
+ *  text lasts until the command's archives decode again.
  */
 template <class Types>
 void decode_command(Types const& types, any_command& command, durable_record const* found,
@@ -137,8 +139,23 @@ void decode_command(Types const& types, any_command& command, durable_record con
                                its.exactly_once};
     bool const has_state =
         command.state ? record.state == command.state->first : record.state.empty();
-    if (auto const r = refusal_of(record, has_state ? &reader : nullptr); r.reason)
-        return refuse(r.code, r.reason);
+    auto* const archives = command.archives;
+    auto const refuse_as_newer = [&](errc why, std::string const& how) {
+        refuse(why, (archives->refusal = "is a command of a newer program: " + how).c_str());
+    };
+    if (auto const r = refusal_of(record, has_state ? &reader : nullptr); r.reason) {
+        if (!archives || !has_state || r.code != errc::unsupported_version)
+            return refuse(r.code, r.reason);
+        return refuse_as_newer(
+            r.code, record.version > reader.version
+                        ? newer_than_known(its.command->name(), record.version, reader.version)
+                        : "its apply_version is " + std::to_string(record.apply) +
+                              ", and this program has " + std::to_string(reader.apply));
+    }
+    if (archives) {
+        archives->held = types.held.get();
+        archives->refusal.clear();
+    }
     bool decoded = false;
     try {
         decoded = command.decode(record.command, record.version);
@@ -148,7 +165,9 @@ void decode_command(Types const& types, any_command& command, durable_record con
         return;
     } catch (...) { // As if it had said that they are none.
     }
-    if (!decoded)
+    if (!decoded && archives && !archives->refusal.empty())
+        refuse_as_newer(errc::cannot_decode, archives->refusal);
+    else if (!decoded)
         refuse(errc::cannot_decode, "cannot be read as a command: has its type changed?");
 }
 

@@ -59,6 +59,12 @@ struct durable_image {
     static constexpr bool never_sliced = false;
 };
 
+/// The class versions in which to save now; null: the newest.
+inline class_versions const* saved_versions(durable_types const& types) noexcept
+{
+    return types.held ? types.held->for_saving() : nullptr;
+}
+
 /// Writes the named states. `save(any_state const&)` writes the size and the bytes of one.
 template <class Archive, class Save>
 void save_beside(Archive& ar, any_state const& state, durable_types const& types, Save save)
@@ -87,6 +93,7 @@ inline std::vector<std::byte> encode_beside(any_state const& state, durable_type
     save_beside(outer, state, types, [&](any_state const& named) {
         memory_sink one;
         portable_oarchive ar(one, limits);
+        ar.write_for(saved_versions(types));
         named.save(ar);
         ar.flush();
         outer << static_cast<std::uint64_t>(one.bytes().size());
@@ -155,13 +162,15 @@ struct durable_codec {
     void encode(Image const& image, byte_sink& sink) const
     {
         portable_oarchive ar(sink, limits);
+        auto const* const versions = saved_versions(types);
+        ar.write_for(versions);
         save_front(ar, types.state_version, image);
         image.sessions.save(ar);
         ar << std::uint8_t{0};
         image.save_state(ar);
         ar << image.complete;
         save_beside(ar, *image.saved, types,
-                    [&](any_state const& named) { save_nested(ar, named, limits); });
+                    [&](any_state const& named) { save_nested(ar, named, limits, versions); });
         ar.flush();
     }
 
@@ -169,6 +178,7 @@ struct durable_codec {
     void decode(byte_source& source, Image& image) const
     {
         portable_iarchive ar(source, limits);
+        report_versions(ar, types.held.get());
         std::uint16_t version = 0;
         std::uint8_t form = 0;
         if (layout.has_resume) {
@@ -229,6 +239,7 @@ private:
                     "there is a state '" + name + "', which this program does not have");
             }
             portable_iarchive its(source, limits);
+            report_versions(its, types.held.get());
             known->second->load(its, version, false);
             known->second->used = true;
             if (its.remaining() != 0)
@@ -260,6 +271,7 @@ public:
     {
         switch (stage_) {
         case stage::front:
+            ar.write_for(saved_versions(types_));
             save_front(ar, types_.state_version, front_);
             sessions_.begin(ar, front_.sessions);
             stage_ = stage::first_keys;

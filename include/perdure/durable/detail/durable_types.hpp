@@ -40,6 +40,7 @@ namespace perdure::detail {
 class any_command;
 class command_archives;
 class database_driver;
+class held_versions;
 struct command_forms;
 struct durable_types;
 /// The name and types of a named state, which shares the log of another state.
@@ -154,7 +155,11 @@ struct durable_types {
     bool (*query)(any_state const&, std::uint32_t number, byte_source& arguments,
                   byte_sink& result) = nullptr;
 
+    /// Null without durable_options::written_versions, and in the types of named states.
+    std::shared_ptr<held_versions> held{};
+
     std::type_info const* state = nullptr;
+    std::type_info const* command = nullptr;
     /// The alternatives, if the command is a variant.
     std::span<std::type_info const* const> alternatives{};
 

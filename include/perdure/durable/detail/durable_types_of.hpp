@@ -332,6 +332,7 @@ durable_types command_types_of()
     t.command_version = codec_version<Codec>();
     t.apply_version = apply_version_of<State>;
     t.forms = &forms_of<State, Command, Codec>;
+    t.command = &typeid(Command);
     t.exactly_once = exactly_once_state<State>;
     return t;
 }

@@ -137,8 +137,7 @@ public:
         else if constexpr (upgrades_in_place<State>)
             this->value.upgrade_from(read_version<typename State::previous_version>(version, read));
         else
-            throw_archive_error(errc::unsupported_version,
-                                "the version is not in the type's chain of versions");
+            refuse_version<State>(version);
     }
 
     /// An exception would leave a live state that is half replaced, or none.

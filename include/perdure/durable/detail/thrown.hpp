@@ -5,6 +5,7 @@
 #define PERDURE_DURABLE_DETAIL_THROWN_HPP
 
 #include <perdure/error.hpp>
+#include <perdure/snapshot/detail/unreadable.hpp>
 
 #include <boost/system/errc.hpp>
 #include <boost/system/system_error.hpp>
@@ -41,6 +42,16 @@ inline std::string text_of(std::exception_ptr const& thrown)
         return e.what();
     } catch (...) {
         return "an exception";
+    }
+}
+
+/// The same without the words of its error code.
+inline std::string reason_of(std::exception_ptr const& thrown)
+{
+    try {
+        std::rethrow_exception(thrown);
+    } catch (...) {
+        return thrown_reason();
     }
 }
 

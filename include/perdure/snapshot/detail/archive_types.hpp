@@ -30,6 +30,8 @@ namespace perdure::detail {
 
 [[noreturn]] PERDURE_DECL void throw_archive_error(errc e, char const* what);
 [[noreturn]] PERDURE_DECL void throw_too_deep(std::uint32_t depth_max);
+// For people. `name` is that of a std::type_info.
+PERDURE_DECL std::string newer_than_known(char const* name, std::uint32_t stored, std::uint32_t known);
 
 // A file can hold more than a 32-bit machine can count. The error is a lack of memory, because a
 // store would fall back to an older snapshot after any other one.
@@ -48,6 +50,12 @@ PERDURE_DECL std::string archive_place(std::type_info const* object, std::uint64
 PERDURE_DECL void throw_archive_error(errc e, char const* what)
 {
     throw boost::system::system_error(make_error_code(e), what);
+}
+
+PERDURE_DECL std::string newer_than_known(char const* name, std::uint32_t stored, std::uint32_t known)
+{
+    return boost::core::demangle(name) + " is stored in version " + std::to_string(stored) +
+           ", and this program reads up to version " + std::to_string(known);
 }
 
 // errc::too_large in better words: equal to it, as categories are compared by their ids.

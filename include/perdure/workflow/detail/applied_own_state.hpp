@@ -29,15 +29,16 @@ public:
 
     /// `digest` is equal for equal results. Throws if the state may be half changed, which breaks
     /// the journals too.
-    workflow_applied apply(workflow_change const& c, std::uint64_t& digest)
+    workflow_applied apply(workflow_change const& c, std::uint64_t& digest, held_versions* held)
     {
         if (c.command >= type_.commands.size())
             refuse_change(c);
         auto const& type = type_.commands[c.command];
         auto const command = type.make();
         command->archives = &archives_;
+        archives_.held = held;
         if (!command->decode(c.bytes, c.version))
-            refuse_change(c);
+            refuse_change(c, std::exchange(archives_.refusal, {}));
         error_code ec;
         state_.apply(*command, std::nullopt, state_.reached() + 1, ec);
         if (state_.broken())

@@ -55,12 +55,12 @@ struct own_state_type {
     void const* (*value)(any_state const&) = nullptr;
 };
 
-[[noreturn]] inline void refuse_change(workflow_change const& c)
+[[noreturn]] inline void refuse_change(workflow_change const& c, std::string why = {})
 {
+    if (why.empty())
+        why = "keep() lists no such command, or another type or version of it";
     throw boost::system::system_error(make_error_code(errc::cannot_decode),
-                                      "a change of '" + c.state +
-                                          "' has a type or version that this program does not "
-                                          "read; start the program that wrote it");
+                                      "a change of '" + c.state + "' cannot be read: " + why);
 }
 
 /// Gives a command_of that keeps no result.

@@ -5,6 +5,7 @@
 #define PERDURE_WORKFLOW_DETAIL_STEP_VALUES_HPP
 
 #include <perdure/durable/archive_command_codec.hpp>
+#include <perdure/durable/detail/thrown.hpp>
 #include <perdure/workflow/detail/type_fingerprint.hpp>
 
 #include <concepts>
@@ -130,7 +131,7 @@ std::string newer_version([[maybe_unused]] std::vector<std::byte> const& bytes,
             }
         } catch (boost::system::system_error const& e) {
             if (e.code() == errc::unsupported_version)
-                return e.what();
+                return reason_of(std::current_exception());
         } catch (std::exception const&) { // The bytes hold another type.
         }
     }

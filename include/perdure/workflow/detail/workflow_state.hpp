@@ -76,8 +76,9 @@ public:
                 any_other([](workflow_journals const&) { return true; }));
     }
 
-    /// `digest`: of the result, if it is a change.
-    workflow_applied apply(workflow_command const& c, std::uint64_t& digest)
+    /// `digest`: of the result, if it is a change. `held` hears of the versions in a change.
+    workflow_applied apply(workflow_command const& c, std::uint64_t& digest,
+                           held_versions* held = nullptr)
     {
         ends.observe(journals, c);
         if (c.epoch == delivery_message::epoch && c.entry.name == delivery_message::step_name)
@@ -88,7 +89,7 @@ public:
         bool const by_step = !c.id.empty();
         if (by_step && !journals.takes(c))
             return {};
-        auto done = to_change(c.change.state).apply(c.change, digest);
+        auto done = to_change(c.change.state).apply(c.change, digest, held);
         if (by_step && !done.refusal) {
             auto step = c;
             step.what = workflow_command::kind::add;
@@ -278,6 +279,8 @@ public:
         set_format(written, format_, *program);
         if (converts)
             program->write_for(written.change, *readers);
+        if (converts && this->becomes_decoded) // The state must get what a replay will read.
+            this->command->change = written.change;
         auto const bytes = workflow_codec::encode(written);
         record.insert(record.end(), bytes.begin(), bytes.end());
     }
@@ -287,7 +290,7 @@ public:
         auto& state = static_cast<workflow_state&>(s);
         if (auto const written = std::exchange(format_, std::uint8_t{0}); written != 0)
             set_format(*this->command, written, state.program());
-        std::get<1>(this->result) = state.apply(*this->command, digest_);
+        std::get<1>(this->result) = state.apply(*this->command, digest_, this->archives ? this->archives->held : nullptr);
     }
     plain_result plain() const override { return {.number = digest_}; }
 

@@ -6,12 +6,14 @@
 
 #include <perdure/error.hpp>
 #include <perdure/snapshot/archive_io.hpp>
+#include <perdure/snapshot/detail/unreadable.hpp>
 #include <perdure/snapshot/portable_iarchive.hpp>
 #include <perdure/snapshot/portable_oarchive.hpp>
 
 #include <cstddef>
 #include <memory>
 #include <span>
+#include <string>
 #include <utility>
 
 namespace perdure::detail {
@@ -36,15 +38,23 @@ public:
 
     template <class T>
     void decode(std::span<std::byte const> bytes, T& value)
-    {
+    try {
         memory_source source(bytes);
         auto ar = borrow(in_, source);
+        report_versions(*ar, held);
         *ar >> value;
         if (ar->remaining() != 0)
             throw_archive_error(errc::malformed, "bytes are left over after the value");
         if (ar->detach())
             in_ = std::move(ar);
+    } catch (boost::system::system_error const& e) {
+        if (e.code() == errc::unsupported_version)
+            refusal = thrown_reason();
+        throw;
     }
+
+    held_versions* held = nullptr; ///< It hears of the versions that decode() reads.
+    std::string refusal;           ///< For people: decode() sets it if a command is too new.
 
 private:
     template <class Archive, class Bytes>

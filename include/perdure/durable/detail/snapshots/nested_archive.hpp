@@ -42,11 +42,13 @@ private:
 
 /// Calls `value.save(portable_oarchive&)` twice, because the size comes first.
 template <class Value>
-void save_nested(portable_oarchive& outer, Value const& value, archive_limits const& limits)
+void save_nested(portable_oarchive& outer, Value const& value, archive_limits const& limits,
+                 class_versions const* readers = nullptr)
 {
     auto const encode = [&](portable_oarchive* to) {
         nested_sink sink(to);
         portable_oarchive inner(sink, limits);
+        inner.write_for(readers);
         value.save(inner);
         inner.flush();
         return sink.size();

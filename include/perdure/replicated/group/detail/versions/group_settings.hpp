@@ -7,6 +7,7 @@
 #include <perdure/bytes/codec.hpp>
 #include <perdure/detail/fields.hpp>
 #include <perdure/durable/detail/commands/command_forms.hpp>
+#include <perdure/durable/detail/commands/written_versions.hpp>
 #include <perdure/durable/detail/durable_types.hpp>
 #include <perdure/replicated/group/options.hpp>
 
@@ -57,19 +58,6 @@ struct group_settings {
 
     friend bool operator==(group_settings const&, group_settings const&) = default;
 };
-
-/// The schema versions that a program reads, for all states in a log.
-inline command_forms forms_in(durable_types const& types)
-{
-    auto all = types.forms();
-    if (types.beside)
-        for (auto const& [name, t] : *types.beside) {
-            all.beside.push_back(t.forms());
-            all.beside.back().name = name;
-            all.beside.back().classes.clear(); // They are in `all`.
-        }
-    return all;
-}
 
 /// @param o  after checked()
 inline group_limits limits_of(replicated_options const& o)
