@@ -197,8 +197,8 @@ std::unique_ptr<recipe> on_machines(cell& c)
     });
 }
 
-inline constexpr omission no_versions{"deployment",
-                                      "it stores none of the user's types, so a deployment is a restart"};
+inline constexpr omission no_versions{
+    "deployment", "it stores none of the user's types, so a deployment is a restart"};
 inline constexpr omission as_states{"tight_volume", "the rows of states cover it"};
 
 } // namespace month

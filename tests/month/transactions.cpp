@@ -113,7 +113,8 @@ struct in_groups : release<State, Change> {
     perdure::basic_replicated_transactional<State, Change, world> a{w, of_accounts("7001")},
         b{w, of_accounts("7002")};
     perdure::transaction_participant& to_b = b;
-    perdure::basic_replicated_transactions<world> money{w, this->group("7003"), {.ids_kept = this->ids_kept()}};
+    perdure::basic_replicated_transactions<world> money{
+        w, this->group("7003"), {.ids_kept = this->ids_kept()}};
 };
 
 template <class Parts>
@@ -135,7 +136,8 @@ struct bank : Parts {
         long const cents = (is_covered ? 5 : 2 * credit) * (is_back ? -1 : 1);
         auto const size = 4000 * this->here.given.state_factor;
         using change = typename Parts::change;
-        std::vector parts{a.change(booking{r.key, size, -cents, this->text_of(r)})};
+        change const paid(booking{r.key, size, -cents, this->text_of(r)});
+        std::vector parts{a.change(paid)};
         parts.emplace(is_back ? parts.begin() : parts.end(), this->to_b,
                       change(booking{r.key, size, cents, this->text_of(r)}));
         auto const id = std::to_string(r.id);
@@ -186,8 +188,7 @@ bool const has_alone = add_row(
      .volume_cycles = 48,
      .cause = "participant_away (cannot finish transactions with 'b'",
      .in_ci = "2_on_one_key kill outage outage_at_start",
-     .left_out = {
-         no_group, as_states, {"50_Mbit 100_ms_trip", "it uses no other machine"}}});
+     .left_out = {no_group, as_states, {"50_Mbit 100_ms_trip", "it uses no other machine"}}});
 
 bool const has_groups = add_row({.name = "transactions_3",
                                  .make = make_bank<in_groups, 3>,

@@ -457,7 +457,8 @@ TEST_CASE("workflow: no timeout wins against a signal of a newer program", "[wor
         s.machines.run_for(200h);
         auto const all = s.now()->list();
         REQUIRE(all.size() == 1);
-        CHECK_THAT(all[0].parked, Catch::Contains(was_taken ? "'signal sent'" : "parcel<0> is stored in version 1"));
+        CHECK_THAT(all[0].parked, Catch::Contains(was_taken ? "'signal sent'"
+                                                            : "parcel<0> is stored in version 1"));
         s.crash();
     }
     deploy(s, 1);

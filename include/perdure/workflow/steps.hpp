@@ -498,7 +498,9 @@ private:
             if (winner != 0 && place >= winner)
                 return;
             auto const& e = entry(place);
-            auto const reads_it = [&](auto* o) { return o->reads && o->name == s.name && o->reads(e); };
+            auto const reads_it = [&](auto* o) {
+                return o->reads && o->name == s.name && o->reads(e);
+            };
             if (auto const why = s.is_newer(e.result, e.type);
                 !why.empty() && std::ranges::none_of(under_way_, reads_it)) {
                 if (!has_continued(winner))

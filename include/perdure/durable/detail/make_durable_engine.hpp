@@ -5,6 +5,7 @@
 #define PERDURE_DURABLE_DETAIL_MAKE_DURABLE_ENGINE_HPP
 
 #include <perdure/detail/new_shared.hpp>
+#include <perdure/durable/detail/commands/written_versions.hpp>
 #include <perdure/durable/detail/durable_parts.hpp>
 #include <perdure/durable/detail/log/disk_log.hpp>
 #include <perdure/durable/detail/log/watch_disk.hpp>
@@ -55,6 +56,7 @@ std::shared_ptr<state_engine> make_durable_engine(World const& world, durable_op
     auto options = checked(std::move(given));
     durable_codec codec{types, options.archive};
     codec.types.opens_sessions_late = true;
+    hold_versions(codec.types, options.written_versions);
     auto const database = types.database ? types.database(world, options, codec.types) : nullptr;
     auto const trials = try_snapshots(options, codec, world.blocking_files());
     auto const watcher = watch_disk(options);

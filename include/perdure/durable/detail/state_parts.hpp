@@ -12,6 +12,7 @@
 #include <perdure/durable/detail/commands/command_fingerprint.hpp>
 #include <perdure/durable/detail/commands/command_forms.hpp>
 #include <perdure/durable/detail/commands/command_limit.hpp>
+#include <perdure/durable/detail/commands/written_versions.hpp>
 #include <perdure/durable/detail/database/database_driver.hpp>
 #include <perdure/durable/detail/directory/manifest.hpp>
 #include <perdure/durable/detail/durable_image.hpp>
@@ -115,7 +116,8 @@ struct state_parts {
             header.opens_session = request.opens_session = storage->awaits_session(*from);
             limit_clients(header, command.key, in_flight);
         }
-        auto const* const readers = member ? member->negotiated_versions() : nullptr;
+        auto const* const negotiated = member ? member->negotiated_versions() : nullptr;
+        auto const* const readers = negotiated ? negotiated : held_forms();
         bool const compared =
             !command.key.text.empty() && !command.not_kept && is_compared(command, readers);
         if (compared) // State::fingerprint gets the caller's object, as in a group.
@@ -132,12 +134,23 @@ struct state_parts {
         if (!ec)
             log->propose(buffer, ec);
         else if (readers && ec == errc::unsupported_version && !ec.has_location()) // Unexplained.
-            ec = explained(ec, "a member of the group that may have an older program, which "
-                               "cannot read this command; upgrade and start all members");
+            ec = explained(ec, negotiated
+                                   ? "a member of the group that may have an older program, which "
+                                     "cannot read this command; upgrade and start all members"
+                                   : "written_versions, but the command's type does not write that "
+                                     "version; let it obey the version that `serialize` gets");
         if (!ec)
             storage->proposed(buffer);
         if (buffer.capacity() > buffer_bytes_max)
             buffer = std::vector<std::byte>();
+    }
+
+    /// The versions of durable_options::written_versions; null without that option.
+    command_forms const* held_forms()
+    {
+        if (codec.types.held && !own_forms) // Named states and workflows are added before this.
+            own_forms = forms_in(codec.types);
+        return own_forms ? &*own_forms : nullptr;
     }
 
     /// Sets the limits of a client's record. Only a record that may evict a client gets the form
@@ -229,7 +242,8 @@ struct state_parts {
     std::vector<std::byte> buffer; ///< For the record that is being proposed.
     detail::manifest manifest;
     std::optional<std::uint32_t>
-        own_versions; ///< sum_of_versions of this program, once it is needed.
+        own_versions;                       ///< sum_of_versions of this program, once it is needed.
+    std::optional<command_forms> own_forms; ///< See held_forms().
     refusal_counts refusals{};
 };
 

@@ -290,7 +290,8 @@ public:
         auto& state = static_cast<workflow_state&>(s);
         if (auto const written = std::exchange(format_, std::uint8_t{0}); written != 0)
             set_format(*this->command, written, state.program());
-        std::get<1>(this->result) = state.apply(*this->command, digest_, this->archives ? this->archives->held : nullptr);
+        std::get<1>(this->result) =
+            state.apply(*this->command, digest_, this->archives ? this->archives->held : nullptr);
     }
     plain_result plain() const override { return {.number = digest_}; }
 
