@@ -263,8 +263,9 @@ private:
 
     duration pause() const
     {
+        // The day's calls must last through all steps of a rollout.
         if (well_since_ == never && is_daily(given_.event))
-            return 400ms; // The day's calls must last through all steps of a rollout.
+            return given_.event == routine::deployment ? 600ms : 400ms;
         return given_.pause == 1min ? cell_.of.minute : given_.pause;
     }
 
