@@ -190,6 +190,7 @@ bool const has_alone = add_row(
      .in_ci = "2_on_one_key kill outage outage_at_start",
      .left_out = {no_group, as_states, {"50_Mbit 100_ms_trip", "it uses no other machine"}}});
 
+// Each start leaves a note in the decision log for good, and a deployment has six starts a day.
 bool const has_groups = add_row({.name = "transactions_3",
                                  .make = make_bank<in_groups, 3>,
                                  .day = 1s,
@@ -198,6 +199,7 @@ bool const has_groups = add_row({.name = "transactions_3",
                                  .snapshots_min = 3,
                                  .cached_per_call = 3 * (2 * 72 + 6 * 26),
                                  .volume_cycles = 48,
+                                 .noise_cycles = 3,
                                  .cause = "member_unreachable",
                                  .has_group = true,
                                  .serves_in_outage = true,
