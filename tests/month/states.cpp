@@ -25,8 +25,8 @@ namespace month::states {
 struct order {
     std::string text{};
     order() = default;
-    order(std::string t) : text(std::move(t)) {}         // NOLINT(google-explicit-constructor)
-    operator std::string const&() const { return text; } // NOLINT(google-explicit-constructor)
+    order(std::string t) : text(std::move(t)) {}
+    operator std::string const&() const { return text; }
     void serialize(auto& archive, unsigned) { archive& text; }
 };
 
