@@ -76,7 +76,7 @@ void collect_metrics(metric_set& m, basic_transactions<World> const& coordinator
                      std::string const& given)
 {
     auto const& decisions = detail::transaction_access::decisions(coordinator);
-    auto const name = detail::name_or_directory(given, decisions.directory());
+    auto const name = detail::name_or_directory(given, decisions.options().directory);
     detail::collect_state(m, decisions, name);
     detail::collect_coordinator(m, coordinator, name);
 }
