@@ -8,6 +8,7 @@
 #include <perdure/snapshot/detail/archive_reader.hpp>
 #include <perdure/snapshot/detail/archive_types.hpp>
 #include <perdure/snapshot/detail/has_serialize.hpp>
+#include <perdure/snapshot/detail/held_versions.hpp>
 #include <perdure/snapshot/detail/serializer_map.hpp>
 #include <perdure/snapshot/detail/std_types.hpp>
 #include <perdure/snapshot/own_bytes.hpp>
@@ -532,15 +533,18 @@ private:
         ~deeper() { --ar.depth_; }
     };
 
-    std::uint32_t get_known_version(std::uint32_t newest)
+    std::uint32_t get_known_version(char const* name, std::uint32_t newest)
     {
         auto const version = get_number<std::uint32_t>();
         if (version > newest)
-            detail::throw_archive_error(
-                errc::unsupported_version,
-                "an object has a newer class version than the program knows");
+            refuse_version(name, version, newest);
+        if (held_ != nullptr)
+            held_->on_read(name, version);
         return version;
     }
+    [[noreturn]] static void refuse_version(char const* name, std::uint32_t stored, std::uint32_t newest);
+    // `held` outlives the archive, and may be null.
+    friend void report_versions(portable_iarchive& ar, detail::held_versions* held) noexcept { ar.held_ = held; }
 
     // `object` is null unless its `serialize` comes next.
     template <class T>
@@ -550,7 +554,8 @@ private:
             void const* const key = detail::class_table::key<T>();
             auto* known = versions_.find(key, typeid(T));
             if (!known)
-                known = versions_.insert(key, typeid(T), get_known_version(detail::class_version_of<T>),
+                known = versions_.insert(key, typeid(T),
+                                         get_known_version(typeid(T).name(), detail::class_version_of<T>),
                                          watch_ != nullptr);
             if (known->is_watched && object != nullptr) [[unlikely]]
                 watch_object(*known, {object, sizeof(T), known->version == detail::class_version_of<T>});
@@ -801,6 +806,7 @@ private:
     archive_limits limits_;
     bool has_helpers_ = false;
     bool holds_command_ = false; // see detail::has_schema
+    detail::held_versions* held_ = nullptr;
     std::type_info const* within_ = nullptr; // the innermost object's type, also after an exception
     void const* constructing_ = nullptr; // memory of a new object until its constructor has run
     std::set<void const*> sliced_containers_; // those that load_slices_of filled
@@ -828,6 +834,11 @@ PERDURE_DECL class_versions portable_iarchive::raised() const
         if (char const* const name = serializer->get_eti().get_debug_info(); version != 0)
             all.push_back({name != nullptr ? name : "", version});
     return all;
+}
+
+PERDURE_DECL void portable_iarchive::refuse_version(char const* name, std::uint32_t stored, std::uint32_t newest)
+{
+    detail::throw_archive_error(errc::unsupported_version, detail::newer_than_known(name, stored, newest).c_str());
 }
 
 PERDURE_DECL void portable_iarchive::note_failure() noexcept
@@ -908,7 +919,7 @@ portable_iarchive::get_class(pointer_serializer const* own)
                                     ("a class is neither exported nor registered: " + remedy).c_str());
     }
     boost::archive::version_type const newest = serializer->get_basic_serializer().version();
-    auto const version = get_known_version(static_cast<std::uint32_t>(newest));
+    auto const version = get_known_version(serializer->get_eti().get_debug_info(), static_cast<std::uint32_t>(newest));
     classes_.emplace_back(serializer, version);
     return classes_.back();
 }
