@@ -8,6 +8,7 @@
 #include <perdure/durable/checkpointer.hpp>
 #include <perdure/simulation/crash_search.hpp>
 #include <perdure/simulation/disk_world.hpp>
+#include <perdure/world/detail/small_file.hpp>
 
 #include <boost/asio/bind_cancellation_slot.hpp>
 #include <boost/asio/cancellation_signal.hpp>
@@ -22,6 +23,7 @@
 #include <span>
 #include <stdexcept>
 #include <string>
+#include <type_traits>
 #include <utility>
 #include <vector>
 
@@ -512,4 +514,231 @@ TEST_CASE("checkpointer: pointers to the state's members survive a recovery", "[
         }
         CHECK(kiosk.has(5));
     }
+}
+
+namespace {
+
+/// A state that may have had contents before its log.
+struct ledger {
+    static inline int loads = 0;
+    std::string names;
+    std::int64_t total = 0;
+
+    void serialize(auto& archive, unsigned)
+    {
+        loads += std::remove_reference_t<decltype(archive)>::is_loading::value ? 1 : 0;
+        archive& names& total;
+    }
+};
+
+/// The same after an upgrade that has made it shorter.
+struct slim_ledger {
+    std::string names;
+    void serialize(auto& archive, unsigned) { archive& names; }
+};
+
+/// One life of a service whose records each add a name.
+template <class State = ledger>
+struct bookkeeper : service {
+    explicit bookkeeper(disk& d, snapshot_options options = {}) : service(disk_files(d))
+    {
+        log->open();
+        keeper.emplace(*log, "snapshots", std::move(options));
+    }
+
+    error_code recover()
+    try {
+        report = keeper->recover(book, [&](position, auto) { book.names += 'r'; });
+        return {};
+    } catch (boost::system::system_error const& e) {
+        refusal = e.what();
+        return e.code();
+    }
+    void add(int count)
+    {
+        append(count);
+        book.names.append(static_cast<std::size_t>(count), 'r');
+    }
+    auto checkpoint() { return keeper->async_save(book, log->next_position() - 1); }
+    template <class Deferred>
+    error_code complete(Deferred&& operation)
+    {
+        std::optional<error_code> result;
+        std::forward<Deferred>(operation)([&](error_code ec, snapshot_info const& info) {
+            result = ec;
+            saved = info;
+        });
+        run();
+        return result.value();
+    }
+    error_code save() { return complete(checkpoint()); }
+
+    std::optional<checkpointer<State>> keeper;
+    State book;
+    std::string refusal;
+};
+
+void remove_file(disk& d, std::string const& path)
+{
+    error_code ec;
+    disk_files(d).remove(path, ec);
+    REQUIRE(!ec);
+}
+
+std::string note_in(disk& d)
+{
+    error_code ec;
+    for (auto const& entry : disk_files(d).list("snapshots", ec))
+        if (entry.name.starts_with("first-checkpoint-"))
+            return entry.name;
+    return {};
+}
+
+void set_free_memory(disk& d, int mebibytes)
+{
+    disk_files files(d);
+    error_code ec;
+    files.create_directories("/proc", ec);
+    auto const text = "MemAvailable: " + std::to_string(mebibytes * 1024) + " kB\n";
+    detail::write_small_file(files, "/proc", "meminfo", as_bytes(text), ec);
+    REQUIRE(!ec);
+}
+
+} // namespace
+
+TEST_CASE("checkpointer: a whole log replaces the only snapshot only if it has the same data",
+          "[durable][sim]")
+{
+    struct history {
+        ledger imported;
+        int records_before; ///< The checkpoint.
+        bool is_lost;
+    };
+    auto const h = GENERATE(history{{}, 0, false}, history{{}, 3, false},
+                            history{{"old", 0}, 0, true}, history{{"old", 0}, 3, true},
+                            history{{"", 1000}, 0, true},
+                            history{{"", 1000}, 3, false}); // It could be a count of reads.
+    bool const is_deleted = GENERATE(false, true);
+    bool const lacks_note = GENERATE(false, true); // As after a crash, or after version 0.6.0.
+    CAPTURE(h.imported.names, h.imported.total, h.records_before, is_deleted, lacks_note);
+    disk d;
+    {
+        bookkeeper s(d);
+        REQUIRE(!s.recover());
+        s.book = h.imported;
+        s.add(h.records_before);
+        REQUIRE(!s.save());
+        s.add(5 - h.records_before);
+        s.close();
+    }
+    if (lacks_note) {
+        remove_file(d, "snapshots/" + note_in(d));
+        REQUIRE(!bookkeeper(d).recover());
+    }
+    is_deleted ? remove_file(d, snapshot_path(1)) : damage_snapshot(d, 1);
+    if (h.is_lost) {
+        for (int start = 0; start != 2; ++start) { // The first one renames the snapshot.
+            bookkeeper s(d);
+            CHECK(s.recover() == errc::acknowledged_data_lost);
+            CHECK_THAT(s.refusal, Catch::Contains("remove the file " + note_in(d)));
+        }
+        {
+            bookkeeper importing_again(d);
+            importing_again.book = h.imported;
+            CHECK(!importing_again.recover());
+        }
+        remove_file(d, "snapshots/" + note_in(d));
+    }
+    bookkeeper s(d);
+    CHECK(!s.recover());
+    CHECK(s.book.names == "rrrrr");
+}
+
+TEST_CASE("checkpointer: a shorter type may replay the log, but not without the data before it",
+          "[durable][sim]")
+{
+    int const records_before = GENERATE(0, 3);
+    disk d;
+    {
+        bookkeeper s(d);
+        REQUIRE(!s.recover());
+        s.book.names = records_before == 0 ? "old" : "";
+        s.add(records_before);
+        REQUIRE(!s.save());
+        s.add(1);
+        s.close();
+    }
+    CHECK(bookkeeper<slim_ledger>(d).recover() ==
+          (records_before == 0 ? errc::cannot_decode : error_code()));
+    if (records_before == 0)
+        return;
+    damage_snapshot(d, 1);
+    CHECK(bookkeeper<slim_ledger>(d).recover() == errc::acknowledged_data_lost);
+    detail::versioned_class const raised("slim_ledger", 1, nullptr);
+    CHECK(!bookkeeper<slim_ledger>(d).recover());
+}
+
+TEST_CASE("checkpointer: an old copy of the log does not replace the only snapshot",
+          "[durable][sim]")
+{
+    disk d;
+    leave_checkpoints(d, 1);
+    damage_snapshot(d, 1);
+    service s(disk_files(d), 2, "old log"); // The same seed gives it the same id.
+    s.log->open();
+    s.append(9);
+    CHECK(s.recover() == errc::acknowledged_data_lost);
+}
+
+TEST_CASE("checkpointer: a state that fits into memory only once is saved without a trial",
+          "[durable][sim]")
+{
+    disk d;
+    std::string names;
+    for (int i = 0; names.size() < 5 << 20; ++i) // The first 4 MiB always stay in memory.
+        names += std::to_string(i) + std::string(9973, 'x');
+    bool const fits = GENERATE(false, true);
+    set_free_memory(d, fits ? 100 : 4);
+    {
+        bookkeeper s(d);
+        REQUIRE(!s.recover());
+        s.book.names = names;
+        ledger::loads = 0;
+        auto const checkpoint = s.checkpoint();
+        for (int copy = 0; copy != 2; ++copy) {
+            CHECK(!s.complete(checkpoint));
+            CHECK(s.saved.detail == (fits ? ""
+                                          : "the trial load was skipped, because the process has 4 "
+                                            "MiB left, which is too little for a second state"));
+        }
+        CHECK(ledger::loads == (fits ? 2 : 0));
+
+        // Only the bytes that do not fit need the temporary file.
+        error_code ec;
+        disk_files(d).create_directories("snapshots/.tmp-0-checkpoint", ec);
+        REQUIRE(!ec);
+        CHECK(s.save().failed() == !fits);
+        s.close();
+    }
+    bookkeeper s(d);
+    REQUIRE(!s.recover());
+    CHECK(!s.report.fell_back());
+    CHECK((s.book.names == names));
+}
+
+TEST_CASE("checkpointer: without the trial, a checkpoint loads nothing", "[durable][sim]")
+{
+    disk d;
+    bool const is_off = GENERATE(false, true);
+    // The line of docs/five_components.md.
+    snapshot_options const off{.trial_load = [](perdure::byte_source&) {}};
+    bookkeeper s(d, is_off ? off : snapshot_options());
+    REQUIRE(!s.recover());
+    ledger::loads = 0;
+    for (int i = 0; i != 3; ++i) {
+        s.add(10);
+        CHECK(!s.save());
+    }
+    CHECK(ledger::loads == (is_off ? 0 : 3));
+    CHECK(s.log->first_position() == 21);
 }

@@ -55,7 +55,9 @@ public:
      *
      *  @param directory  holds the snapshots.
      *  @param options    of the snapshots. Their `log_id` is filled in, and so is an empty `trial_load`: each checkpoint is
-     *                    loaded once, off the loop, before the log is trimmed.
+     *                    loaded once, off the loop, before the log is trimmed. That trial runs the constructors and `serialize`
+     *                    of State in this process. If they change anything outside their object, such as a static counter,
+     *                    turn the trial off with `{.trial_load = [](perdure::byte_source&) {}}`.
      * @throws std::invalid_argument naming field, value and rule, or if the log has a `retention`.
      */
     template <class World>
@@ -74,8 +76,13 @@ public:
      *  value and the whole log is replayed. Missing positions are skipped only while the log is open in the mode
      *  `point_in_time` or `salvage`. Take a checkpoint then, before you return to another mode.
      *
+     *  A replay of the whole log must arrive at the first checkpoint, which may have held data from before the log. If that
+     *  checkpoint had records, only a shorter encoded state counts as a loss, and only while the class versions are the same.
+     *  So save existing data before you append the first record.
+     *
      *  @returns which snapshots were passed over.
-     *  @throws boost::system::system_error with errc::acknowledged_data_lost if records after the snapshot are missing;
+     *  @throws boost::system::system_error with errc::acknowledged_data_lost if records after the snapshot are missing,
+     *          or if no snapshot loads and the log lacks data of the first checkpoint;
      *          errc::cannot_decode, with the file and the reason, if State cannot read an intact snapshot that the log cannot replace;
      *          errc::wrong_log if the snapshots belong to another log; errc::closed if the log is not open; errc::already_open after an
      *          earlier success; or another error of basic_snapshot_store::load_newest or basic_wal::replay. Exceptions of `apply` pass
@@ -93,6 +100,10 @@ public:
      *  The state is encoded before this function returns, so it may change afterwards. The positions of snapshots older than the recovered one
      *  are unknown, so trimming resumes with checkpoint number `generations - 1` after a restart.
      *
+     *  The encoded bytes stay in memory until they are written, and then the trial load needs room for a second state. On Linux, both
+     *  watch the limits of the process, its container and the machine. Bytes that do not fit go into a temporary file in the directory,
+     *  on the calling thread. A trial that does not fit is skipped: the checkpoint succeeds, and snapshot_info::detail says why.
+     *
      *  @param last  `state` has applied all records up to this position, and no later one. Right after recover(), it is
      *               `log.next_position() - 1`.
      *  @par Completion signature        void(error_code, snapshot_info)
@@ -109,13 +120,13 @@ public:
         return asio::async_initiate<Token, void(error_code, snapshot_info)>(
             detail::initiation(engine_.shared(),
                                [last](auto handler, std::shared_ptr<engine> const& e,
-                                      typename engine::encoded value) {
+                                      detail::checkpoint_bytes value) {
                                    auto caller =
                                        std::make_unique<typename engine::waiters>(e->executor());
                                    caller->push(std::move(handler));
                                    e->save(std::move(value), last, std::move(caller));
                                }),
-            token, engine::encode(state));
+            token, engine_->encode(state));
     }
 
 private:

@@ -8,12 +8,16 @@
 // Qt's macros are hidden until the end of this file.
 
 #include <perdure/detail/invariant.hpp>
+#include <perdure/durable/detail/checkpoints/checkpoint_bytes.hpp>
+#include <perdure/durable/detail/checkpoints/first_checkpoint.hpp>
 #include <perdure/durable/detail/directory/recoverable.hpp>
+#include <perdure/durable/detail/snapshots/guarded_trial.hpp>
 #include <perdure/error.hpp>
 #include <perdure/snapshot/store.hpp>
 #include <perdure/wal/detail/log_engine.hpp>
 #include <perdure/wal/detail/log_view.hpp>
 #include <perdure/world/any_world.hpp>
+#include <perdure/world/detail/owned_engine.hpp>
 #include <perdure/world/waiter_queue.hpp>
 
 #include <boost/asio/any_io_executor.hpp>
@@ -30,12 +34,6 @@
 #include <vector>
 
 namespace perdure::detail {
-
-/// Stores bytes that portable_codec has already encoded, under that codec's id.
-struct encoded_portable_codec : bytes_codec {
-    static constexpr auto id() noexcept { return portable_codec::id(); }
-    static constexpr auto version() noexcept { return portable_codec::version(); }
-};
 
 /// A portable_codec that notes whether the loaded value has pointers to its own members.
 template <class State>
@@ -61,7 +59,8 @@ struct pointer_noting_codec : portable_codec {
 /// Invariants:
 ///   1. one checkpoint is under way at a time;
 ///   2. each snapshot is at least as new as the one before (checked in every build);
-///   3. the log reaches back to the oldest snapshot that is kept.
+///   3. the log reaches back to the oldest snapshot that is kept;
+///   4. a checkpoint that leaves the whole log succeeds only once a first_checkpoint is durable.
 template <class State>
 class checkpoint_engine : public std::enable_shared_from_this<checkpoint_engine<State>> {
 public:
@@ -83,30 +82,24 @@ public:
         log->keep_last_space();
         // The trim removes the only other copy, and a type may save what it cannot load.
         if (!options_.trial_load)
-            options_.trial_load = trial_load_of<State>();
+            options_.trial_load = [files = world_.blocking_files(),
+                                   skipped = trial_skipped_](byte_source& source) {
+                if (source.rest() >= large_trial_bytes)
+                    return_free_memory(); // That of the encoded bytes.
+                *skipped = guarded_trial(trial_load_of<State>(), source, files);
+            };
     }
 
-    /// The bytes of a state, or the reason why there are none.
-    struct encoded {
-        std::vector<std::byte> bytes;
-        error_code error;
-        snapshot_info failure;
-    };
-    static encoded encode(State const& state)
+    checkpoint_bytes encode(State const& state) const
     {
-        encoded result;
-        memory_sink sink;
-        translate_encode([&] { portable_codec().encode(state, sink); }, result.error,
-                         &result.failure.detail);
-        result.bytes = sink.release();
-        return result;
+        return checkpoint_bytes(state, world_.blocking_files(), place_);
     }
 
     asio::any_io_executor const& executor() const noexcept { return executor_; }
 
     void abandon()
     {
-        store_.reset();
+        store_ = {};
         caller_.reset();
     }
 
@@ -119,39 +112,57 @@ public:
             refuse(errc::closed, "open the log first");
 
         options_.log_id = hash128{log->id().high, log->id().low};
-        basic_snapshot_store<any_world> store(world_, directory_, options_);
+        auto files = world_.blocking_files();
+        place_ = absolute_path(files, directory_);
+        // A snapshot is written in one long job, for which the syncs of the log must not wait.
+        owned_engine store(make_snapshot_engine(world_.apart(), directory_, options_));
         error_code ec;
         bool points_into_itself = false;
         pointer_noting_codec<State> codec{{}, &points_into_itself};
-        auto loaded = store.load_newest<State>(ec, codec);
+        auto loaded = load(*store, codec, ec);
         // The log alone may still have everything. But an empty one cannot be the log that these snapshots were taken of.
         if (ec == errc::no_good_snapshot && log->next() == 1)
             refuse(errc::acknowledged_data_lost, "no snapshot can be loaded, and the log is empty");
         if (ec && ec != errc::no_snapshot && ec != errc::no_good_snapshot)
             refuse(ec, "the newest snapshot cannot be loaded");
 
-        position const from = loaded.value ? loaded.info.position : 1;
+        bool const has_loaded = loaded.value.has_value();
+        position const from = has_loaded ? loaded.info.position : 1;
         if (!reaches_end(from, {log->front(), log->next()}))
             refuse_gap(*log, from, loaded.report);
         if (loaded.value && points_into_itself) {
             // A move would not correct the pointers, and a copy would need the memory twice.
             loaded.value.reset();
             codec.place = std::addressof(state);
-            if (store.load_newest<State>(ec, codec).info.id != loaded.info.id)
+            if (load(*store, codec, ec).info.id != loaded.info.id)
                 refuse(ec ? ec
                           : make_error_code(boost::system::errc::resource_unavailable_try_again),
                        "the snapshot cannot be loaded a second time");
         } else if (loaded.value) {
             state = std::move(*loaded.value);
         }
-        replay(*log, from, visitor);
+
+        std::optional<first_checkpoint> first, unnoted;
+        if (log->front() == 1) {
+            first = first_checkpoint::read(files, place_, log->id(), ec);
+            if (ec)
+                refuse(ec, "the directory cannot be listed");
+            // A crash has prevented the note, or the snapshot is not from this version's checkpointer.
+            if (!first && has_loaded && !log_view<any_world>{*log}.options().read_only)
+                unnoted = measure(state, from);
+        }
+        replay(*log, from, visitor, first && !has_loaded ? first->next : 0,
+               [&] { check_replayed(state, *first, loaded.report, log->id()); });
+        if (unnoted) // After an error, the next checkpoint tries again.
+            unnoted->write(files, place_, log->id(), ec);
+        has_note_ = first || (unnoted && !ec);
 
         kept_ = {from};
-        store_.emplace(std::move(store));
+        store_ = std::move(store);
         return std::move(loaded.report);
     }
 
-    void save(encoded state, position last, std::unique_ptr<waiters> caller)
+    void save(checkpoint_bytes state, position last, std::unique_ptr<waiters> caller)
     {
         auto const log = log_.lock();
         if (!log || !store_)
@@ -163,19 +174,62 @@ public:
         if (last >= log->next() || last + 1 < kept_.back())
             return caller->complete_all(errc::position_out_of_range, snapshot_info());
         if (state.error)
-            return caller->complete_all(state.error, state.failure);
+            return caller->complete_all(state.error, snapshot_info{.detail = state.reason});
 
         log_waiter durable;
         durable.at = last;
-        durable.handler = [self = this->shared_from_this(), bytes = std::move(state.bytes),
+        durable.handler = [self = this->shared_from_this(),
+                           bytes = std::make_shared<checkpoint_bytes>(std::move(state)),
                            last](error_code ec, position) { self->write(ec, bytes, last + 1); };
         log_calls<any_world>{*log}.wait_durable(std::move(durable));
         caller_ = std::move(caller);
     }
 
 private:
+    static loaded_snapshot<State> load(snapshot_engine& store,
+                                       pointer_noting_codec<State> const& codec, error_code& ec)
+    {
+        loaded_snapshot<State> result;
+        value_loader<State, pointer_noting_codec<State>> loader(codec, result.value);
+        result.info = store.load_newest(loader, result.report, ec);
+        return result;
+    }
+
+    /// Nothing if the state cannot be encoded.
+    std::optional<first_checkpoint> measure(State const& state, position next) const
+    {
+        auto const bytes = encode(state);
+        return bytes.error ? std::nullopt : std::optional(first_checkpoint::of(bytes, next));
+    }
+
+    void check_replayed(State const& state, first_checkpoint const& first,
+                        snapshot_report const& report, wal_format::log_id const& log) const
+    {
+        auto const* const rejected = rejected_snapshot(report);
+        auto const replayed = measure(state, first.next);
+        if (!replayed || !first.had_more_than(*replayed, rejected != nullptr))
+            return;
+        refuse(rejected ? errc::cannot_decode : errc::acknowledged_data_lost,
+               (rejected ? rejected->detail : "no snapshot can be loaded") +
+                   ", and the first checkpoint held data that is not in the log: restore a "
+                   "snapshot, or remove the file " +
+                   first.name(log) + " to give up that data");
+    }
+
+    /// The newest intact snapshot that State cannot read; null if there is none.
+    static passed_over const* rejected_snapshot(snapshot_report const& report)
+    {
+        for (auto const& snapshot : report.passed)
+            if (!snapshot.detail.empty())
+                return &snapshot;
+        return nullptr;
+    }
+
     /// Only the opening that finds damage reports the positions that it gave up. A later replay must not skip them unasked.
-    void replay(log_engine& log, position from, record_visitor& visitor) const
+    /// Calls `check()` if the state has all records before `checked_at`, and no later one.
+    template <class Check>
+    void replay(log_engine& log, position from, record_visitor& visitor, position checked_at,
+                Check const& check) const
     {
         auto const mode = log_view<any_world>{log}.options().mode;
         bool const may_skip =
@@ -185,6 +239,10 @@ private:
             if (at != expected && !may_skip)
                 refuse(errc::acknowledged_data_lost,
                        "the log lacks " + counted(position_range{expected, at - 1}));
+            if (at != expected && expected < checked_at)
+                checked_at = 0; // The program has given up data.
+            if (expected == checked_at)
+                check();
             expected = at + 1;
         };
         record_visitor_of checked([&](position at, std::span<std::byte const> record) {
@@ -196,17 +254,40 @@ private:
         if (ec)
             refuse(ec, "the replay stopped at position " + std::to_string(next));
         reach(log.next());
+        if (checked_at > log.next() && !may_skip)
+            refuse(errc::acknowledged_data_lost,
+                   "no snapshot can be loaded, and the log lacks " +
+                       counted(position_range{log.next(), checked_at - 1}));
     }
 
-    void write(error_code ec, std::vector<std::byte> const& bytes, position next)
+    void write(error_code ec, std::shared_ptr<checkpoint_bytes> const& bytes, position next)
     {
         if (ec || !store_)
             return finish(ec, {});
         BOOST_ASSERT(caller_);
         BOOST_ASSERT(next >= kept_.back());
-        store_->async_save(bytes, next, encoded_portable_codec(),
-                           [self = this->shared_from_this()](
-                               error_code ec, snapshot_info const& info) { self->trim(ec, info); });
+        auto const op = store_->stream([bytes](byte_sink& sink) { bytes->move_to(sink); }, [] {});
+        op->waiting.push([self = this->shared_from_this(), bytes](error_code ec, snapshot_info info) {
+            // After an error, the trial may still run.
+            if (!ec && !self->trial_skipped_->empty())
+                info.detail = "the trial load was skipped, because " + *self->trial_skipped_;
+            self->note(ec, info, *bytes);
+        });
+        op->start(next, portable_codec::id(), portable_codec::version());
+    }
+
+    void note(error_code ec, snapshot_info const& info, checkpoint_bytes const& bytes)
+    {
+        auto const log = log_.lock();
+        if (ec || !store_ || has_note_ || !log || log->front() != 1)
+            return trim(ec, info);
+        world_.file_job(
+            [first = first_checkpoint::of(bytes, info.position), place = place_, id = log->id()](
+                any_files& files, error_code& ec) { first.write(files, place, id, ec); },
+            [self = this->shared_from_this(), info](error_code ec) {
+                self->has_note_ = !ec;
+                self->trim(ec, info);
+            });
     }
 
     void trim(error_code ec, snapshot_info const& info)
@@ -236,7 +317,7 @@ private:
 
     void stop(snapshot_info const& info)
     {
-        store_.reset();
+        store_ = {};
         finish(PERDURE_BROKEN_INVARIANT, info);
     }
 
@@ -250,9 +331,8 @@ private:
                                  snapshot_report const& report) const
     {
         // Nothing is lost if another program can read a newer snapshot.
-        for (auto const& snapshot : report.passed)
-            if (from < log.front() && !snapshot.detail.empty())
-                refuse(errc::cannot_decode, snapshot.detail);
+        if (auto const* const rejected = rejected_snapshot(report); rejected && from < log.front())
+            refuse(errc::cannot_decode, rejected->detail);
         refuse(errc::acknowledged_data_lost, "the replay must start at position " +
                                                  std::to_string(from) + ", but the log starts at " +
                                                  std::to_string(log.front()) + " and ends before " +
@@ -268,8 +348,12 @@ private:
     asio::any_io_executor executor_;
     std::weak_ptr<log_engine> log_;
     std::string directory_;
+    std::string place_ = directory_; ///< Absolute from the recovery on.
     snapshot_options options_;
-    std::optional<basic_snapshot_store<any_world>> store_; ///< Set by a successful recovery.
+    /// Why the last trial load gave up. Its job writes this before the save completes.
+    std::shared_ptr<std::string> trial_skipped_ = std::make_shared<std::string>();
+    owned_engine<snapshot_engine> store_; ///< Set by a successful recovery.
+    bool has_note_ = false;               ///< See first_checkpoint.
     /// Where the replay starts for each of the newest snapshots, oldest first. Position 1 stands for the initial state.
     std::vector<position> kept_;
     std::unique_ptr<waiters> caller_; ///< Of the checkpoint that is under way.

@@ -6,8 +6,7 @@
 
 #include <perdure/detail/new_shared.hpp>
 #include <perdure/durable/detail/durable_image.hpp>
-#include <perdure/durable/detail/snapshots/process_memory.hpp>
-#include <perdure/durable/detail/snapshots/watched_source.hpp>
+#include <perdure/durable/detail/snapshots/guarded_trial.hpp>
 #include <perdure/durable/options.hpp>
 #include <perdure/snapshot/archive_io.hpp>
 
@@ -15,8 +14,6 @@
 #include <cstdint>
 #include <memory>
 #include <mutex>
-#include <new>
-#include <optional>
 #include <string>
 #include <utility>
 
@@ -54,31 +51,15 @@ public:
     void run(Codec const& codec, byte_source& source, Files files)
     {
         auto const bytes = source.rest();
-        // The process has the state already, so a second one fits if the process can double.
-        auto const scarce_room = [&] {
-            process_memory const memory(files);
-            return memory.can_double() ? std::nullopt : std::optional(memory.available());
-        };
-        auto room = bytes >= watched_bytes ? scarce_room() : std::nullopt;
-        memory_guard const guard{room || bytes >= large_bytes};
-        watched_source watched(source, files, room.value_or(0) / 4); // Commands continue meanwhile.
-        try {
+        auto const load = [&codec](byte_source& from) {
             durable_image forgotten{.use = state_use::trial};
-            codec.decode(room ? watched : source, forgotten);
-            if (!watched.has_stopped())
-                return loaded(bytes);
-        } catch (std::bad_alloc const&) {
-            room = room ? room : scarce_room();
-            if (!room)
-                throw; // The type asks for more than it has saved, so a restart would fail too.
-        } catch (...) {
-            if (!watched.has_stopped())
-                throw;
-        }
+            codec.decode(from, forgotten);
+        };
+        auto const why = guarded_trial(load, source, std::move(files));
+        if (why.empty())
+            return loaded(bytes);
         std::lock_guard const lock(mutex_);
-        skipped_ = "the process has " + std::to_string(room.value_or(0) >> 20) +
-                   " MiB left, which is too little for a second state; give it more memory, or "
-                   "lower trial_options::bytes_max";
+        skipped_ = why + "; give it more memory, or lower trial_options::bytes_max";
     }
     /// Why run() has given up since the last call; empty if it has not.
     std::string take_skipped()
@@ -88,20 +69,6 @@ public:
     }
 
 private:
-    /// For smaller snapshots, a look at the memory would take longer than the trial.
-    static constexpr std::uint64_t watched_bytes = 16 << 10;
-    /// For smaller ones, returning the memory is not worth a walk through the heap.
-    static constexpr std::uint64_t large_bytes = 4 << 20;
-
-    struct memory_guard {
-        bool returns;
-        ~memory_guard()
-        {
-            if (returns)
-                return_free_memory();
-        }
-    };
-
     trial_options options_;
     std::mutex mutex_;
     std::string skipped_;

@@ -1,0 +1,1 @@
+perdure_benchmark(checkpoint_memory PARTS durable)
