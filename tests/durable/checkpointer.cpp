@@ -614,10 +614,10 @@ TEST_CASE("checkpointer: a whole log replaces the only snapshot only if it has t
         int records_before; ///< The checkpoint.
         bool is_lost;
     };
-    auto const h = GENERATE(history{{}, 0, false}, history{{}, 3, false},
-                            history{{"old", 0}, 0, true}, history{{"old", 0}, 3, true},
-                            history{{"", 1000}, 0, true},
-                            history{{"", 1000}, 3, false}); // It could be a count of reads.
+    auto const h =
+        GENERATE(history{{}, 0, false}, history{{}, 3, false}, history{{"old", 0}, 0, true},
+                 history{{"old", 0}, 3, true}, history{{"", 1000}, 0, true},
+                 history{{"", 1000}, 3, false}); // It could be a count of reads.
     bool const is_deleted = GENERATE(false, true);
     bool const lacks_note = GENERATE(false, true); // As after a crash, or after version 0.6.0.
     CAPTURE(h.imported.names, h.imported.total, h.records_before, is_deleted, lacks_note);

@@ -298,3 +298,26 @@ TEST_CASE("large states: bytes flow to and from the file, and a trial needs memo
     CHECK(report.snapshots.passed[0].reason == errc::checksum_mismatch);
     CHECK((state.state().text == text));
 }
+
+TEST_CASE("large states: without trials, a snapshot loads nothing", "[durable]")
+{
+    using world = perdure::simulation::basic_disk_world<disk_files>;
+    disk d;
+    boost::asio::io_context io;
+    perdure::durable_options o{.directory = "d", .trials = {.every = 0}}; // As in docs/state.md.
+    o.log.idle_seal_after = {};
+    bool const is_off = GENERATE(false, true);
+    if (!is_off)
+        o.trials = {};
+    int loads = 0;
+    book::after = [&](bool saves) { loads += !saves; };
+    perdure::basic_durable<book, std::string, world> state(world(io, disk_files(d), 1), o);
+    error_code saved = errc::timed_out;
+    state.async_open([&](error_code, auto const&) {
+        state.async_snapshot([&](error_code ec, auto const&) { saved = ec; });
+    });
+    io.run();
+    book::after = nullptr;
+    CHECK(!saved);
+    CHECK(loads == (is_off ? 0 : 1));
+}

@@ -267,12 +267,13 @@ private:
         BOOST_ASSERT(caller_);
         BOOST_ASSERT(next >= kept_.back());
         auto const op = store_->stream([bytes](byte_sink& sink) { bytes->move_to(sink); }, [] {});
-        op->waiting.push([self = this->shared_from_this(), bytes](error_code ec, snapshot_info info) {
-            // After an error, the trial may still run.
-            if (!ec && !self->trial_skipped_->empty())
-                info.detail = "the trial load was skipped, because " + *self->trial_skipped_;
-            self->note(ec, info, *bytes);
-        });
+        op->waiting.push(
+            [self = this->shared_from_this(), bytes](error_code ec, snapshot_info info) {
+                // After an error, the trial may still run.
+                if (!ec && !self->trial_skipped_->empty())
+                    info.detail = "the trial load was skipped, because " + *self->trial_skipped_;
+                self->note(ec, info, *bytes);
+            });
         op->start(next, portable_codec::id(), portable_codec::version());
     }
 
@@ -281,13 +282,13 @@ private:
         auto const log = log_.lock();
         if (ec || !store_ || has_note_ || !log || log->front() != 1)
             return trim(ec, info);
-        world_.file_job(
-            [first = first_checkpoint::of(bytes, info.position), place = place_, id = log->id()](
-                any_files& files, error_code& ec) { first.write(files, place, id, ec); },
-            [self = this->shared_from_this(), info](error_code ec) {
-                self->has_note_ = !ec;
-                self->trim(ec, info);
-            });
+        world_.file_job([first = first_checkpoint::of(bytes, info.position), place = place_,
+                         id = log->id()](any_files& files,
+                                         error_code& ec) { first.write(files, place, id, ec); },
+                        [self = this->shared_from_this(), info](error_code ec) {
+                            self->has_note_ = !ec;
+                            self->trim(ec, info);
+                        });
     }
 
     void trim(error_code ec, snapshot_info const& info)
