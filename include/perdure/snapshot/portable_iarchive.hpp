@@ -509,6 +509,10 @@ private:
 
     // -- objects of classes ----------------------------------------------------------------------
 
+    // The classes so far whose version in the bytes is not 0. One may occur twice.
+    friend class_versions raised_classes(portable_iarchive const& ar) { return ar.raised(); }
+    class_versions raised() const;
+
     struct deeper {
         portable_iarchive& ar;
         explicit deeper(portable_iarchive& a) : ar(a)
@@ -810,6 +814,15 @@ PERDURE_DECL portable_iarchive::~portable_iarchive() = default;
 PERDURE_DECL void portable_iarchive::refuse_version(char const* name, std::uint32_t stored, std::uint32_t newest)
 {
     detail::throw_archive_error(errc::unsupported_version, detail::newer_than_known(name, stored, newest).c_str());
+}
+
+PERDURE_DECL class_versions portable_iarchive::raised() const
+{
+    auto all = versions_.raised();
+    for (auto const& [serializer, version] : classes_)
+        if (char const* const name = serializer->get_eti().get_debug_info(); version != 0)
+            all.push_back({name != nullptr ? name : "", version});
+    return all;
 }
 
 PERDURE_DECL void portable_iarchive::note_failure() noexcept

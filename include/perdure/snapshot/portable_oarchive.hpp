@@ -425,6 +425,10 @@ private:
 
     // -- objects of classes ----------------------------------------------------------------------
 
+    // The classes so far whose version in the bytes is not 0. One may occur twice.
+    friend class_versions raised_classes(portable_oarchive const& ar) { return ar.raised(); }
+    class_versions raised() const;
+
     struct deeper {
         portable_oarchive& ar;
         explicit deeper(portable_oarchive& a) : ar(a)
@@ -640,6 +644,20 @@ PERDURE_DECL void portable_oarchive::state_changed() noexcept
 {
     if (pointers_)
         pointers_->objects.state_changed();
+}
+
+PERDURE_DECL class_versions portable_oarchive::raised() const
+{
+    auto all = versions_.raised();
+    if (!pointers_)
+        return all;
+    for (auto const& [type, number] : pointers_->classes) {
+        char const* const name = type.first->get_eti().get_debug_info();
+        boost::archive::version_type const own = type.first->get_basic_serializer().version();
+        if (auto const version = version_for_readers(name, static_cast<std::uint32_t>(own)))
+            all.push_back({name != nullptr ? name : "", version});
+    }
+    return all;
 }
 
 PERDURE_DECL void portable_oarchive::note_failure() noexcept

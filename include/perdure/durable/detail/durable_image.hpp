@@ -51,6 +51,7 @@ struct durable_image {
     bool sliced = false;
     state_use use = state_use::incoming; ///< Of `loaded`. Set it before decoding.
     bool is_checkpoint = false;          ///< See checkpoint_version.
+    class_versions versions{};           ///< Of `loaded`, as stored: see raised_versions.
 
     void save_state(portable_oarchive& ar) const { saved->save(ar); }
 
@@ -121,6 +122,16 @@ void save_front(Archive& ar, std::uint16_t version, durable_image const& image)
     ar << version << image.history.up_ns << image.history.failures;
 }
 
+/// The versions in an archive that are above the first one. The empty name stands for the state's own version.
+template <class Archive>
+class_versions raised_versions(Archive const& ar, std::uint16_t state_version)
+{
+    auto all = raised_classes(ar);
+    if (state_version > 1)
+        all.push_back({"", state_version});
+    return all;
+}
+
 /// The two layouts that snapshots have on disk: docs/formats/durable.md.
 struct snapshot_layout {
     std::uint32_t codec = slices_codec::id();
@@ -157,9 +168,9 @@ struct durable_codec {
         return v == 1 || (v == checkpoint_version && types.database);
     }
 
-    /// `Image` is a durable_image.
+    /// `Image` is a durable_image. @param written  gets the raised_versions
     template <class Image>
-    void encode(Image const& image, byte_sink& sink) const
+    void encode(Image const& image, byte_sink& sink, class_versions* written = nullptr) const
     {
         portable_oarchive ar(sink, limits);
         auto const* const versions = saved_versions(types);
@@ -172,6 +183,8 @@ struct durable_codec {
         save_beside(ar, *image.saved, types,
                     [&](any_state const& named) { save_nested(ar, named, limits, versions); });
         ar.flush();
+        if (written)
+            *written = raised_versions(ar, types.state_version);
     }
 
     template <class Image>
@@ -198,6 +211,7 @@ struct durable_codec {
         image.sliced = form == 1;
         image.loaded = new_states(types, image.use);
         image.loaded->load(ar, version, image.sliced);
+        image.versions = raised_versions(ar, version);
         ar >> image.complete;
         if (image.sliced)
             image.sessions_when_complete.load(ar);

@@ -71,7 +71,7 @@ public:
     void opened(time_point now, failure_history history, bool after_failure, std::uint64_t segments, std::uint64_t log_bytes = 0)
     {
         // Every life begins a segment, so many short lives make a long log of few commands.
-        written_ = (segments - (std::min)(segments, usual_segments)) * segment_bytes_;
+        written_ = growth_of(segments);
         bytes_at_opening_ = log_bytes;
         history_ = history;
         history_.failures += after_failure ? 1 : 0;
@@ -98,11 +98,9 @@ public:
     void held(std::uint64_t count) noexcept { held_ += count; }
 
     /// Whether the disk needs a snapshot, however few bytes the commands have. A trim frees only whole segments.
-    bool exceeds_log_bound() const noexcept
-    {
-        auto const bound = is_short_of_space_ ? tight_bound() : (std::max)(2 * interval_bytes(), segment_bytes_);
-        return every_bytes_ != 0 && log_growth() > bound;
-    }
+    bool exceeds_log_bound() const noexcept { return exceeds_bound(log_growth()); }
+    /// Whether an opening that finds so many segments makes a snapshot due.
+    bool are_too_many(std::uint64_t segments) const noexcept { return exceeds_bound(growth_of(segments)); }
     /// Whether a full log should get a snapshot now. The log reaches back to the oldest one that is kept, so it may need several.
     bool may_free_log(time_point now) const noexcept
     {
@@ -196,6 +194,15 @@ private:
     std::uint64_t counted() const noexcept { return memory_of_entries(held_, logged_); }
     std::uint64_t interval_bytes() const noexcept { return grows_ ? (std::max)(every_bytes_, last_bytes_) : every_bytes_; }
 
+    std::uint64_t growth_of(std::uint64_t segments) const noexcept
+    {
+        return (segments - (std::min)(segments, usual_segments)) * segment_bytes_;
+    }
+    bool exceeds_bound(std::uint64_t growth) const noexcept
+    {
+        auto const bound = is_short_of_space_ ? tight_bound() : (std::max)(2 * interval_bytes(), segment_bytes_);
+        return every_bytes_ != 0 && growth > bound;
+    }
     /// Since the last snapshot began. Some logs do not tell what they have written.
     std::uint64_t log_growth() const noexcept { return (std::max)(written_, logged_); }
     /// Several snapshots fit into one segment, so the segment before it is gone when the next one needs its space.

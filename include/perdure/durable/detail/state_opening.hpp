@@ -57,6 +57,8 @@ public:
 
     durable_report const& report() const noexcept { return report_; }
     failure_history const& history() const noexcept { return history_; }
+    /// Those of the loaded snapshot: see durable_image::versions.
+    class_versions const& stored_versions() const noexcept { return stored_versions_; }
     std::uint64_t replayed_bytes() const noexcept { return replayed_bytes_; }
     std::uint64_t replayed_count() const noexcept { return replayed_count_; }
     std::chrono::nanoseconds replay_time() const noexcept { return replay_time_; }
@@ -297,6 +299,7 @@ private:
             return parts_.storage->resume(nullptr, 1, next_step());
         auto [image, info] = *std::exchange(chosen_, std::nullopt);
         history_ = image.history;
+        stored_versions_ = std::move(image.versions);
         resume_ = std::move(image.resume);
         report_.loaded = info;
         parts_.trials->loaded(info.raw_size);
@@ -447,6 +450,7 @@ private:
     bool commands_changed_ = false;
     bool manifest_is_unsaved_ = false;
     failure_history history_;
+    class_versions stored_versions_;
     std::vector<std::byte> resume_; ///< See durable_image.
     time_point since_{}, replay_since_{};
     std::chrono::nanoseconds replay_time_{};

@@ -355,9 +355,17 @@ private:
         if (ec)
             return not_opened(ec);
         saver_.opened(opening_);
-        // Fetched records are durable here only with a snapshot.
-        if (opening_.report().commands_fetched == 0 || options().log.read_only)
+        if (options().log.read_only)
             return opened();
+        if (opening_.report().commands_fetched == 0) {
+            if (following_ || !saver_.is_overdue(opening_))
+                return opened();
+            return saver_.take_overdue([this] {
+                opening_.conclude({}, nullptr);
+                opened();
+            });
+        }
+        // Fetched records are durable here only with a snapshot.
         saver_.take(true, [this](error_code failed) {
             opening_.conclude(failed, "/snapshots");
             failed ? not_opened(failed) : opened();

@@ -11,8 +11,10 @@
 #include <perdure/detail/shared_function.hpp>
 #include <perdure/durable/detail/directory/state_directory.hpp>
 #include <perdure/durable/detail/durable_image.hpp>
+#include <perdure/durable/detail/log/disk_log.hpp>
 #include <perdure/durable/detail/snapshot_schedule.hpp>
 #include <perdure/durable/detail/snapshots/durable_snapshots.hpp>
+#include <perdure/durable/detail/snapshots/overdue_snapshot.hpp>
 #include <perdure/durable/detail/snapshots/saving_status.hpp>
 #include <perdure/durable/detail/state_core.hpp>
 #include <perdure/durable/detail/state_engine.hpp>
@@ -74,6 +76,38 @@ public:
         holds_commands_ = parts_.rules().holds_commands;
         schedule_.held(holds_commands_ ? opening.replayed_count() : 0);
     }
+    /// Whether the opening must wait for take_overdue(): see overdue_snapshot.hpp. Call opened() first.
+    bool is_overdue(state_opening<World> const& opening) const
+    {
+        auto* const disk = parts_.log->disk();
+        auto const& loaded = opening.report().loaded;
+        // The program may run its snapshot_executor only after the opening.
+        if (!schedule_.exceeds_log_bound() || !disk || !disk->wal() || takes(kind::checkpoint) ||
+            (takes(kind::view) && parts_.options.snapshot_executor) ||
+            loaded.raw_size > overdue_snapshot_bytes_max)
+            return false;
+        if (!schedule_.are_too_many(segments_from(disk->older_segments(), loaded.position)) &&
+            !has_many_runs(parts_.manifest, disk->records().first_position()))
+            return false;
+        try {
+            return suits_opening(parts_.codec, image(), opening.stored_versions());
+        } catch (...) { // The snapshot after the opening reports it.
+            return false;
+        }
+    }
+    /// Calls `done` after the trim, which an exit would cancel too. A failure is only an event.
+    void take_overdue(shared_function<void()> const& done)
+    {
+        is_taking_overdue_ = true;
+        take(true, [this, done](error_code) {
+            is_taking_overdue_ = false;
+            parts_.log->disk()->when_trimmed([runner = runner_.lock(), done](error_code) {
+                if (!runner->has_ended())
+                    done();
+            });
+        });
+    }
+
     void logged(std::uint64_t bytes) noexcept
     {
         schedule_.logged(bytes);
@@ -171,14 +205,10 @@ public:
     void save_to(durable_snapshots& to, std::vector<std::byte> resume, bool may_be_ahead,
                  durable_snapshots::saved_function const& done)
     {
-        durable_image image;
         try {
-            image.resume = std::move(resume);
-            image.history = schedule_.history(world_.now());
-            image.saved = &parts_.state.value();
-            image.sessions = client_sessions(parts_.state.sessions());
-            image.complete = parts_.state.reached() + 1;
-            parts_.storage->save(to, std::move(image), may_be_ahead, is_large(), done);
+            auto saved = image();
+            saved.resume = std::move(resume);
+            parts_.storage->save(to, std::move(saved), may_be_ahead, is_large(), done);
         } catch (...) { // From view() or slices(), so no save has begun.
             done(code_of(std::current_exception(), errc::cannot_encode), {});
         }
@@ -218,6 +248,16 @@ private:
 
     bool takes(kind k) const noexcept { return parts_.storage->usual_snapshot() == k; }
     bool is_large() const noexcept { return schedule_.next_bytes() >= large_bytes; }
+
+    durable_image image() const
+    {
+        durable_image image;
+        image.history = schedule_.history(world_.now());
+        image.saved = &parts_.state.value();
+        image.sessions = client_sessions(parts_.state.sessions());
+        image.complete = parts_.state.reached() + 1;
+        return image;
+    }
 
     /// A snapshot was loaded or saved: see proven_snapshot.
     void note(snapshot_info const& s, position complete, bool is_scheduled,
@@ -274,7 +314,8 @@ private:
             parts_.log->snapshot_failed();
         if (ec == boost::system::errc::no_space_on_device && !core_.life().failure())
             parts_.log->make_room(parts_.snapshots->kept());
-        if (ec && ec != asio::error::operation_aborted && core_.is_running()) {
+        if (ec && ec != asio::error::operation_aborted &&
+            (core_.is_running() || is_taking_overdue_)) {
             info.detail = "state " + boost::core::demangle(parts_.codec.types.state->name()) +
                           (info.detail.empty() ? "" : ": ") + info.detail;
             auto const what = ec == errc::cannot_decode ? durable_event_kind::snapshot_refused
@@ -297,6 +338,7 @@ private:
     snapshot_schedule schedule_;
     bool holds_commands_ = false; ///< See log_rules::holds_commands.
     bool awaits_turn_ = false;    ///< The members of a group save large states one after the other.
+    bool is_taking_overdue_ = false;
     bool has_freed_leftovers_ = false;
     std::uint32_t checkpoints_owed_ = 0; ///< Until the store drops the newest copy.
     error_code error_;

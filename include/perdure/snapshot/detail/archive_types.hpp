@@ -5,6 +5,7 @@
 #define PERDURE_SNAPSHOT_DETAIL_ARCHIVE_TYPES_HPP
 
 #include <perdure/error.hpp>
+#include <perdure/snapshot/archive_io.hpp>
 
 #include <boost/core/demangle.hpp>
 #include <boost/serialization/level.hpp>
@@ -243,6 +244,9 @@ public:
         size_ = 0;
     }
 
+    // The classes whose version is not 0.
+    class_versions raised() const;
+
 private:
     struct slot {
         void const* key = nullptr;
@@ -303,6 +307,15 @@ PERDURE_DECL std::uint32_t const* class_table::place(slot const& s)
         i = (i + 1) & (slots_.size() - 1);
     slots_[i] = s;
     return &slots_[i].version;
+}
+
+PERDURE_DECL class_versions class_table::raised() const
+{
+    class_versions all;
+    for (auto const& s : slots_)
+        if (s.version != 0)
+            all.push_back({s.type->name(), s.version});
+    return all;
 }
 #endif
 

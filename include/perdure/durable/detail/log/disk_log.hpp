@@ -97,6 +97,13 @@ public:
             all.pop_back();
         return all;
     }
+    /// Calls `done` once the trims of wal() have ended. It does not wait for space.
+    void when_trimmed(done_function const& done)
+    {
+        if (parts_.options.waits_for_space)
+            return done({});
+        log_access::engine(*wal())->trim(records_->first_position() - 1, done, executor_);
+    }
     disk_log<any_world>* disk() noexcept override { return this; }
     log_status status() const override
     {
