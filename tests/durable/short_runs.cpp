@@ -153,6 +153,16 @@ TEST_CASE("short runs: the number of files levels off", "[durable][sim]")
     CHECK(m.count(".seg") <= 2 * runs_until_overdue + 4);
 }
 
+TEST_CASE("short runs: the opening also waits for the trim", "[durable][sim]")
+{
+    machine m;
+    m.run(runs_until_overdue + 1, 40); // The first snapshot trims nothing.
+    REQUIRE(m.count(".seg") > runs_until_overdue);
+    life l(m.d);
+    REQUIRE(!l.open());
+    CHECK(m.count(".seg") <= 2);
+}
+
 TEST_CASE("short runs: they level off even if each ends between its snapshot and the trim",
           "[durable][sim]")
 {
