@@ -29,7 +29,8 @@ public:
 
     /// `digest` is equal for equal results. Throws if the state may be half changed, which breaks
     /// the journals too.
-    workflow_applied apply(workflow_change const& c, std::uint64_t& digest, held_versions* held)
+    workflow_applied apply(workflow_change const& c, std::uint64_t& digest,
+                           held_versions* held = nullptr)
     {
         if (c.command >= type_.commands.size())
             refuse_change(c);
