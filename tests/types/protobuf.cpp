@@ -200,6 +200,16 @@ TEST_CASE("protobuf: no program applies a command that it understands in part", 
     CHECK_THROWS(own_bytes<shop::Order>::load("\xff", read));
 }
 
+TEST_CASE("protobuf: a state that is saved in older class versions keeps unknown fields", "[types]")
+{
+    class_versions const held{class_version::of<shop::till>(0)};
+    memory_sink sink;
+    portable_oarchive archive(sink);
+    archive.write_for(&held);
+    auto const with_removed_field = with_unknown_field(9);
+    CHECK_NOTHROW(archive << with_removed_field);
+}
+
 TEST_CASE("protobuf: a state beside workflows applies no command in part", "[types][sim]")
 {
     three_machines m;

@@ -11,6 +11,7 @@
 
 #include <boost/system/system_error.hpp>
 
+#include <algorithm>
 #include <concepts>
 #include <google/protobuf/descriptor.h>
 #include <google/protobuf/message.h>
@@ -168,7 +169,11 @@ struct schema_of<Message> {
         static void add_fields(class_versions& all) { add(*Message::GetDescriptor(), all); }
         static void check_saved(Message const& m, class_versions const* readers)
         {
-            checker::for_saving(readers).check(m);
+            // The readers of commands list fields. Those of a state, which may keep unknown fields,
+            // list only classes.
+            auto const is_field = [](auto const& c) { return c.name.starts_with(field_mark); };
+            if (!readers || std::ranges::any_of(*readers, is_field))
+                checker::for_saving(readers).check(m);
         }
         static void check_loaded(Message const& m) { checker::for_loading().check(m); }
     };
