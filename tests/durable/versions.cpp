@@ -369,7 +369,22 @@ struct viewed : whole<Version> {
     void load_slices(perdure::portable_iarchive& ar) { ar >> this->goods; }
 };
 
+/// Saves its new field in every version, as many separate `save` functions do.
+template <int Version>
+struct careless {
+    int shipped = 0, added = 0;
+    void apply(int count) { shipped += count; }
+    template <class Archive>
+    void serialize(Archive& archive, unsigned version)
+    {
+        archive& shipped;
+        if ((Archive::is_saving::value ? unsigned{Version} : version) >= 1)
+            archive& added;
+    }
+};
+
 } // namespace way_back
+BOOST_CLASS_VERSION(way_back::careless<1>, 1)
 BOOST_CLASS_VERSION(way_back::ship<1>, 1)
 BOOST_CLASS_VERSION(way_back::stock<1>, 1)
 namespace way_back {
@@ -429,6 +444,30 @@ TEST_CASE("durable: each of two deployments that add a field can be rolled back"
     perdure::durable_options wrong{.directory = "unused"};
     wrong.written_versions = {perdure::class_version::of<ship<2>>(0)};
     CHECK_THROWS_WITH((program<whole<1>, ship<1>>(wrong)), Catch::Contains("written_versions") && Catch::Contains("ship<2>"));
+}
+
+TEST_CASE("durable: a state that ignores its written version keeps its log", "[durable][asio]")
+{
+    temporary_directory const directory;
+    using shop = program<careless<1>, int>;
+    {
+        program<careless<0>, int> before(directory.path());
+        REQUIRE(!before.open());
+        before.execute(1);
+        before.snapshot();
+    }
+    auto held = shop::options(directory.path(), {});
+    held.written_versions = {perdure::class_version::of<careless<1>>(0)};
+    for (int const shipped : {1, 4}) {
+        shop first(held);
+        REQUIRE(!first.open());
+        CHECK(first.state.state().shipped == shipped);
+        for (int i = 0; i != 3; ++i) {
+            first.execute(1);
+            first.state.async_snapshot([](error_code ec, perdure::snapshot_info) { CHECK(ec); });
+            first.run();
+        }
+    }
 }
 
 } // namespace way_back

@@ -189,7 +189,8 @@ struct durable_options {
      *
      *  `serialize` gets the listed version, so newer fields are not stored, and the program must not use them yet. A command
      *  whose type ignores that version fails with errc::unsupported_version. Once the state has read a newer version of a
-     *  listed class, its snapshots keep all fields. Each command is encoded twice.
+     *  listed class, its snapshots keep all fields. Each command is encoded twice, and each snapshot gets a trial
+     *  load, unless `trials` turns them off or the state is too large for one.
      *
      *  It does not apply to `previous_version`, `apply_version`, the results that idempotency keys keep, or the arguments,
      *  signals and results of workflows.

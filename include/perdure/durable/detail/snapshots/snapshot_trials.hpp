@@ -113,7 +113,11 @@ private:
 template <class Codec, class Files>
 std::shared_ptr<snapshot_trials> try_snapshots(durable_options& options, Codec codec, Files files)
 {
-    auto trials = new_shared<snapshot_trials>(options.trials);
+    // A `save` may ignore the older version that it gets, and no earlier load would show that.
+    auto due = options.trials;
+    if (!options.written_versions.empty() && due.every != 0)
+        due.every = 1;
+    auto trials = new_shared<snapshot_trials>(due);
     if (!options.snapshots.trial_load)
         options.snapshots.trial_load = [trials, codec = std::move(codec),
                                         files = std::move(files)](byte_source& source) {
