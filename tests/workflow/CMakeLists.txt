@@ -1,7 +1,7 @@
 foreach(test workflow scenarios attempts own_state golden undos events money interruptions backlog operations)
   perdure_test(${test}.cpp PARTS workflow simulation LABELS sim)
 endforeach()
-perdure_test(upgrade.cpp PARTS workflow simulation LABELS sim large)
+perdure_test(upgrade.cpp PARTS workflow simulation LABELS sim large ALONE)
 perdure_test(machines.cpp PARTS workflow simulation LABELS sim large)
 perdure_test(work_pool.cpp PARTS workflow simulation LABELS sim large)
 perdure_test(tokens.cpp PARTS workflow transaction detector LABELS asio large)
