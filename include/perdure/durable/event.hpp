@@ -41,11 +41,14 @@ enum class durable_event_kind : std::uint8_t {
     read_failed,
     /// A snapshot counts without a trial load, because a second state may not fit into memory.
     trial_skipped,
-    /// A group's member does not use a value in its options. `detail` names the option, and the
-    /// right place for it. Each opening reports this once, and it is no problem for health.
+    /// A group's member does not use a value in its options, or a state's `slices` are never used.
+    /// `detail` names the remedy. Each opening reports this once, and it is no problem for health.
     option_ignored,
     /// A close could not send all commands to a backup. `at` is the first one that it may lack.
     backup_incomplete,
+    /// A state declares `snapshots_by_replay`, but this snapshot must come from the live state, so
+    /// commands may pause. `detail` says why.
+    replay_skipped,
 };
 
 /// In a few words, for people.
@@ -74,6 +77,8 @@ constexpr std::string_view to_string(durable_event_kind k) noexcept
         return "an option is ignored";
     case durable_event_kind::backup_incomplete:
         return "the state closes with an incomplete backup";
+    case durable_event_kind::replay_skipped:
+        return "a snapshot comes from the live state, and not from a replay";
     }
     return "unknown event";
 }

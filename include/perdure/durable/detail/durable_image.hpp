@@ -51,6 +51,7 @@ struct durable_image {
     bool sliced = false;
     state_use use = state_use::incoming; ///< Of `loaded`. Set it before decoding.
     bool is_checkpoint = false;          ///< See checkpoint_version.
+    std::uint64_t fetched_id = 0; ///< Of another member's snapshot, in this member's store.
 
     void save_state(portable_oarchive& ar) const { saved->save(ar); }
 

@@ -346,6 +346,19 @@ inline constexpr bool saved_in_slices =
     viewable_state<State> ||
     (fuzzy_state<State> && !(exactly_once_state<State> && strong_apply<State>));
 
+/// A type that sets `replay_is_idempotent` to false has decided against its slices.
+template <class State>
+concept has_unused_slices = !viewable_state<State> && !requires { State::replay_is_idempotent; } &&
+                            requires(State const& s) {
+                                {
+                                    s.slices()
+                                } -> slice_generator;
+                            };
+
+template <class State>
+concept snapshots_by_replay =
+    !database_state<State> && requires { requires State::snapshots_by_replay; };
+
 template <class State, class Command, class Codec>
 struct database_edge; // A database_state needs perdure/durable/database.hpp.
 
@@ -374,6 +387,9 @@ durable_types types_of([[maybe_unused]] Factory make = {})
         };
     }
     t.snapshots_may_be_ahead = fuzzy_state<State> && !viewable_state<State>;
+    t.has_unused_slices = has_unused_slices<State>;
+    t.snapshots_by_replay = snapshots_by_replay<State>;
+    t.applies_original_commands = applies_original_commands<State>;
     t.state_version = version_of<State>();
     t.strong_apply = strong_apply<State> || database_state<State>;
     t.compares_commands = compares_commands<State>;

@@ -99,6 +99,15 @@ public:
         return new_shared<streamed_save<state>>(state_, std::move(encode), std::move(encoded));
     }
     std::optional<std::vector<std::uint64_t>> kept() const override { return state_->kept; }
+    snapshot_read_function reader() const override
+    {
+        if constexpr (!state::reads_beside)
+            return nullptr;
+        else
+            return [s = state_](std::uint64_t id, auto const& load, error_code& ec) {
+                return s->catalogue.trial(id, load, ec);
+            };
+    }
     void close(shared_function<void()> done) override { state_->close(std::move(done)); }
 
     snapshot_info load_newest(snapshot_loader& loader, snapshot_report& report,

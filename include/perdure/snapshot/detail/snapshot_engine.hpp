@@ -16,6 +16,7 @@
 #include <perdure/world/waiter_queue.hpp>
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -69,6 +70,11 @@ struct snapshot_load {
     waiter_queue<void(error_code, snapshot_info, snapshot_report)> waiting;
 };
 
+/// Calls `load` with the bytes of a published snapshot, and returns why that fails, in words. It
+/// blocks, may run beside the store's operations, and may outlive the store.
+using snapshot_read_function = shared_function<std::string(
+    std::uint64_t id, std::function<void(byte_source&)> const& load, error_code&)>;
+
 class snapshot_engine : public call_target {
 public:
     virtual ~snapshot_engine() = default;
@@ -99,6 +105,8 @@ public:
     virtual std::shared_ptr<snapshot_save> stream(shared_function<void(byte_sink&)> encode,
                                                   shared_function<void()> encoded) = 0;
     virtual std::optional<std::vector<std::uint64_t>> kept() const = 0;
+    /// Null if the back end takes one call at a time.
+    virtual snapshot_read_function reader() const = 0;
     virtual void close(shared_function<void()>) = 0;
 
     // Blocking: nothing else may be under way.

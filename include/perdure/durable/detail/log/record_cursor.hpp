@@ -4,6 +4,7 @@
 #ifndef PERDURE_DURABLE_DETAIL_LOG_RECORD_CURSOR_HPP
 #define PERDURE_DURABLE_DETAIL_LOG_RECORD_CURSOR_HPP
 
+#include <perdure/durable/detail/log/command_reader.hpp>
 #include <perdure/error.hpp>
 #include <perdure/wal/basic_wal.hpp>
 #include <perdure/wal/detail/directory_source.hpp>
@@ -15,8 +16,10 @@
 #include <perdure/world/any_world.hpp>
 
 #include <algorithm>
+#include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <span>
 #include <utility>
 #include <vector>
 
@@ -98,6 +101,32 @@ private:
     log_directories directories_;
     std::optional<log_end> known_end_;
     std::uint64_t piece_bytes_ = piece_bytes_min;
+};
+
+/// The command_reader of a log whose records are all commands. A state applies only durable ones.
+class record_commands final : public command_reader {
+public:
+    record_commands(basic_wal<any_world> const& log, position from) : log_(log), cursor_(log, from)
+    {
+    }
+
+    bool prepare(error_code&) override
+    {
+        cursor_.refresh(log_);
+        return true;
+    }
+    void read(any_files& files, visitor const& visit, error_code& ec) override
+    {
+        for (int i = 0; i != pieces && !ec; ++i)
+            cursor_.read(files, visit, ec);
+    }
+
+private:
+    /// No write waits for these jobs, but each of them waits for a turn of the busy loop.
+    static constexpr int pieces = 16;
+
+    basic_wal<any_world> const& log_;
+    record_cursor cursor_;
 };
 
 } // namespace perdure::detail

@@ -12,6 +12,7 @@
 #include <perdure/durable/detail/durable_image.hpp>
 #include <perdure/durable/options.hpp>
 #include <perdure/error.hpp>
+#include <perdure/snapshot/detail/snapshot_engine.hpp>
 #include <perdure/snapshot/options.hpp>
 #include <perdure/snapshot/report.hpp>
 #include <perdure/snapshot/store.hpp>
@@ -37,6 +38,7 @@ public:
                                                  snapshot_info const&, snapshot_report const&)>;
     using saved_function = shared_function<void(error_code, snapshot_info)>;
     using settled_function = shared_function<void(error_code, snapshot_report)>;
+    using read_function = snapshot_read_function;
 
     virtual ~durable_snapshots() = default;
     /// Before load(): the lowest position, as in the headers, from which the log can continue. An
@@ -62,6 +64,13 @@ public:
     /// the save ends. `encoded` keeps it alive.
     virtual void save_apart(durable_image const&, shared_function<void()> const& /*encoded*/,
                             saved_function const&)
+    {
+    }
+    /// Reads snapshots for a snapshot_replay. Null if this store cannot, and then it lacks save_encoded() too.
+    virtual read_function reader() const { return nullptr; }
+    /// Saves the bytes that a function makes off the loop. `next` is the first position that they lack.
+    virtual void save_encoded(position /*next*/, shared_function<void(byte_sink&)> const&,
+                              saved_function const&)
     {
     }
     /// `elsewhere` is where the slices are made; empty: on the loop.

@@ -48,6 +48,13 @@ public:
         since_ = 0;
     }
 
+    /// A snapshot has failed to load, so the next one is due.
+    void distrust()
+    {
+        std::lock_guard const lock(mutex_);
+        largest_ = 0;
+    }
+
     /// Loads a snapshot and forgets it, or gives up if memory runs short. It blocks, and throws the
     /// other exceptions of the codec.
     template <class Codec, class Files>

@@ -83,6 +83,12 @@ public:
         auto encode = [image, codec = codec_](byte_sink& sink) { codec.encode(image, sink); };
         start(*store_->stream(std::move(encode), encoded), image.complete, f, image.is_checkpoint);
     }
+    read_function reader() const override { return store_->reader(); }
+    void save_encoded(position next, shared_function<void(byte_sink&)> const& encode,
+                      saved_function const& f) override
+    {
+        start(*store_->stream(encode, [] {}), next, f);
+    }
 
 private:
     void start(snapshot_save& op, std::uint64_t position, saved_function f,

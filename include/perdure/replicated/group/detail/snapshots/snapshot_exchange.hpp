@@ -324,11 +324,12 @@ private:
             trials->loaded(bytes);
         });
         incoming_->waiting.push(
-            on_loop([this, image, attempt = attempt_](error_code ec, snapshot_info const&) {
+            on_loop([this, image, attempt = attempt_](error_code ec, snapshot_info const& info) {
                 if (attempt_ != attempt)
                     return;
                 BOOST_ASSERT(fetching()); // A fetch ends once.
                 failure_ = ec;
+                image->fetched_id = info.id;
                 stop_fetching();
                 calls_.fetched(ec ? nullptr : image);
             }));
