@@ -18,6 +18,7 @@
 #include <filesystem>
 #include <fstream>
 #include <functional>
+#include <iostream>
 #include <map>
 #include <string>
 #include <sys/mman.h>
@@ -35,11 +36,12 @@ KEYS is 300000 and 3000000 by default. Each row runs in its own process, and all
   floor      a durable state without snapshots
   whole      the tutorial's state
   restart    whole, then killed as its next snapshot begins, beside a bare load and replay
+  replay     the state with snapshots_by_replay
   slices     the state with slices()
   no-trials  the tutorial's state without trial loads
   rocksdb    synced batches
   redis      appendfsync always, pipelined
-  group      the longest call of a client while three members save
+  group      the longest call of a client while three members save, whole and by replay
   tail       the latency of long commands in a group, with and without snapshots
 )";
 
@@ -73,6 +75,10 @@ struct table {
         }
         archive& rows;
     }
+};
+
+struct replayed_table : table {
+    static constexpr bool snapshots_by_replay = true;
 };
 
 struct sliced_table : table {
@@ -230,7 +236,7 @@ void print_ratios(std::map<std::string, figures> const& all)
 {
     std::printf("\n| ratio | writes a second | processor | bytes written | peak memory |\n"
                 "|---|---|---|---|---|\n");
-    for (auto const* const ours : {"whole", "slices", "no-trials"})
+    for (auto const* const ours : {"whole", "replay", "slices", "no-trials"})
         for (auto const* const other : {"floor", "rocksdb", "redis"})
             if (all.contains(ours) && all.contains(other)) {
                 auto const &a = all.at(ours), &b = all.at(other);
@@ -251,6 +257,8 @@ void run_row(std::string const& row, perdure::durable_options options, std::uint
         shared->writing = with_rocksdb(keys);
     else if (row == "redis")
         shared->writing = with_redis(keys);
+    else if (row == "replay")
+        write_rows<replayed_table>(options, keys, false);
     else if (row == "slices")
         write_rows<sliced_table>(options, keys, false);
     else
@@ -267,7 +275,8 @@ void measure(std::uint64_t keys, perdure::durable_options const& options,
         std::to_string(keys).c_str());
     std::map<std::string, figures> all;
     std::string notes;
-    for (std::string const row : {"floor", "whole", "slices", "no-trials", "rocksdb", "redis"}) {
+    for (std::string const row :
+         {"floor", "whole", "replay", "slices", "no-trials", "rocksdb", "redis"}) {
         bool const restarts = row == "whole" && wanted("restart");
         if (!wanted(row) && !restarts)
             continue;
@@ -286,8 +295,10 @@ void measure(std::uint64_t keys, perdure::durable_options const& options,
     if (all.size() > 1)
         print_ratios(all);
     std::printf("\n%s", notes.c_str());
-    if (wanted("group"))
-        in_process([&] { print_longest_call(keys, options); });
+    if (!wanted("group"))
+        return;
+    in_process([&] { print_longest_call<shared_table>("whole", keys, options); });
+    in_process([&] { print_longest_call<replayed_shared_table>("replay", keys, options); });
 }
 
 } // namespace
@@ -316,6 +327,8 @@ int main(int argc, char** argv)
     shared = static_cast<results*>(::mmap(nullptr, sizeof(results), PROT_READ | PROT_WRITE,
                                           MAP_SHARED | MAP_ANONYMOUS, -1, 0));
     perdure::durable_options options{.directory = "state"};
+    // A row must not hide that a snapshot has failed, or that it was not made as the row says.
+    options.on_event = [](perdure::durable_event const& e) { std::cerr << e << '\n'; };
     if (smoke)
         options.snapshot_every_bytes = 3'000'000;
     for (auto const keys : sizes)

@@ -41,7 +41,12 @@ struct shared_table {
     void serialize(auto& archive, unsigned) { archive& rows; }
 };
 
+struct replayed_shared_table : shared_table {
+    static constexpr bool snapshots_by_replay = true;
+};
+
 /// A client, and three members with a thread each. They run until the process ends.
+template <class State>
 class group {
 public:
     explicit group(perdure::durable_options const& storage)
@@ -53,7 +58,7 @@ public:
                          storage]() mutable {
                 o.storage = storage;
                 boost::asio::io_context io;
-                perdure::replicated<shared_table, fill> member(io, o);
+                perdure::replicated<State, fill> member(io, o);
                 member.async_open([](perdure::error_code ec, auto const&) { check(ec); });
                 io.run();
             }).detach();
@@ -110,9 +115,11 @@ private:
         io_, {.members = members_, .patience = std::chrono::minutes(1)}};
 };
 
-inline void print_longest_call(std::uint64_t keys, perdure::durable_options const& storage)
+template <class State>
+void print_longest_call(char const* row, std::uint64_t keys,
+                        perdure::durable_options const& storage)
 {
-    group g(storage);
+    group<State> g(storage);
     for (std::uint64_t first = 0; first < keys; first += 1000)
         g.call({first, 1000});
     std::atomic<bool> has_ended = false;
@@ -130,13 +137,13 @@ inline void print_longest_call(std::uint64_t keys, perdure::durable_options cons
     has_ended = true;
     probe.join();
     std::printf(
-        "group of three: the longest call during snapshots %.2f s, the longest sync %.2f s\n",
-        longest_call, longest_sync);
+        "group of three, %s: the longest call during snapshots %.2f s, the longest sync %.2f s\n",
+        row, longest_call, longest_sync);
 }
 
 inline void print_tail(std::size_t count, perdure::durable_options const& storage)
 {
-    auto const times = group(storage).calls({0, 0, std::string(1 << 16, '.')}, count, 64);
+    auto const times = group<shared_table>(storage).calls({0, 0, std::string(1 << 16, '.')}, count, 64);
     std::printf("group of three, 64 commands of 64 KiB in flight, %s snapshots: median %.0f ms, "
                 "99th percentile %.0f ms\n",
                 storage.snapshot_every_bytes != 0 ? "with" : "without", 1e3 * times[count / 2],

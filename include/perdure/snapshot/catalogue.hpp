@@ -69,6 +69,10 @@ public:
 
     private:
         friend class snapshot_catalogue;
+        friend typename Backend::upload* upload_of(writer& w) noexcept
+        {
+            return w.whole_ ? upload_of(*w.whole_) : upload_of(*w.shared_);
+        }
         using whole = snapshot_writer<typename Backend::upload>;
         using incremental = incremental_writer<Backend>;
         writer(snapshot_header h, whole&& w) : header_(std::move(h)), whole_(std::move(w)) {}

@@ -65,6 +65,7 @@ public:
 
     private:
         friend class directory_backend;
+        friend void await_disk(upload& u, error_code& ec) { u.file_.sync(ec); }
 
         std::string directory_;
         std::string name_;

@@ -153,6 +153,12 @@ public:
     snapshot_counters const& counters() const noexcept { return counters_; }
 
 private:
+    /// Null until the first new chunk.
+    friend typename Backend::upload* upload_of(incremental_writer& w) noexcept
+    {
+        return w.pack_ ? &*w.pack_ : nullptr;
+    }
+
     static snapshot_header sharing(snapshot_header h)
     {
         h.flags |= snapshot_format::flag_shared;

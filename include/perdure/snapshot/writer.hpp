@@ -94,6 +94,8 @@ public:
     }
 
 private:
+    friend Upload* upload_of(snapshot_writer& w) noexcept { return &w.upload_; }
+
     void begin()
     {
         if (!failed_ && size_ == 0)

@@ -355,10 +355,6 @@ concept has_unused_slices = !viewable_state<State> && !requires { State::replay_
                                 } -> slice_generator;
                             };
 
-template <class State>
-concept snapshots_by_replay =
-    !database_state<State> && requires { requires State::snapshots_by_replay; };
-
 template <class State, class Command, class Codec>
 struct database_edge; // A database_state needs perdure/durable/database.hpp.
 
@@ -388,7 +384,8 @@ durable_types types_of([[maybe_unused]] Factory make = {})
     }
     t.snapshots_may_be_ahead = fuzzy_state<State> && !viewable_state<State>;
     t.has_unused_slices = has_unused_slices<State>;
-    t.snapshots_by_replay = snapshots_by_replay<State>;
+    if constexpr (!database_state<State> && requires { State::snapshots_by_replay; })
+        t.snapshots_by_replay = State::snapshots_by_replay;
     t.applies_original_commands = applies_original_commands<State>;
     t.state_version = version_of<State>();
     t.strong_apply = strong_apply<State> || database_state<State>;

@@ -168,6 +168,7 @@ public:
         if (auto const ec = core_.life().begin_closing())
             return refuse(who, ec);
         closers_.push_made(who);
+        saver_.on_closing();
         this->run();
     }
 
@@ -370,6 +371,11 @@ private:
         core_.on_opened(applied(), parts_.state.whole());
         parts_.storage->opened();
         openers_.complete_all({}, report);
+        if (types().has_unused_slices)
+            tell({.kind = durable_event_kind::option_ignored,
+                  .detail = "the state's slices() are never used, because it does not declare "
+                            "replay_is_idempotent; declare snapshots_by_replay instead, which "
+                            "needs no slices"});
         for (auto const& [at, thrown] : opening_.take_thrown())
             threw(at, thrown);
         // The next opening would meet a skipped command again, and a fallback would meet the gap.
@@ -387,7 +393,9 @@ private:
     {
         saver_.opened(opening_);
         save_to(*parts_.snapshots, std::move(log_metadata),
-                [alive = this->shared_from_this(), done](error_code ec, snapshot_info const&) {
+                [self = this->shared_from_this(), done](error_code ec, snapshot_info const& info) {
+                    if (!ec)
+                        self->saver_.set_replay_base(info);
                     done(ec);
                 });
     }
@@ -493,7 +501,8 @@ private:
     {
         auto const self = this->shared_from_this();
         ++installations_;
-        parts_.storage->install(std::move(image), at, [this] { saver_.state_replaced(); });
+        replay_base const fetched{image.fetched_id, at + 1};
+        parts_.storage->install(std::move(image), at, [this, fetched] { saver_.state_replaced(fetched); });
         when_applied([this](error_code) { --installations_; });
     }
     saving_status saving() const override
@@ -516,6 +525,7 @@ private:
             p && !detail.empty())
             detail += ' ' + p->text;
         core_.fail(ec);
+        saver_.cancel_replay();
         if (!detail.empty())
             tell({durable_event_kind::stopped, applied(), ec, std::move(detail), {}});
         this->call_last([this, ec] { tell_change(ec); });
@@ -563,6 +573,7 @@ private:
         }
         post(completed);
         times_.completed(core_.requests(), world_);
+        saver_.watch_replay();
         if (!batch_listeners_.empty())
             std::erase_if(batch_listeners_, [](auto const& f) { return !f(); });
         if (health_.is_outdated())

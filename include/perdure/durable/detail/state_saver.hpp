@@ -13,7 +13,9 @@
 #include <perdure/durable/detail/durable_image.hpp>
 #include <perdure/durable/detail/snapshot_schedule.hpp>
 #include <perdure/durable/detail/snapshots/durable_snapshots.hpp>
+#include <perdure/durable/detail/snapshots/replay_rules.hpp>
 #include <perdure/durable/detail/snapshots/saving_status.hpp>
+#include <perdure/durable/detail/snapshots/snapshot_replay.hpp>
 #include <perdure/durable/detail/state_core.hpp>
 #include <perdure/durable/detail/state_engine.hpp>
 #include <perdure/durable/detail/state_opening.hpp>
@@ -73,6 +75,8 @@ public:
         schedule_.replayed(opening.replayed_bytes(), opening.replay_time());
         holds_commands_ = parts_.rules().holds_commands;
         schedule_.held(holds_commands_ ? opening.replayed_count() : 0);
+        replay_rules_.on_opened(parts_.codec.types, report, parts_.rules().returns_records,
+                                static_cast<bool>(parts_.snapshots->reader()));
     }
     void logged(std::uint64_t bytes) noexcept
     {
@@ -87,31 +91,54 @@ public:
             find_space();
         if (!schedule_.due(world_.now()))
             return;
-        if (!parts_.member || takes(kind::checkpoint) || !is_large())
+        if (!needs_turn())
             return take(true);
         awaits_turn_ = true;
+    }
+
+    /// Call it after each batch. The log must not outgrow its bound for a replay.
+    void watch_replay()
+    {
+        if (!replay_)
+            return;
+        measure_log();
+        if (schedule_.asks_for_space())
+            find_space();
+        if (schedule_.exceeds_log_bound())
+            replay_->stop({{}, "the replay has fallen behind the commands, and the log must not grow further"});
+    }
+    /// A close waits for the snapshot in flight, and the live state gives that much sooner.
+    void on_closing()
+    {
+        replay_rules_.on_closing();
+        if (replay_)
+            replay_->stop(*replay_rules_.obstacle());
     }
 
     /// The log is full, so no command makes a snapshot due.
     void make_room()
     {
+        if (replay_)
+            return forbid_replay(full_log());
         if (!core_.may_save())
             return;
         measure_log();
-        if (schedule_.may_free_log(world_.now()))
+        if (schedule_.may_free_log(world_.now())) {
+            forbid_replay(full_log());
             return take(true, [this](error_code ec) {
                 if (!ec)
                     make_room();
             });
+        }
         // A kill may have prevented the removals after the last snapshot. A save removes surplus
         // snapshots even if it finds no space.
         if (std::exchange(has_freed_leftovers_, true))
             return;
         auto const kept = parts_.snapshots->kept();
-        if (kept && kept->size() > parts_.options.snapshots.generations)
-            take(true);
-        else
-            parts_.log->make_room(kept);
+        if (!kept || kept->size() <= parts_.options.snapshots.generations)
+            return parts_.log->make_room(kept);
+        forbid_replay(full_log());
+        take(true);
     }
 
     saving_status status() const
@@ -122,9 +149,9 @@ public:
             (std::max)(snapshot_schedule::default_bytes, schedule_.next_bytes());
         bool const is_overloaded = parts_.storage->is_overloaded() || core_.backlog() > backlog_max;
         return {.is_due = (awaits_turn_ || (retry && world_.now() >= *retry)) && core_.may_save(),
-                .will_pause = takes(kind::paused),
+                .will_pause = takes(kind::paused) && !replay_rules_.allows_replay(),
                 .will_retry = retry.has_value(),
-                .is_saving = core_.is_saving(),
+                .is_saving = core_.is_saving() && !replay_, // A replay needs no turn.
                 .is_paused = core_.is_paused(),
                 .lags = core_.lags() || is_overloaded,
                 .is_overloaded = is_overloaded};
@@ -147,6 +174,7 @@ public:
 
     /// Does nothing if the log wants no snapshot now.
     /// @param may_be_ahead  see log_owner::save
+    /// @param then          only for a snapshot of the live state
     void take(bool may_be_ahead, shared_function<void(error_code)> then = nullptr)
     {
         auto resume = parts_.log->begin_snapshot();
@@ -155,39 +183,41 @@ public:
         core_.on_save_begun();
         awaits_turn_ = false;
         schedule_.begun(world_.now());
+        BOOST_ASSERT(!then || !replay_rules_.allows_replay());
+        if (replay_rules_.allows_replay())
+            return begin_replay(std::move(*resume), may_be_ahead);
+        if (auto const* const why = replay_rules_.obstacle())
+            runner_.lock()->tell({durable_event_kind::replay_skipped, parts_.state.reached() + 1,
+                                  why->cause, why->text, {}});
         bool const whole = !may_be_ahead || takes(kind::paused) || takes(kind::view);
         save_to(*parts_.snapshots, std::move(*resume), may_be_ahead,
-                [this, runner = runner_.lock(), whole, then = std::move(then)](error_code ec,
-                                                                               snapshot_info info) {
-                    if (runner->has_ended())
-                        return;
-                    taken(ec, std::move(info), whole);
-                    if (then)
-                        then(ec);
-                    runner->run();
-                });
+                when_saved(whole, std::move(then)));
     }
 
     void save_to(durable_snapshots& to, std::vector<std::byte> resume, bool may_be_ahead,
                  durable_snapshots::saved_function const& done)
     {
-        durable_image image;
         try {
-            image.resume = std::move(resume);
-            image.history = schedule_.history(world_.now());
+            auto image = present_image(std::move(resume));
             image.saved = &parts_.state.value();
             image.sessions = client_sessions(parts_.state.sessions());
-            image.complete = parts_.state.reached() + 1;
             parts_.storage->save(to, std::move(image), may_be_ahead, is_large(), done);
         } catch (...) { // From view() or slices(), so no save has begun.
             done(code_of(std::current_exception(), errc::cannot_encode), {});
         }
     }
 
+    /// The live state was saved or loaded, so the next replay can start from that snapshot.
+    void set_replay_base(snapshot_info const& s)
+    {
+        replay_rules_.set_base({s.id, s.id != 0 ? parts_.codec.next_position(s.position) : 1});
+    }
+
     /// Another member's snapshot replaces the state.
-    void state_replaced()
+    void state_replaced(replay_base fetched)
     {
         cancel();
+        replay_rules_.set_base(fetched);
         schedule_.measured(large_bytes); // As far as is known.
         if (takes(kind::checkpoint))
             displace_copy({});
@@ -195,10 +225,22 @@ public:
     /// The snapshot in flight ends with operation_aborted, and is not published.
     void cancel()
     {
-        if (core_.is_saving())
+        if (replay_)
+            cancel_replay();
+        else if (core_.is_saving())
             parts_.snapshots = parts_.make_snapshots(parts_.options);
     }
-    void abandon() { callers_.cancel_all(); }
+    void cancel_replay()
+    {
+        if (replay_)
+            replay_->stop({asio::error::operation_aborted});
+    }
+    void abandon()
+    {
+        callers_.cancel_all();
+        if (replay_)
+            std::exchange(replay_, nullptr)->abandon();
+    }
 
     void not_trimmed(error_code const& ec)
     {
@@ -212,17 +254,122 @@ public:
 
 private:
     using kind = state_storage::snapshot_kind;
+    using replay = snapshot_replay<durable_types>;
     static constexpr std::uint64_t large_bytes = 4 << 20;
     /// The time that others get to open a copy of a database.
     static constexpr std::chrono::seconds copy_time{60};
 
     bool takes(kind k) const noexcept { return parts_.storage->usual_snapshot() == k; }
     bool is_large() const noexcept { return schedule_.next_bytes() >= large_bytes; }
+    bool needs_turn() const noexcept
+    {
+        return parts_.member && !takes(kind::checkpoint) && is_large() &&
+               !replay_rules_.allows_replay();
+    }
+
+    /// The image of the present position, without the state and its sessions.
+    durable_image present_image(std::vector<std::byte> resume) const
+    {
+        return {.resume = std::move(resume),
+                .history = schedule_.history(world_.now()),
+                .complete = parts_.state.reached() + 1};
+    }
+
+    durable_snapshots::saved_function when_saved(bool whole, shared_function<void(error_code)> then)
+    {
+        return [this, runner = runner_.lock(), whole, then = std::move(then)](error_code ec,
+                                                                              snapshot_info info) {
+            if (runner->has_ended())
+                return;
+            taken(ec, std::move(info), whole);
+            if (then)
+                then(ec);
+            runner->run();
+        };
+    }
+
+    // -- snapshots by replay
+
+    static replay_obstacle full_log() { return {errc::no_space, "the log is full"}; }
+
+    /// Holds until the live state is saved.
+    void forbid_replay(replay_obstacle const& why)
+    {
+        replay_rules_.forbid(why);
+        if (replay_)
+            replay_->stop(why);
+    }
+
+    void begin_replay(std::vector<std::byte> resume, bool may_be_ahead)
+    {
+        replay_ = new_shared<replay>(
+            world_, parts_.codec, parts_.options.sessions,
+            typename replay::calls{
+                .read_log =
+                    [this](position from, std::vector<std::byte> const& metadata,
+                           shared_function<void()> wake) {
+                        return parts_.log->read_commands(from, metadata, std::move(wake));
+                    },
+                .on_progress =
+                    [this, goal = parts_.state.reached()](position reached) mutable {
+                        if (reached >= std::exchange(goal, parts_.state.reached()))
+                            aim_late();
+                    },
+                .on_ready =
+                    [this] {
+                        std::exchange(replay_, nullptr)
+                            ->save(*parts_.snapshots, when_saved(true, nullptr));
+                    },
+                .on_failed = [this, may_be_ahead](
+                                 replay_obstacle const& why) { replay_failed(why, may_be_ahead); }});
+        // A member keeps all entries after its snapshot's position in memory until that is saved,
+        // and then writes them again. So its position is chosen when the replay has caught up.
+        if (holds_commands_ && callers_.empty())
+            parts_.log->snapshot_failed();
+        else
+            replay_->aim(present_image(std::move(resume)), parts_.state.digest());
+        replay_->start(parts_.snapshots->reader(), replay_rules_.base());
+    }
+
+    void aim_late()
+    {
+        if (core_.lags() && !core_.halted())
+            return;
+        if (auto resume = core_.halted() ? std::nullopt : parts_.log->begin_snapshot())
+            replay_->aim(present_image(std::move(*resume)), parts_.state.digest());
+        else
+            cancel_replay();
+    }
+
+    void replay_failed(replay_obstacle const& why, bool may_be_ahead)
+    {
+        auto const runner = runner_.lock();
+        replay_ = nullptr;
+        if (why.cause == asio::error::operation_aborted || core_.halted())
+            return when_saved(true, nullptr)(asio::error::operation_aborted, {});
+        replay_rules_.forbid(why);
+        if (why.doubts_base) { // The log reaches back only to that snapshot after the next one.
+            parts_.trials->distrust();
+            parts_.snapshots->share_nothing();
+        }
+        core_.on_save_ended();
+        parts_.log->snapshot_failed();
+        bool const is_urgent = !callers_.empty() || core_.life().is(life_cycle::phase::closing);
+        awaits_turn_ = parts_.member && (core_.lags() || (needs_turn() && !is_urgent));
+        if (awaits_turn_)
+            callers_.complete_all(errc::overloaded, snapshot_info());
+        else
+            take(may_be_ahead);
+        runner->run();
+    }
+
+    // -- outcomes
 
     /// A snapshot was loaded or saved: see proven_snapshot.
     void note(snapshot_info const& s, position complete, bool is_scheduled,
               std::chrono::seconds pause)
     {
+        set_replay_base(s);
         bool const is_checkpoint = takes(kind::checkpoint) && s.codec_version == checkpoint_version;
         if (!is_checkpoint)
             proven_ = {s.id, s.position, complete, is_scheduled};
@@ -301,6 +448,8 @@ private:
     std::uint32_t checkpoints_owed_ = 0; ///< Until the store drops the newest copy.
     error_code error_;
     proven_snapshot proven_;
+    replay_rules replay_rules_;
+    std::shared_ptr<replay> replay_; ///< Until it fails, or its save begins.
     waiter_queue<void(error_code, snapshot_info)> callers_;
 };
 

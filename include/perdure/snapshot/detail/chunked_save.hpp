@@ -152,6 +152,13 @@ protected:
         BOOST_ASSERT(partition < partitions_.value_or(1));
         (*writer_)->append(bytes, ec, partition);
     }
+    /// The same: waits until the disk has the chunks so far, if the back end is a directory.
+    void await_chunks([[maybe_unused]] error_code& ec)
+    {
+        if constexpr (State::reads_beside)
+            if (auto* const file = upload_of(**writer_))
+                await_disk(*file, ec);
+    }
     /// Continues on the loop after a job that has written.
     void written(error_code ec)
     {

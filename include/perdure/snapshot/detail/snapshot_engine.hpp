@@ -101,7 +101,8 @@ public:
                                                         std::uint64_t log_start) = 0;
     virtual std::shared_ptr<snapshot_load> settle() = 0;
     /// Calls `encode` off the loop, with a sink that leads to the file, and then `encoded` on the loop.
-    /// It calls neither if the save ends before that.
+    /// It calls neither if the save ends before that. If `encoded` is empty, nobody waits for the
+    /// encoding, so the save gives way to other writers of its disk.
     virtual std::shared_ptr<snapshot_save> stream(shared_function<void(byte_sink&)> encode,
                                                   shared_function<void()> encoded) = 0;
     virtual std::optional<std::vector<std::uint64_t>> kept() const = 0;

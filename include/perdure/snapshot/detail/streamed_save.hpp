@@ -44,6 +44,10 @@ public:
     }
 
 private:
+    /// A log's sync waits for all bytes that the disk has not stored yet, and the encoding can be
+    /// faster than the disk. Redis paces its rewrites in the same way.
+    static constexpr std::size_t chunks_per_sync = 4;
+
     void produce() override
     {
         this->writing_ = true;
@@ -55,7 +59,8 @@ private:
             [this, self = this->shared_from_this()](error_code ec) {
                 is_whole_ = true;
                 this->written(ec);
-                encoded_();
+                if (encoded_)
+                    encoded_();
             });
     }
     bool is_whole() const override { return is_whole_; }
@@ -67,6 +72,8 @@ private:
             ec = asio::error::operation_aborted;
         if (!ec)
             this->append(bytes, 0, ec);
+        if (!ec && !encoded_ && ++chunks_written_ % chunks_per_sync == 0)
+            this->await_chunks(ec);
     }
 
     shared_function<void(byte_sink&)> encode_;
@@ -74,6 +81,7 @@ private:
     chunk_pipe pipe_{
         [this](std::span<std::byte const> bytes, error_code& ec) { write_chunk(bytes, ec); }};
     std::atomic<bool> is_cancelled_ = false;
+    std::size_t chunks_written_ = 0;
     bool is_whole_ = false;
 };
 

@@ -77,6 +77,13 @@ public:
             write_back_.reached(file_, size_);
     }
 
+    /// Waits until the disk has all bytes so far. After an error, the file must not be published.
+    void sync(error_code& ec)
+    {
+        file_.sync(sync_mode::data, ec);
+        write_back_.synced(size_);
+    }
+
     /// Makes what was written durable and closes the file.
     void finish(error_code& ec)
     {

@@ -21,6 +21,7 @@
 
 namespace perdure::detail {
 
+class command_reader;
 class committed_log;
 template <class World>
 class disk_log;
@@ -103,6 +104,12 @@ public:
     virtual void snapshot_taken(position, bool is_consistent, kept_snapshots const&) = 0;
     /// The snapshot has failed, or was cancelled.
     virtual void snapshot_failed() {}
+    /// Reads the committed commands again, for the snapshot that has begun.
+    /// @param metadata  from the snapshot that ends before `from`; empty if there is none
+    /// @param wake      the log calls it after command_reader::prepare has returned false
+    virtual std::unique_ptr<command_reader> read_commands(position from,
+                                                          std::vector<std::byte> const& metadata,
+                                                          shared_function<void()> wake) = 0;
     /// A snapshot has found no space. Only a snapshot lets the log shrink, so the log gives way.
     virtual void make_room(kept_snapshots const&) {}
 

@@ -15,6 +15,7 @@
 #include <perdure/durable/detail/log/command_log.hpp>
 #include <perdure/durable/detail/log/disk_opener.hpp>
 #include <perdure/durable/detail/log/durable_log.hpp>
+#include <perdure/durable/detail/log/record_cursor.hpp>
 #include <perdure/durable/options.hpp>
 #include <perdure/error.hpp>
 #include <perdure/wal/detail/earlier_damage.hpp>
@@ -230,6 +231,14 @@ public:
         if (!trim(next, std::exchange(parts_.newest_snapshot, next),
                   kept ? *kept : std::span<position const>()))
             stop_for_bug(PERDURE_BROKEN_INVARIANT);
+    }
+    /// Precondition: it is no log of the program's own. Such a log comes with its own store, which
+    /// has no durable_snapshots::reader.
+    std::unique_ptr<command_reader> read_commands(position from, std::vector<std::byte> const&,
+                                                  shared_function<void()>) override
+    {
+        BOOST_ASSERT(wal());
+        return std::make_unique<record_commands>(*wal(), from);
     }
     /// A kill may have prevented the trim after the last snapshot. It waits until space is short,
     /// because standbys and backups renew their holds only after the opening.

@@ -9,6 +9,7 @@
 #include <perdure/durable/detail/durable_image.hpp>
 #include <perdure/durable/detail/log/command_reader.hpp>
 #include <perdure/durable/detail/snapshots/durable_snapshots.hpp>
+#include <perdure/durable/detail/snapshots/replay_rules.hpp>
 #include <perdure/durable/detail/snapshots/second_state.hpp>
 #include <perdure/durable/detail/thrown.hpp>
 #include <perdure/error.hpp>
@@ -28,19 +29,6 @@
 #include <vector>
 
 namespace perdure::detail {
-
-/// The snapshot from which a replay starts.
-struct replay_base {
-    std::uint64_t id = 0; ///< 0: there is none, so the replay starts with the initial state.
-    position next = 1;    ///< The first position that it lacks.
-};
-
-/// Why a snapshot must come from the live state.
-struct replay_obstacle {
-    error_code cause{};
-    std::string text{};         ///< For people.
-    bool doubts_base = false; ///< The last snapshot cannot be loaded.
-};
 
 /* Makes a snapshot from the disk, as the checkpoint node of HDFS does: it loads the last snapshot
  * into a second state, replays the log up to a target, and saves that state. The live state is never
@@ -63,7 +51,7 @@ public:
     /// All are called on the loop, and none from inside a function of this class.
     struct calls {
         /// Gets the first position to read, the log's metadata in the loaded snapshot, and a function
-        /// that wakes this replay. Returns null if the log has stopped.
+        /// that wakes this replay.
         shared_function<std::unique_ptr<command_reader>(position, std::vector<std::byte> const&,
                                                         shared_function<void()>)>
             read_log{};
@@ -149,8 +137,6 @@ private:
                 if (auto const self = weak.lock())
                     self->wake();
             });
-        if (!stopped_by_ && !reader_)
-            stop({asio::error::operation_aborted});
         if (!stopped_by_ && !target_)
             calls_.on_progress(reached());
         if (next_piece())

@@ -87,7 +87,7 @@ public:
     void save_encoded(position next, shared_function<void(byte_sink&)> const& encode,
                       saved_function const& f) override
     {
-        start(*store_->stream(encode, [] {}), next, f);
+        start(*store_->stream(encode, nullptr), next, f);
     }
 
 private:

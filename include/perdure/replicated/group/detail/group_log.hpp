@@ -10,6 +10,7 @@
 #include <perdure/replicated/group/detail/group_runner.hpp>
 #include <perdure/replicated/group/detail/ignored_options.hpp>
 #include <perdure/replicated/group/detail/log/backup_feed.hpp>
+#include <perdure/replicated/group/detail/log/committed_commands.hpp>
 #include <perdure/replicated/group/detail/member_opener.hpp>
 #include <perdure/replicated/group/detail/member_parts.hpp>
 
@@ -91,6 +92,14 @@ public:
     {
         feed_.keep_unread();
         runner_->on_saved(whole, kept ? std::span(*kept) : std::span<log_index const>());
+    }
+    std::unique_ptr<command_reader> read_commands(position from,
+                                                  std::vector<std::byte> const& metadata,
+                                                  shared_function<void()> wake) override
+    {
+        return std::make_unique<committed_commands>(
+            core_, from, metadata, std::move(wake), [this] { runner_->run_later(); },
+            [this] { return runner_->may_save(); });
     }
     void make_room(kept_snapshots const& kept) override
     {

@@ -1,8 +1,8 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-#ifndef PERDURE_REPLICATED_GROUP_DETAIL_COMMITTED_COMMANDS_HPP
-#define PERDURE_REPLICATED_GROUP_DETAIL_COMMITTED_COMMANDS_HPP
+#ifndef PERDURE_REPLICATED_GROUP_DETAIL_LOG_COMMITTED_COMMANDS_HPP
+#define PERDURE_REPLICATED_GROUP_DETAIL_LOG_COMMITTED_COMMANDS_HPP
 
 #include <perdure/detail/hide_qt_macros.hpp>
 // Qt's macros are hidden until the end of this file.
@@ -14,7 +14,7 @@
 #include <perdure/replicated/consensus/entry.hpp>
 #include <perdure/replicated/consensus/log_point.hpp>
 #include <perdure/replicated/group/detail/group_core.hpp>
-#include <perdure/replicated/group/detail/older_entries.hpp>
+#include <perdure/replicated/group/detail/log/older_entries.hpp>
 
 #include <boost/asio/error.hpp>
 
