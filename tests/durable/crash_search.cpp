@@ -28,6 +28,7 @@ using ::test::mistake;
 
 // The numbers that were added, in order. Commands are long, so that the log has many segments.
 struct numbers {
+    static inline bool snapshots_by_replay = false;
     std::vector<std::uint64_t> all;
     std::size_t apply(std::vector<std::uint64_t> const& n)
     {
@@ -155,6 +156,8 @@ TEST_CASE("durable: no power cut loses an acknowledged command, whatever was und
           "[durable][sim]")
 {
     disk d;
+    numbers::snapshots_by_replay = GENERATE(true, false);
+    CAPTURE(numbers::snapshots_by_replay);
     auto const report = search(d);
     INFO(report);
     CHECK(report.ok());

@@ -1,7 +1,7 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-// A durable state on one machine. The seed also draws how it is saved: whole, from a view, or in slices.
+// A durable state on one machine. The seed also draws how it is saved: whole, from a view, in slices, or by replay.
 
 #include "search/model.hpp"
 #include "search/search.hpp"
@@ -73,6 +73,8 @@ public:
           model_(r, {.unreadable = true, .long_lists = !perdure::fuzzy_state<State>})
     {
         draw(r, cluster_, options_);
+        books::snapshots_by_replay = r.has("snapshots_by_replay", 2);
+        options_.on_event = [](perdure::durable_event const& e) { note("  ", e); };
         if (perdure::fuzzy_state<State> && !r.drew("fill_disk") && !r.drew("disk.capacity") &&
             r.has("large_state", 2)) {
             account::ballast_bytes = 400'000;

@@ -36,6 +36,7 @@ public:
             return !is_set_back_;
         };
         beside_workload_.has_one_history = [this] { return !is_set_back_; };
+        books::snapshots_by_replay = r.has("snapshots_by_replay", 2);
         if (!r.drew("upgrade", 0.7))
             draw_second_ledger();
         if (r.has("upgrade", 0.7))

@@ -92,6 +92,8 @@ struct link {
 
 /// The data of a ledger, without the traits that choose how it is kept.
 struct books {
+    static inline bool snapshots_by_replay = false; ///< The seed draws it.
+
     std::vector<command_id> history; ///< The commands that took effect, in their order.
     std::map<int, std::string> texts;
     std::multimap<int, command_id> orders;

@@ -46,6 +46,7 @@ protected:
         draw(r, cluster_, settings_.primary);
         draw(r, cluster_, settings_.standby);
         draw(r, cluster_, settings_.backup);
+        books::snapshots_by_replay = r.has("snapshots_by_replay", 2);
         // The search of a durable state has these.
         storage().log.retention = {};
         storage().log.mode = perdure::recovery_mode::tail;

@@ -40,6 +40,7 @@ inline std::string item(long n)
 }
 
 struct in_memory {
+    static inline bool snapshots_by_replay = false;
     long last = 0;
     std::map<long, std::string> newest;
 

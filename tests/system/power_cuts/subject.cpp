@@ -223,6 +223,7 @@ int main(int argc, char** argv)
            words[5] == "kill"};
     l.options.snapshot_every_bytes = 25'000;
     l.options.log.segment_bytes = 32'768;
+    in_memory::snapshots_by_replay = kind.ends_with("-replay");
     try {
         if (kind == "log" || kind == "log-direct")
             l.run_log(kind == "log-direct");
@@ -230,17 +231,17 @@ int main(int argc, char** argv)
             l.run_large_log();
         else if (kind == "store")
             l.run_store();
-        else if (kind == "state")
+        else if (kind == "state" || kind == "state-replay")
             l.run_state<in_memory>();
         else if (kind == "sqlite")
             l.run_state<in_sqlite>();
         else if (kind == "rocksdb")
             l.run_state<in_rocksdb>();
-        else if (kind == "group")
+        else if (kind == "group" || kind == "group-replay")
             l.run_group(std::stoul(words[6]));
         else
-            require(false, "KIND is none of log, log-direct, log-large, store, state, sqlite, "
-                           "rocksdb and group");
+            require(false, "KIND is none of log, log-direct, log-large, store, state, "
+                           "state-replay, sqlite, rocksdb, group and group-replay");
     } catch (std::exception const& e) {
         std::cout << e.what() << std::endl;
         std::_Exit(2);
