@@ -217,7 +217,7 @@ TEST_CASE("snapshot replay: it has the state, the sessions and the keys of its p
         CHECK(p.end_snapshot() == 47);
         CHECK(p.seen.replayed == 46);
         CHECK(p.seen.trial_objects == 0);
-        CHECK(!d.exists("d/log/wal-00000000000000000001.seg"));
+        p.run_until([&] { return !d.exists("d/log/wal-00000000000000000001.seg"); });
     }
     process p(o, disk_files(d), 2U);
     CHECK(p.state->state().count == 46);

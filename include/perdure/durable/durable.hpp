@@ -139,6 +139,8 @@ public:
 
     /** Takes a snapshot of the present state now, and trims the log up to the oldest one that is kept.
      *
+     *  With `snapshots_by_replay`, it takes as long as a restart and a save. If that replay is given up, the snapshot has later commands too.
+     *
      *  @par Completion signature        void(error_code, snapshot_info)
      *  @par Errors                      as snapshot_store::async_save; errc::overloaded: one is being taken; errc::closed
      *  @par Per-operation cancellation  none.

@@ -20,8 +20,8 @@ enum class state_use : std::uint8_t {
     /// After a snapshot in slices, it first applies the commands that this may hold in part. After
     /// a failed opening, an empty one replaces the recovered contents.
     incoming,
-    /// It tests a snapshot or rehearses commands, and is then discarded. It must have no effect
-    /// outside itself.
+    /// It tests a snapshot, rehearses commands, or makes a snapshot for `snapshots_by_replay`, and
+    /// is then discarded. It must have no effect outside itself.
     trial
 };
 
@@ -41,7 +41,8 @@ enum class state_use : std::uint8_t {
  *                      has the effect of a `serialize` that throws.
  *  @par Thread safety  Incoming, trial and replaced states are made, loaded and destroyed on other
  *                      threads, concurrently with the loop. `apply` and `install` run on the
- *                      executor. The host's objects must outlive the execution context.
+ *                      executor, except on a trial state. The host's objects must outlive the
+ *                      execution context.
  */
 template <class F, class State>
 concept state_factory = requires(F const& make, state_use use) {
@@ -55,7 +56,7 @@ struct apply_info {
     /// The command's log index. It is the same on all members and in every replay, so the state may
     /// keep it. Positions rise, and may have gaps.
     position at = 0;
-    /// The state is opening or rehearsing, so an earlier process may have applied the command. That
+    /// The state is opening or is a trial state, so another object may have applied the command. That
     /// differs between members: the state and the result must not depend on it. A member may also
     /// repeat its last commands after the opening, so only `at` tells whether you have seen one.
     bool is_replay = false;

@@ -43,6 +43,7 @@ namespace perdure {
  *
  *  | expression                         | meaning                                                        |
  *  |------------------------------------|----------------------------------------------------------------|
+ *  | `S::snapshots_by_replay`           | true: commands never wait for a snapshot, because another thread loads the last one into a second object, replays the log, and saves that object. So `apply` runs on two objects concurrently, and must change nothing outside its own. It takes precedence over `slices` and `view`, and a database ignores it. In a group, all states must declare it. See durable_event_kind::replay_skipped for the exceptions |
  *  | `s.slices()`, `s.load_slices(ar)`  | with `replay_is_idempotent`: snapshots are taken a slice at a time while commands go on. A state with both `apply_is_strong` and `exactly_once` is saved whole instead |
  *  | `S::replay_is_idempotent`          | true: applying commands again that the state already holds, in their order, comes to the same state |
  *  | `s.view()`, `s.load_slices(ar)`    | a slice_generator that owns an immutable view: snapshots are encoded elsewhere |

@@ -70,6 +70,7 @@ struct fixture : simulated_group<> {
                 seen.events += e.detail + '\n';
             };
             o.consensus.bytes_kept = 20'000; // A replay finds most entries only on the disk.
+            o.group = "tallies";
             if (shares_log)
                 o.log = std::make_shared<perdure::shared_log>(
                     perdure::wal_options{.directory = "all"});
