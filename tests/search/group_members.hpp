@@ -340,6 +340,8 @@ private:
             o.memory = std::make_shared<perdure::memory_budget>(memory_bytes(run_));
         renew_shared_log(o);
         o.storage.on_event = [this, &m, of = m.generation](perdure::durable_event const& e) {
+            // The fallback to the live state would hide this fault.
+            require(!e.detail.starts_with("the replay gives another"), "a replay differs; ", e);
             if (of == m.generation && e.kind == perdure::durable_event_kind::stopped)
                 stopped(m, e);
         };

@@ -43,6 +43,7 @@ struct old_ledger : books {
         auto const place = std::visit([this](auto const& one) { return books::apply(one); }, c);
         return ledger_result{place, 1}.packed();
     }
+    std::uint64_t state_digest() const { return history.size(); }
 };
 
 /// The program after it. A foreign one has other results: it runs in another group, or on a member by mistake.
@@ -55,6 +56,7 @@ struct new_ledger : books {
     {
         return ledger_result{books::apply(c), version, IsForeign}.packed();
     }
+    std::uint64_t state_digest() const { return history.size(); }
     std::uint64_t length() const { return ledger_result{history.size(), 0, IsForeign}.packed(); }
     static constexpr std::tuple queries{&new_ledger::length};
 };

@@ -122,6 +122,27 @@ TEST_CASE("snapshot replay: no member saves its live states, even after it has f
     }
 }
 
+// A member sends its commands again to a new leader, which may have them already.
+TEST_CASE("snapshot replay: a command that is in the log twice counts once", "[replicated]")
+{
+    fixture<true> f(false);
+    for (int round = 0; round != 40; ++round) {
+        auto const member = [&](member_id id) { return f.process_of<fixture<true>::process>(id); };
+        auto const leader = member(1)->first.status().leader;
+        for (int i = 0; i != 10; ++i) {
+            member(leader % 3 + 1)->first.async_execute("again", [](auto&&...) {});
+            f.machines.run_for(round * 100us);
+        }
+        f.machines.kill(f.name(leader));
+        f.machines.run_for(2s);
+        f.machines.restart(f.name(leader));
+        f.machines.run_for(2s);
+        f.write(3);
+    }
+    CHECK(f.seen.events == "");
+    CHECK(f.seen.replayed_saves != 0);
+}
+
 TEST_CASE("snapshot replay: all states of a group must declare it", "[replicated]")
 {
     fixture<false> f(false);
