@@ -143,7 +143,8 @@ void print_longest_call(char const* row, std::uint64_t keys,
 
 inline void print_tail(std::size_t count, perdure::durable_options const& storage)
 {
-    auto const times = group<shared_table>(storage).calls({0, 0, std::string(1 << 16, '.')}, count, 64);
+    auto const times =
+        group<shared_table>(storage).calls({0, 0, std::string(1 << 16, '.')}, count, 64);
     std::printf("group of three, 64 commands of 64 KiB in flight, %s snapshots: median %.0f ms, "
                 "99th percentile %.0f ms\n",
                 storage.snapshot_every_bytes != 0 ? "with" : "without", 1e3 * times[count / 2],

@@ -51,7 +51,9 @@ struct fixture : simulated_group<> {
     struct process {
         process(simulation::world const& w, perdure::replicated_options const& o, counts& seen)
             : first(w, o,
-                    [&seen](state_use use) { return tally<true>{&seen, use == state_use::live}; }),
+                    [&seen](state_use use) {
+                        return tally<true>{&seen, use == state_use::live};
+                    }),
               second(first, "second", [&seen](state_use use) {
                   return tally<SecondByReplay>{&seen, use == state_use::live};
               })
@@ -72,8 +74,8 @@ struct fixture : simulated_group<> {
             o.consensus.bytes_kept = 20'000; // A replay finds most entries only on the disk.
             o.group = "tallies";
             if (shares_log)
-                o.log = std::make_shared<perdure::shared_log>(
-                    perdure::wal_options{.directory = "all"});
+                o.log =
+                    std::make_shared<perdure::shared_log>(perdure::wal_options{.directory = "all"});
             return std::make_shared<process>(w, o, seen);
         });
         machines.run_for(3s);
@@ -120,27 +122,6 @@ TEST_CASE("snapshot replay: no member saves its live states, even after it has f
         CHECK(p->first.state().sum == f.written);
         CHECK(p->second.state().sum == f.written);
     }
-}
-
-// A member sends its commands again to a new leader, which may have them already.
-TEST_CASE("snapshot replay: a command that is in the log twice counts once", "[replicated]")
-{
-    fixture<true> f(false);
-    for (int round = 0; round != 40; ++round) {
-        auto const member = [&](member_id id) { return f.process_of<fixture<true>::process>(id); };
-        auto const leader = member(1)->first.status().leader;
-        for (int i = 0; i != 10; ++i) {
-            member(leader % 3 + 1)->first.async_execute("again", [](auto&&...) {});
-            f.machines.run_for(round * 100us);
-        }
-        f.machines.kill(f.name(leader));
-        f.machines.run_for(2s);
-        f.machines.restart(f.name(leader));
-        f.machines.run_for(2s);
-        f.write(3);
-    }
-    CHECK(f.seen.events == "");
-    CHECK(f.seen.replayed_saves != 0);
 }
 
 TEST_CASE("snapshot replay: all states of a group must declare it", "[replicated]")

@@ -502,7 +502,8 @@ private:
         auto const self = this->shared_from_this();
         ++installations_;
         replay_base const fetched{image.fetched_id, at + 1};
-        parts_.storage->install(std::move(image), at, [this, fetched] { saver_.state_replaced(fetched); });
+        parts_.storage->install(std::move(image), at,
+                                [this, fetched] { saver_.state_replaced(fetched); });
         when_applied([this](error_code) { --installations_; });
     }
     saving_status saving() const override

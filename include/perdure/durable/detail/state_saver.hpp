@@ -105,7 +105,9 @@ public:
         if (schedule_.asks_for_space())
             find_space();
         if (schedule_.exceeds_log_bound())
-            replay_->stop({{}, "the replay has fallen behind the commands, and the log must not grow further"});
+            replay_->stop(
+                {{},
+                 "the replay has fallen behind the commands, and the log must not grow further"});
     }
     /// A close waits for the snapshot in flight, and the live state gives that much sooner.
     void on_closing()
@@ -187,8 +189,11 @@ public:
         if (replay_rules_.allows_replay())
             return begin_replay(std::move(*resume), may_be_ahead);
         if (auto const* const why = replay_rules_.obstacle())
-            runner_.lock()->tell({durable_event_kind::replay_skipped, parts_.state.reached() + 1,
-                                  why->cause, why->text, {}});
+            runner_.lock()->tell({durable_event_kind::replay_skipped,
+                                  parts_.state.reached() + 1,
+                                  why->cause,
+                                  why->text,
+                                  {}});
         bool const whole = !may_be_ahead || takes(kind::paused) || takes(kind::view);
         save_to(*parts_.snapshots, std::move(*resume), may_be_ahead,
                 when_saved(whole, std::move(then)));
@@ -320,8 +325,10 @@ private:
                         std::exchange(replay_, nullptr)
                             ->save(*parts_.snapshots, when_saved(true, nullptr));
                     },
-                .on_failed = [this, may_be_ahead](
-                                 replay_obstacle const& why) { replay_failed(why, may_be_ahead); }});
+                .on_failed =
+                    [this, may_be_ahead](replay_obstacle const& why) {
+                        replay_failed(why, may_be_ahead);
+                    }});
         // A member keeps all entries after its snapshot's position in memory until that is saved,
         // and then writes them again. So its position is chosen when the replay has caught up.
         if (holds_commands_ && callers_.empty())

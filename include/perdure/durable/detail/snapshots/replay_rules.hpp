@@ -45,7 +45,8 @@ public:
             for (auto const& [name, other] : *types.beside) {
                 is_declared_ = is_declared_ || other.snapshots_by_replay;
                 if (!other.snapshots_by_replay)
-                    lasting_ = {{}, "the state '" + name + "' does not declare snapshots_by_replay"};
+                    lasting_ = {{},
+                                "the state '" + name + "' does not declare snapshots_by_replay"};
             }
         if (types.applies_original_commands && !applies_records)
             lasting_ = {{}, "with applies_original_commands, a replay may give another state"};

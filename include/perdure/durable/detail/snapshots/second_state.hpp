@@ -4,6 +4,9 @@
 #ifndef PERDURE_DURABLE_DETAIL_SNAPSHOTS_SECOND_STATE_HPP
 #define PERDURE_DURABLE_DETAIL_SNAPSHOTS_SECOND_STATE_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/durable/detail/applied_state.hpp>
 #include <perdure/durable/detail/command_record.hpp>
 #include <perdure/durable/detail/commands/command_archives.hpp>
@@ -174,11 +177,13 @@ private:
     session_options limits_;
     std::unique_ptr<parts> parts_;
     std::atomic<bool> is_stopped_ = false;
-    std::mutex mutex_; ///< For encode() and discard().
+    std::mutex mutex_;                               ///< For encode() and discard().
     std::uint64_t input_ = 0, next_look_ = step_min; ///< Bytes of the snapshot and of commands.
     std::optional<std::uint64_t> reserve_;           ///< The memory that must stay available.
 };
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -4,6 +4,9 @@
 #ifndef PERDURE_DURABLE_DETAIL_SNAPSHOTS_SNAPSHOT_REPLAY_HPP
 #define PERDURE_DURABLE_DETAIL_SNAPSHOTS_SNAPSHOT_REPLAY_HPP
 
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
 #include <perdure/detail/new_shared.hpp>
 #include <perdure/detail/shared_function.hpp>
 #include <perdure/durable/detail/durable_image.hpp>
@@ -250,5 +253,7 @@ private:
 };
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif
