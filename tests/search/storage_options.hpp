@@ -77,6 +77,7 @@ inline void draw(run const& r, cluster& c, perdure::snapshot_options& o)
     r.draw("snapshots.schema_version", o.schema_version, {7});
     r.draw("snapshots.generations", o.generations, {3, 4});
     r.draw("snapshots.load_attempts", o.load_attempts, {1, 5});
+    // Not drawn: accepts_changed_types, because the search's types never change.
     if (r.has("snapshots.lz4"))
         o.compression = perdure::lz4_compression();
     else if (r.has("snapshots.zstd"))
@@ -118,6 +119,7 @@ inline void draw(run const& r, cluster& c, perdure::durable_options& o)
     // Not drawn: lost_ranges, because it needs another copy. Standbys and groups fetch their own.
     // Not drawn: snapshot_interval_grows, because it matters only for states above 64 MiB.
     // Not drawn: on_health, because it only reports.
+    // Not drawn: written_versions, because it needs two programs. tests/month deploys them.
     r.draw("snapshot_every_bytes", o.snapshot_every_bytes, {0, 1, 2'000, 2'000, 20'000}, 8);
     r.draw("mean_time_between_failures", o.mean_time_between_failures, {10ms, 1h});
     r.draw("type", o.type, {"ledger"});

@@ -12,10 +12,15 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <typeinfo>
 #include <utility>
 #include <vector>
 
 namespace perdure {
+
+namespace detail {
+class shape_watch;
+}
 
 /** Where a portable_oarchive puts its bytes: a supplier of buffers.
  *
@@ -38,6 +43,11 @@ public:
 
 protected:
     ~byte_sink() = default;
+
+private:
+    // The first archive on this sink takes the watch.
+    friend detail::shape_watch*& shape_watch_of(byte_sink& s) noexcept { return s.shape_watch_; }
+    detail::shape_watch* shape_watch_ = nullptr;
 };
 
 /** Where a portable_iarchive gets its bytes: a supplier of segments.
@@ -59,6 +69,10 @@ public:
 
 protected:
     ~byte_source() = default;
+
+private:
+    friend detail::shape_watch*& shape_watch_of(byte_source& s) noexcept { return s.shape_watch_; }
+    detail::shape_watch* shape_watch_ = nullptr;
 };
 
 /// Collects an archive in memory.
@@ -169,6 +183,12 @@ inline std::string with_place(std::string const& said, std::string const& where)
 struct class_version {
     std::string name{}; ///< typeid(T).name()
     std::uint32_t version = 0; ///< The newest that the program knows.
+    /// That version of the class T.
+    template <class T>
+    static class_version of(std::uint32_t version)
+    {
+        return {typeid(T).name(), version};
+    }
     friend bool operator==(class_version const&, class_version const&) = default;
 };
 /// Several, in any order.

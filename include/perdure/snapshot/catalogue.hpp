@@ -69,6 +69,15 @@ public:
 
     private:
         friend class snapshot_catalogue;
+        friend void reserve_shapes(writer& w)
+        {
+            if (w.whole_)
+                reserve_shapes(*w.whole_);
+        }
+        friend void add_shapes(writer& w, std::vector<std::byte> shapes)
+        {
+            w.whole_ ? add_shapes(*w.whole_, std::move(shapes)) : add_shapes(*w.shared_, std::move(shapes));
+        }
         friend typename Backend::upload* upload_of(writer& w) noexcept
         {
             return w.whole_ ? upload_of(*w.whole_) : upload_of(*w.shared_);

@@ -8,6 +8,7 @@
 #include <perdure/snapshot/detail/archive_reader.hpp>
 #include <perdure/snapshot/detail/archive_types.hpp>
 #include <perdure/snapshot/detail/has_serialize.hpp>
+#include <perdure/snapshot/detail/held_versions.hpp>
 #include <perdure/snapshot/detail/serializer_map.hpp>
 #include <perdure/snapshot/detail/std_types.hpp>
 #include <perdure/snapshot/own_bytes.hpp>
@@ -106,11 +107,9 @@ private:
         sliced_containers_.clear();
         return !objects_ && registered_.empty() && classes_.empty() && !has_helpers_;
     }
-    void attach(memory_source& source)
-    {
-        archive_reader::attach(source);
-        size_ = remaining();
-    }
+    using archive_reader::attach;
+    // The bytes of `inner` come next in this archive.
+    friend void watch_inside(portable_iarchive& outer, byte_source& inner) { outer.lend_watch(inner); }
     boost::archive::detail::helper_collection& get_helper_collection()
     {
         has_helpers_ = true;
@@ -138,10 +137,22 @@ private:
     void load_override(T& t)
     {
         std::size_t const first_part = parts_;
+        if (depth_ > watched_depth_) [[likely]]
+            get(t);
+        else
+            get_outermost_or_watched(t);
+        newest_ = first_part;
+    }
+
+    // Apart, so that compilers inline the usual case.
+    template <class T>
+    [[gnu::noinline]] void get_outermost_or_watched(T& t)
+    {
         failure_note note{depth_ == 0 ? this : nullptr};
+        if (depth_ != 0)
+            watch_member(detail::passed_value_of(t));
         get(t);
         note.archive = nullptr;
-        newest_ = first_part;
     }
 
     // Says where the archive was when an exception leaves it.
@@ -184,7 +195,7 @@ private:
     void get_array(T* p, std::size_t n)
     {
         if constexpr (detail::wire_bulk<T>)
-            get_bytes(reinterpret_cast<std::byte*>(p), n * sizeof(T));
+            get_bytes(reinterpret_cast<std::byte*>(p), n * sizeof(T), detail::number_type_of<T>);
         else
             for (; n != 0; --n)
                 get(*p++);
@@ -508,6 +519,10 @@ private:
 
     // -- objects of classes ----------------------------------------------------------------------
 
+    // The classes so far whose version in the bytes is not 0. One may occur twice.
+    friend class_versions raised_classes(portable_iarchive const& ar) { return ar.raised(); }
+    class_versions raised() const;
+
     struct deeper {
         portable_iarchive& ar;
         explicit deeper(portable_iarchive& a) : ar(a)
@@ -518,25 +533,33 @@ private:
         ~deeper() { --ar.depth_; }
     };
 
-    std::uint32_t get_known_version(std::uint32_t newest)
+    std::uint32_t get_known_version(char const* name, std::uint32_t newest)
     {
         auto const version = get_number<std::uint32_t>();
         if (version > newest)
-            detail::throw_archive_error(
-                errc::unsupported_version,
-                "an object has a newer class version than the program knows");
+            refuse_version(name, version, newest);
+        if (held_ != nullptr)
+            held_->on_read(name, version);
         return version;
     }
+    [[noreturn]] static void refuse_version(char const* name, std::uint32_t stored, std::uint32_t newest);
+    // `held` outlives the archive, and may be null.
+    friend void report_versions(portable_iarchive& ar, detail::held_versions* held) noexcept { ar.held_ = held; }
 
+    // `object` is null unless its `serialize` comes next.
     template <class T>
-    unsigned get_class_version()
+    unsigned get_class_version([[maybe_unused]] void const* object = nullptr)
     {
         if constexpr (detail::has_class_version<T>) {
             void const* const key = detail::class_table::key<T>();
-            if (auto const* known = versions_.find(key, typeid(T)))
-                return *known;
-            return *versions_.insert(key, typeid(T),
-                                     get_known_version(detail::class_version_of<T>));
+            auto* known = versions_.find(key, typeid(T));
+            if (!known)
+                known = versions_.insert(key, typeid(T),
+                                         get_known_version(typeid(T).name(), detail::class_version_of<T>),
+                                         watch_ != nullptr);
+            if (known->is_watched && object != nullptr) [[unlikely]]
+                watch_object(*known, {object, sizeof(T), known->version == detail::class_version_of<T>});
+            return known->version;
         }
         return detail::class_version_of<T>;
     }
@@ -566,12 +589,14 @@ private:
             constructing_ = nullptr;
         deeper const guard(*this);
         auto const* const outer = std::exchange(within_, &typeid(object));
-        unsigned const version = get_class_version<object>();
+        unsigned const version = get_class_version<object>(std::addressof(v));
         remember(const_cast<object&>(v));
         if constexpr (detail::has_own_bytes<T>)
             get_own_bytes(v, version);
         else
             boost::serialization::serialize_adl(*this, const_cast<object&>(v), version);
+        if (depth_ <= watched_depth_) [[unlikely]]
+            end_watched_object();
         within_ = outer;
     }
 
@@ -580,6 +605,7 @@ private:
     {
         std::size_t const n = get_count();
         std::string joined;
+        show_hidden();
         auto const* first = reinterpret_cast<char const*>(take(n));
         if (first == nullptr) { // They lie in several segments.
             joined.resize(n);
@@ -778,10 +804,9 @@ private:
     void* address_of(std::uint32_t id);
 
     archive_limits limits_;
-    std::uint64_t size_ = remaining();
-    std::uint32_t depth_ = 0;
     bool has_helpers_ = false;
     bool holds_command_ = false; // see detail::has_schema
+    detail::held_versions* held_ = nullptr;
     std::type_info const* within_ = nullptr; // the innermost object's type, also after an exception
     void const* constructing_ = nullptr; // memory of a new object until its constructor has run
     std::set<void const*> sliced_containers_; // those that load_slices_of filled
@@ -802,11 +827,27 @@ PERDURE_DECL portable_iarchive::portable_iarchive(byte_source& source, archive_l
 
 PERDURE_DECL portable_iarchive::~portable_iarchive() = default;
 
+PERDURE_DECL class_versions portable_iarchive::raised() const
+{
+    auto all = versions_.raised();
+    for (auto const& [serializer, version] : classes_)
+        if (char const* const name = serializer->get_eti().get_debug_info(); version != 0)
+            all.push_back({name != nullptr ? name : "", version});
+    return all;
+}
+
+PERDURE_DECL void portable_iarchive::refuse_version(char const* name, std::uint32_t stored, std::uint32_t newest)
+{
+    detail::throw_archive_error(errc::unsupported_version, detail::newer_than_known(name, stored, newest).c_str());
+}
+
 PERDURE_DECL void portable_iarchive::note_failure() noexcept
 {
     try {
+        if (watched_depth_ != 0)
+            end_watched_object();
         source().failed(
-            detail::archive_place(std::exchange(within_, nullptr), size_ - remaining()));
+            detail::archive_place(std::exchange(within_, nullptr), offset()));
     } catch (...) { // It is only for people.
     }
 }
@@ -848,12 +889,12 @@ portable_iarchive::get_class(pointer_serializer const* own)
     if (number > classes_.size())
         detail::throw_archive_error(errc::malformed, "a pointer names a class that was not read");
     pointer_serializer const* serializer = nullptr;
+    std::string key;
     switch (get_number<std::uint8_t>()) {
     case 0:
         serializer = own;
         break;
     case 1: {
-        std::string key;
         get(key);
         auto const* const type = boost::serialization::extended_type_info::find(key.c_str());
         if (type != nullptr)
@@ -870,10 +911,15 @@ portable_iarchive::get_class(pointer_serializer const* own)
     default:
         break;
     }
-    if (serializer == nullptr)
-        detail::throw_archive_error(errc::malformed, "a class is neither exported nor registered");
+    if (serializer == nullptr) {
+        key = key.substr(0, 200);
+        auto const remedy = key.empty() ? "call register_type for the same classes as when it was saved"
+                                        : "export it with BOOST_CLASS_EXPORT_GUID(the class, \"" + key + "\")";
+        detail::throw_archive_error(errc::malformed,
+                                    ("a class is neither exported nor registered: " + remedy).c_str());
+    }
     boost::archive::version_type const newest = serializer->get_basic_serializer().version();
-    auto const version = get_known_version(static_cast<std::uint32_t>(newest));
+    auto const version = get_known_version(serializer->get_eti().get_debug_info(), static_cast<std::uint32_t>(newest));
     classes_.emplace_back(serializer, version);
     return classes_.back();
 }

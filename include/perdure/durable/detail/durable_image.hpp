@@ -51,6 +51,7 @@ struct durable_image {
     bool sliced = false;
     state_use use = state_use::incoming; ///< Of `loaded`. Set it before decoding.
     bool is_checkpoint = false;          ///< See checkpoint_version.
+    class_versions versions{};           ///< Of `loaded`, as stored: see raised_versions.
     std::uint64_t fetched_id = 0; ///< Of another member's snapshot, in this member's store.
 
     void save_state(portable_oarchive& ar) const { saved->save(ar); }
@@ -59,6 +60,12 @@ struct durable_image {
     static constexpr bool always_sliced = false;
     static constexpr bool never_sliced = false;
 };
+
+/// The class versions in which to save now; null: the newest.
+inline class_versions const* saved_versions(durable_types const& types) noexcept
+{
+    return types.held ? types.held->for_saving() : nullptr;
+}
 
 /// Writes the named states. `save(any_state const&)` writes the size and the bytes of one.
 template <class Archive, class Save>
@@ -88,6 +95,7 @@ inline std::vector<std::byte> encode_beside(any_state const& state, durable_type
     save_beside(outer, state, types, [&](any_state const& named) {
         memory_sink one;
         portable_oarchive ar(one, limits);
+        ar.write_for(saved_versions(types));
         named.save(ar);
         ar.flush();
         outer << static_cast<std::uint64_t>(one.bytes().size());
@@ -113,6 +121,16 @@ void save_front(Archive& ar, std::uint16_t version, durable_image const& image)
         ar.save_binary(image.resume.data(), image.resume.size());
     }
     ar << version << image.history.up_ns << image.history.failures;
+}
+
+/// The versions in an archive that are above the first one. The empty name stands for the state's own version.
+template <class Archive>
+class_versions raised_versions(Archive const& ar, std::uint16_t state_version)
+{
+    auto all = raised_classes(ar);
+    if (state_version > 1)
+        all.push_back({"", state_version});
+    return all;
 }
 
 /// The two layouts that snapshots have on disk: docs/formats/durable.md.
@@ -151,25 +169,30 @@ struct durable_codec {
         return v == 1 || (v == checkpoint_version && types.database);
     }
 
-    /// `Image` is a durable_image.
+    /// `Image` is a durable_image. @param written  gets the raised_versions
     template <class Image>
-    void encode(Image const& image, byte_sink& sink) const
+    void encode(Image const& image, byte_sink& sink, class_versions* written = nullptr) const
     {
         portable_oarchive ar(sink, limits);
+        auto const* const versions = saved_versions(types);
+        ar.write_for(versions);
         save_front(ar, types.state_version, image);
         image.sessions.save(ar);
         ar << std::uint8_t{0};
         image.save_state(ar);
         ar << image.complete;
         save_beside(ar, *image.saved, types,
-                    [&](any_state const& named) { save_nested(ar, named, limits); });
+                    [&](any_state const& named) { save_nested(ar, named, limits, versions); });
         ar.flush();
+        if (written)
+            *written = raised_versions(ar, types.state_version);
     }
 
     template <class Image>
     void decode(byte_source& source, Image& image) const
     {
         portable_iarchive ar(source, limits);
+        report_versions(ar, types.held.get());
         std::uint16_t version = 0;
         std::uint8_t form = 0;
         if (layout.has_resume) {
@@ -189,6 +212,7 @@ struct durable_codec {
         image.sliced = form == 1;
         image.loaded = new_states(types, image.use);
         image.loaded->load(ar, version, image.sliced);
+        image.versions = raised_versions(ar, version);
         ar >> image.complete;
         if (image.sliced)
             image.sessions_when_complete.load(ar);
@@ -230,6 +254,7 @@ private:
                     "there is a state '" + name + "', which this program does not have");
             }
             portable_iarchive its(source, limits);
+            report_versions(its, types.held.get());
             known->second->load(its, version, false);
             known->second->used = true;
             if (its.remaining() != 0)
@@ -261,6 +286,7 @@ public:
     {
         switch (stage_) {
         case stage::front:
+            ar.write_for(saved_versions(types_));
             save_front(ar, types_.state_version, front_);
             sessions_.begin(ar, front_.sessions);
             stage_ = stage::first_keys;

@@ -5,6 +5,7 @@
 #define PERDURE_SNAPSHOT_DETAIL_ARCHIVE_TYPES_HPP
 
 #include <perdure/error.hpp>
+#include <perdure/snapshot/archive_io.hpp>
 
 #include <boost/core/demangle.hpp>
 #include <boost/serialization/level.hpp>
@@ -30,6 +31,8 @@ namespace perdure::detail {
 
 [[noreturn]] PERDURE_DECL void throw_archive_error(errc e, char const* what);
 [[noreturn]] PERDURE_DECL void throw_too_deep(std::uint32_t depth_max);
+// For people. `name` is that of a std::type_info.
+PERDURE_DECL std::string newer_than_known(char const* name, std::uint32_t stored, std::uint32_t known);
 
 // A file can hold more than a 32-bit machine can count. The error is a lack of memory, because a
 // store would fall back to an older snapshot after any other one.
@@ -48,6 +51,12 @@ PERDURE_DECL std::string archive_place(std::type_info const* object, std::uint64
 PERDURE_DECL void throw_archive_error(errc e, char const* what)
 {
     throw boost::system::system_error(make_error_code(e), what);
+}
+
+PERDURE_DECL std::string newer_than_known(char const* name, std::uint32_t stored, std::uint32_t known)
+{
+    return boost::core::demangle(name) + " is stored in version " + std::to_string(stored) +
+           ", and this program reads up to version " + std::to_string(known);
 }
 
 // errc::too_large in better words: equal to it, as categories are compared by their ids.
@@ -206,6 +215,13 @@ concept only_bytes = std::is_class_v<T> && std::is_trivially_copyable_v<T> &&
  */
 class class_table {
 public:
+    struct entry {
+        void const* key = nullptr;
+        std::type_info const* type = nullptr;
+        std::uint32_t version = 0;
+        bool is_watched = false; // The archive's shape_watch wants more objects of the class.
+    };
+
     class_table() = default;
     class_table(class_table const&) = delete;
     class_table& operator=(class_table const&) = delete;
@@ -217,15 +233,16 @@ public:
         return &tag;
     }
 
-    // The version of a class met before, or nullptr.
-    std::uint32_t const* find(void const* key, std::type_info const& type)
+    // A class met before, or nullptr.
+    entry* find(void const* key, std::type_info const& type)
     {
-        if (slot const& first = slots_[first_slot(key)]; first.key == key)
-            return &first.version;
+        if (slot& first = slots_[first_slot(key)]; first.key == key)
+            return &first;
         return size_ == 0 ? nullptr : find_on(key, type);
     }
 
-    std::uint32_t const* insert(void const* key, std::type_info const& type, std::uint32_t version);
+    entry* insert(void const* key, std::type_info const& type, std::uint32_t version,
+                  bool is_watched = false);
 
     void clear() noexcept
     {
@@ -235,12 +252,11 @@ public:
         size_ = 0;
     }
 
+    // The classes whose version is not 0.
+    class_versions raised() const;
+
 private:
-    struct slot {
-        void const* key = nullptr;
-        std::type_info const* type = nullptr;
-        std::uint32_t version = 0;
-    };
+    using slot = entry;
 
     std::size_t first_slot(void const* key) const noexcept
     {
@@ -248,8 +264,9 @@ private:
         return static_cast<std::size_t>(k ^ k >> 7) & (slots_.size() - 1);
     }
 
-    std::uint32_t const* find_on(void const* key, std::type_info const& type);
-    std::uint32_t const* place(slot const& s);
+    entry* find_on(void const* key, std::type_info const& type);
+    entry* place(slot const& s);
+    [[gnu::cold]] void grow();
 
     // Most commands have one or two classes. Those allocate nothing.
     std::array<slot, 4> few_{};
@@ -259,42 +276,55 @@ private:
 };
 
 #if PERDURE_SNAPSHOT_BODIES
-PERDURE_DECL std::uint32_t const* class_table::find_on(void const* key, std::type_info const& type)
+PERDURE_DECL class_table::entry* class_table::find_on(void const* key, std::type_info const& type)
 {
     for (std::size_t i = first_slot(key);; i = (i + 1) & (slots_.size() - 1)) {
         if (slots_[i].key == key)
-            return &slots_[i].version;
+            return &slots_[i];
         if (slots_[i].key == nullptr)
             break;
     }
     for (auto const& s : slots_)
         if (s.key != nullptr && *s.type == type)
-            return insert(key, type, s.version);
+            return insert(key, type, s.version, s.is_watched);
     return nullptr;
 }
 
-PERDURE_DECL std::uint32_t const* class_table::insert(void const* key, std::type_info const& type,
-                                                      std::uint32_t version)
+PERDURE_DECL class_table::entry* class_table::insert(void const* key, std::type_info const& type,
+                                                     std::uint32_t version, bool is_watched)
 {
-    if (2 * (size_ + 1) > slots_.size()) {
-        auto const old = slots_;
-        auto const kept = std::exchange(many_, std::vector<slot>(4 * old.size()));
-        slots_ = many_;
-        for (auto const& s : old)
-            if (s.key != nullptr)
-                place(s);
-    }
+    if (2 * (size_ + 1) > slots_.size())
+        grow();
     ++size_;
-    return place({key, &type, version});
+    return place({key, &type, version, is_watched});
 }
 
-PERDURE_DECL std::uint32_t const* class_table::place(slot const& s)
+PERDURE_DECL void class_table::grow()
+{
+    auto const old = slots_;
+    auto const kept = std::exchange(many_, std::vector<slot>(4 * old.size()));
+    slots_ = many_;
+    for (auto const& s : old)
+        if (s.key != nullptr)
+            place(s);
+}
+
+PERDURE_DECL class_table::entry* class_table::place(slot const& s)
 {
     std::size_t i = first_slot(s.key);
     while (slots_[i].key != nullptr)
         i = (i + 1) & (slots_.size() - 1);
     slots_[i] = s;
-    return &slots_[i].version;
+    return &slots_[i];
+}
+
+PERDURE_DECL class_versions class_table::raised() const
+{
+    class_versions all;
+    for (auto const& s : slots_)
+        if (s.version != 0)
+            all.push_back({s.type->name(), s.version});
+    return all;
 }
 #endif
 

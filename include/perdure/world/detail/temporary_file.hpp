@@ -77,6 +77,8 @@ public:
             write_back_.reached(file_, size_);
     }
 
+    /// Replaces the first bytes.
+    void rewrite_front(std::span<std::byte const> bytes, error_code& ec) { file_.write_at(0, bytes, ec); }
     /// Waits until the disk has all bytes so far. After an error, the file must not be published.
     void sync(error_code& ec)
     {

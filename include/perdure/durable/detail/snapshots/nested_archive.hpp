@@ -23,7 +23,11 @@ inline constexpr std::size_t nested_buffer_bytes = 1 << 16;
 /// Counts its bytes, and passes them on to an archive if it has one.
 class nested_sink final : public byte_sink {
 public:
-    explicit nested_sink(portable_oarchive* outer) : outer_(outer) {}
+    explicit nested_sink(portable_oarchive* outer) : outer_(outer)
+    {
+        if (outer)
+            watch_inside(*outer, *this);
+    }
 
     std::span<std::byte> exchange(std::size_t filled) override
     {
@@ -42,11 +46,13 @@ private:
 
 /// Calls `value.save(portable_oarchive&)` twice, because the size comes first.
 template <class Value>
-void save_nested(portable_oarchive& outer, Value const& value, archive_limits const& limits)
+void save_nested(portable_oarchive& outer, Value const& value, archive_limits const& limits,
+                 class_versions const* readers = nullptr)
 {
     auto const encode = [&](portable_oarchive* to) {
         nested_sink sink(to);
         portable_oarchive inner(sink, limits);
+        inner.write_for(readers);
         value.save(inner);
         inner.flush();
         return sink.size();
@@ -64,6 +70,7 @@ public:
     {
         if (size > outer.remaining())
             throw_archive_error(errc::malformed, "the bytes end within a named state");
+        watch_inside(outer, *this);
     }
 
     std::span<std::byte const> next() override
