@@ -78,6 +78,10 @@ public:
         {
             w.whole_ ? add_shapes(*w.whole_, std::move(shapes)) : add_shapes(*w.shared_, std::move(shapes));
         }
+        friend typename Backend::upload* upload_of(writer& w) noexcept
+        {
+            return w.whole_ ? upload_of(*w.whole_) : upload_of(*w.shared_);
+        }
         using whole = snapshot_writer<typename Backend::upload>;
         using incremental = incremental_writer<Backend>;
         writer(snapshot_header h, whole&& w) : header_(std::move(h)), whole_(std::move(w)) {}

@@ -69,6 +69,7 @@ public:
         {
             u.file_.rewrite_front(bytes, ec);
         }
+        friend void await_disk(upload& u, error_code& ec) { u.file_.sync(ec); }
 
         std::string directory_;
         std::string name_;

@@ -157,6 +157,11 @@ private:
     {
         w.encoder_.add_shapes(std::move(shapes), w.failed_);
     }
+    /// Null until the first new chunk.
+    friend typename Backend::upload* upload_of(incremental_writer& w) noexcept
+    {
+        return w.pack_ ? &*w.pack_ : nullptr;
+    }
 
     static snapshot_header sharing(snapshot_header h)
     {

@@ -113,6 +113,7 @@ private:
             if (w.size_ != 0 && !w.failed_)
                 rewrite_front(w.upload_, w.encoder_.header(w.header_), w.failed_);
     }
+    friend Upload* upload_of(snapshot_writer& w) noexcept { return &w.upload_; }
 
     void begin()
     {

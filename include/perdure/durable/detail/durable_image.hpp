@@ -52,6 +52,7 @@ struct durable_image {
     state_use use = state_use::incoming; ///< Of `loaded`. Set it before decoding.
     bool is_checkpoint = false;          ///< See checkpoint_version.
     class_versions versions{};           ///< Of `loaded`, as stored: see raised_versions.
+    std::uint64_t fetched_id = 0; ///< Of another member's snapshot, in this member's store.
 
     void save_state(portable_oarchive& ar) const { saved->save(ar); }
 

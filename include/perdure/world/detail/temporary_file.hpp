@@ -79,6 +79,12 @@ public:
 
     /// Replaces the first bytes.
     void rewrite_front(std::span<std::byte const> bytes, error_code& ec) { file_.write_at(0, bytes, ec); }
+    /// Waits until the disk has all bytes so far. After an error, the file must not be published.
+    void sync(error_code& ec)
+    {
+        file_.sync(sync_mode::data, ec);
+        write_back_.synced(size_);
+    }
 
     /// Makes what was written durable and closes the file.
     void finish(error_code& ec)
