@@ -3,6 +3,7 @@
 
 #include "support/catch.hpp"
 #include <perdure/durable/detail/log/command_log.hpp>
+#include <perdure/durable/detail/log/command_reader.hpp>
 #include <perdure/durable/detail/snapshots/usual_snapshots.hpp>
 #include <perdure/durable/detail/state_parts.hpp>
 #include <perdure/durable/durable.hpp>
@@ -107,6 +108,11 @@ public:
     void snapshot_taken(position last, bool, kept_snapshots const&) override
     {
         script_.note("snapshot@" + std::to_string(last));
+    }
+    std::unique_ptr<detail::command_reader> read_commands(position, bytes const&,
+                                                          detail::shared_function<void()>) override
+    {
+        return nullptr; // The state does not declare snapshots_by_replay.
     }
     void close(done_function done) override { script_.step("close", done); }
     void stop() override { script_.note("stop"); }
