@@ -688,6 +688,10 @@ TEST_CASE("checkpointer: an old copy of the log does not replace the only snapsh
     s.log->open();
     s.append(9);
     CHECK(s.recover() == errc::acknowledged_data_lost);
+    CHECK_THROWS_WITH(s.checkpoints->recover(s.state, [](position, auto) {}),
+                      Catch::Contains("remove the file " + note_in(d)));
+    remove_file(d, "snapshots/" + note_in(d));
+    CHECK(!s.recover());
 }
 
 TEST_CASE("checkpointer: a state that fits into memory only once is saved without a trial",

@@ -151,7 +151,7 @@ public:
             if (!first && has_loaded && !log_view<any_world>{*log}.options().read_only)
                 unnoted = measure(state, from);
         }
-        replay(*log, from, visitor, first && !has_loaded ? first->next : 0,
+        replay(*log, from, visitor, has_loaded ? std::nullopt : first,
                [&] { check_replayed(state, *first, loaded.report, log->id()); });
         if (unnoted) // After an error, the next checkpoint tries again.
             unnoted->write(files, place_, log->id(), ec);
@@ -211,9 +211,8 @@ private:
             return;
         refuse(rejected ? errc::cannot_decode : errc::acknowledged_data_lost,
                (rejected ? rejected->detail : "no snapshot can be loaded") +
-                   ", and the first checkpoint held data that is not in the log: restore a "
-                   "snapshot, or remove the file " +
-                   first.name(log) + " to give up that data");
+                   ", and the first checkpoint may have held data that is not in the log" +
+                   first.remedy(log));
     }
 
     /// The newest intact snapshot that State cannot read; null if there is none.
@@ -226,11 +225,12 @@ private:
     }
 
     /// Only the opening that finds damage reports the positions that it gave up. A later replay must not skip them unasked.
-    /// Calls `check()` if the state has all records before `checked_at`, and no later one.
+    /// Calls `check()` if the state has all records of `first`, and no later one.
     template <class Check>
-    void replay(log_engine& log, position from, record_visitor& visitor, position checked_at,
-                Check const& check) const
+    void replay(log_engine& log, position from, record_visitor& visitor,
+                std::optional<first_checkpoint> const& first, Check const& check) const
     {
+        position checked_at = first ? first->next : 0;
         auto const mode = log_view<any_world>{log}.options().mode;
         bool const may_skip =
             mode == recovery_mode::point_in_time || mode == recovery_mode::salvage;
@@ -257,7 +257,8 @@ private:
         if (checked_at > log.next() && !may_skip)
             refuse(errc::acknowledged_data_lost,
                    "no snapshot can be loaded, and the log lacks " +
-                       counted(position_range{log.next(), checked_at - 1}));
+                       counted(position_range{log.next(), checked_at - 1}) +
+                       first->remedy(log.id()));
     }
 
     void write(error_code ec, std::shared_ptr<checkpoint_bytes> const& bytes, position next)

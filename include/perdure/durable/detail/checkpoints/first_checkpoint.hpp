@@ -58,6 +58,12 @@ struct first_checkpoint {
                std::to_string(hash) + '-' + std::to_string(versions);
     }
 
+    /// The end of each refusal that this note causes.
+    std::string remedy(wal_format::log_id const& log) const
+    {
+        return ": restore a snapshot, or remove the file " + name(log) + " to give up that data";
+    }
+
     void write(any_files& files, std::string const& directory, wal_format::log_id const& log,
                error_code& ec) const
     {
