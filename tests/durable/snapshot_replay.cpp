@@ -87,6 +87,11 @@ struct original : diary {
     }
 };
 
+struct undeclared : original {
+    using original::original;
+    static constexpr bool snapshots_by_replay = false;
+};
+
 durable_options small_log(std::string directory = "d")
 {
     durable_options o{.directory = std::move(directory)};
@@ -350,13 +355,15 @@ TEST_CASE("snapshot replay: some states never allow it, and unused slices are re
     };
     disk d;
     process<disk_world, original> first(small_log("first"), disk_files(d), 1U);
-    CHECK(std::exchange(first.events, {}).find("slices() are never used") != std::string::npos);
+    CHECK(first.events == ""); // It has followed the advice about its slices.
     check_twice(first, "applies_original_commands");
     process<disk_world, diary,
             perdure::basic_durable<diary, std::string, disk_world,
                                    perdure::archive_command_codec<std::string>, own_log>>
         second(small_log("second"), disk_files(d), 2U);
     check_twice(second, "the program's own");
+    process<disk_world, undeclared> third(small_log("third"), disk_files(d), 3U);
+    CHECK(third.events.find("slices() are never used") != std::string::npos);
 }
 
 TEST_CASE("snapshot replay: nothing waits for a long one", "[durable]")

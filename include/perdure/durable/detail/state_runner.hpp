@@ -380,7 +380,7 @@ private:
         core_.on_opened(applied(), parts_.state.whole());
         parts_.storage->opened();
         openers_.complete_all({}, report);
-        if (types().has_unused_slices)
+        if (types().has_unused_slices && !types().snapshots_by_replay)
             tell({.kind = durable_event_kind::option_ignored,
                   .detail = "the state's slices() are never used, because it does not declare "
                             "replay_is_idempotent; declare snapshots_by_replay instead, which "
