@@ -13,6 +13,7 @@
 
 #include <boost/asio/io_context.hpp>
 #include <boost/serialization/base_object.hpp>
+#include <boost/serialization/split_free.hpp>
 #include <boost/serialization/split_member.hpp>
 
 #include <bit>
@@ -88,6 +89,36 @@ struct hand_written {
     BOOST_SERIALIZATION_SPLIT_MEMBER()
     bool operator==(hand_written const&) const = default;
 };
+
+/// Saves its number as a double, and loads the same bytes as an integer.
+template <bool IsMember>
+struct punning {
+    double saved = 0;
+    long loaded = 0;
+
+    void save(auto& archive, unsigned) const { archive << saved; }
+    void load(auto& archive, unsigned)
+    {
+        archive >> loaded;
+        saved = std::bit_cast<double>(std::int64_t{loaded});
+    }
+    void serialize(auto& archive, unsigned version)
+    {
+        if constexpr (IsMember)
+            boost::serialization::split_member(archive, *this, version);
+        else
+            boost::serialization::split_free(archive, *this, version);
+    }
+    bool operator==(punning const& other) const { return saved == other.saved; }
+};
+void save(auto& archive, punning<false> const& p, unsigned version)
+{
+    p.save(archive, version);
+}
+void load(auto& archive, punning<false>& p, unsigned version)
+{
+    p.load(archive, version);
+}
 
 struct skips_first {
     long second = 0;
@@ -334,6 +365,8 @@ TEST_CASE("shapes: a program that loads rightly hears nothing", "[snapshot][form
 
     CHECK(unchanged(vector<tagged<>>{{true, 2, 0}, {false, 0, 1.5}, {true, 3, 0}}) == silent);
     CHECK(unchanged(vector(40, hand_written{1.5, 2.5, {3, 4.5}, {5, 6}, {7.5, 8.5}})) == silent);
+    CHECK(unchanged(punning<true>{1.5}) == reported);
+    CHECK(unchanged(punning<false>{1.5}) == reported);
     CHECK(unchanged(named<'a', 'a', long, double>{1, 2}) == silent);
     CHECK(unchanged(named<'a', 'b', std::monostate, long>{{}, 2}) == silent);
     CHECK(unchanged(vector<plain<variant<long, double>>>{

@@ -25,6 +25,8 @@
 #include <boost/serialization/item_version_type.hpp>
 #include <boost/serialization/library_version_type.hpp>
 #include <boost/serialization/nvp.hpp>
+#include <boost/serialization/split_free.hpp>
+#include <boost/serialization/split_member.hpp>
 #include <boost/serialization/wrapper.hpp>
 
 #include <algorithm>
@@ -108,6 +110,12 @@ private:
         return !objects_ && registered_.empty() && classes_.empty() && !has_helpers_;
     }
     using archive_reader::attach;
+    // The innermost object has separate functions `save` and `load`.
+    friend void note_split(portable_iarchive& ar) noexcept
+    {
+        if (ar.depth_ <= ar.watched_depth_) [[unlikely]]
+            ar.watch_split();
+    }
     // The bytes of `inner` come next in this archive.
     friend void watch_inside(portable_iarchive& outer, byte_source& inner) { outer.lend_watch(inner); }
     boost::archive::detail::helper_collection& get_helper_collection()
@@ -996,6 +1004,30 @@ PERDURE_DECL void* portable_iarchive::address_of(std::uint32_t id)
 #endif
 
 } // namespace perdure
+
+// Boost calls a separate `load` through these two classes, so they tell the archive of it.
+namespace boost::serialization {
+
+template <class T>
+struct detail::member_loader<perdure::portable_iarchive, T> {
+    static void invoke(perdure::portable_iarchive& ar, T& object, unsigned stored)
+    {
+        note_split(ar);
+        access::member_load(ar, object, stored);
+    }
+};
+
+template <class T>
+struct free_loader<perdure::portable_iarchive, T> {
+    static void invoke(perdure::portable_iarchive& ar, T& object, unsigned stored)
+    {
+        note_split(ar);
+        version_type const found_in_this_namespace(stored);
+        load(ar, object, found_in_this_namespace);
+    }
+};
+
+} // namespace boost::serialization
 
 BOOST_SERIALIZATION_REGISTER_ARCHIVE(perdure::portable_iarchive)
 

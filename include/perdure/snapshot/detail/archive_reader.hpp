@@ -119,6 +119,7 @@ protected:
     // See shape_watch.
     [[gnu::cold]] void watch_object(class_table::entry& type, passed_object object);
     [[gnu::cold]] void watch_member(passed_value value);
+    [[gnu::cold]] void watch_split() noexcept;
     [[gnu::cold]] void end_watched_object();
     void lend_watch(byte_source& inner);
     void show_hidden() noexcept
@@ -157,6 +158,12 @@ PERDURE_DECL void archive_reader::watch_member(passed_value value)
 {
     watch_->begin_member(value, offset(), depth_);
     follow_watch();
+}
+
+PERDURE_DECL void archive_reader::watch_split() noexcept
+{
+    if (watch_ != nullptr)
+        watch_->note_split(depth_);
 }
 
 PERDURE_DECL void archive_reader::end_watched_object()

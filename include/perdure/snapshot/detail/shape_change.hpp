@@ -50,6 +50,9 @@ struct seen_object {
     std::vector<seen_member> members{}; ///< One for each of the shape's.
     std::type_info const* type = nullptr;
     passed_object passed{};
+    /// Its class has a separate `load`. That function may read other members than `save` has
+    /// written, such as another one of a union, so no difference is certainly a misreading.
+    bool is_split = false;
 };
 
 struct shape_change {
@@ -164,6 +167,7 @@ PERDURE_DECL shape_change compare_shapes(object_shape const& saved, seen_object 
         change = compare.other_member();
     if (change.text.empty())
         return change;
+    change.is_misread = change.is_misread && !loaded.is_split;
     auto const name = "class " + boost::core::demangle(loaded.type->name());
     change.text = is_newest ? name + " has changed without a new version: " + change.text +
                                   "; raise its version with BOOST_CLASS_VERSION, and load older "

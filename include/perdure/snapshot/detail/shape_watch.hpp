@@ -53,6 +53,12 @@ public:
     void begin_member(passed_value const& value, std::uint64_t offset, std::uint32_t depth);
     void copied(std::span<std::byte const> bytes, number_type type, std::uint64_t offset,
                 std::uint32_t depth);
+    /// See seen_object::is_split.
+    void note_split(std::uint32_t depth) noexcept
+    {
+        if (!open_.empty() && this->depth() == depth)
+            open_.back().is_split = true;
+    }
     /// Also forgets deeper objects, which an exception has left open.
     void end_object(std::uint32_t depth);
 
