@@ -168,7 +168,7 @@ struct process {
         begin_snapshot();
         CHECK(end_snapshot() == state->applied() + 1);
         CHECK(seen.live_saves == 0);
-        CHECK(events == "");
+        CHECK(events.empty());
     }
 
     doings seen;
@@ -355,7 +355,7 @@ TEST_CASE("snapshot replay: some states never allow it, and unused slices are re
     };
     disk d;
     process<disk_world, original> first(small_log("first"), disk_files(d), 1U);
-    CHECK(first.events == ""); // It has followed the advice about its slices.
+    CHECK(first.events.empty()); // It has followed the advice about its slices.
     check_twice(first, "applies_original_commands");
     process<disk_world, diary,
             perdure::basic_durable<diary, std::string, disk_world,

@@ -35,7 +35,7 @@ struct release {
     using command = Command;
     using state = perdure::basic_durable<State, Command, world>;
     using standby = perdure::basic_standby<State, Command, world>;
-    static perdure::durable_options storage(perdure::durable_options o)
+    static perdure::durable_options storage(perdure::durable_options const& o)
     {
         return std::is_same_v<State, counters> ? o : with_way_back<State, Command>(o);
     }

@@ -160,7 +160,7 @@ workflow<int> persistent(steps& run, int needed)
 }
 /// The card is declined after two failures that may pass.
 template <class Error>
-void charge_card(step_info info)
+void charge_card(step_info const& info)
 {
     did(info);
     if (info.attempt() == 1)

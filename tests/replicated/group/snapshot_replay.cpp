@@ -108,7 +108,7 @@ TEST_CASE("snapshot replay: no member saves its live states, even after it has f
     f.write(100);
     f.machines.restart("c");
     f.write(100);
-    CHECK(f.seen.events == "");
+    CHECK(f.seen.events.empty());
     CHECK(f.seen.live_saves == 0);
     CHECK(f.seen.replayed_saves > 40);
 

@@ -310,9 +310,11 @@ private:
     /// The image of the present position, without the state and its sessions.
     durable_image present_image(std::vector<std::byte> resume) const
     {
-        return {.resume = std::move(resume),
-                .history = schedule_.history(world_.now()),
-                .complete = parts_.state.reached() + 1};
+        durable_image image;
+        image.resume = std::move(resume);
+        image.history = schedule_.history(world_.now());
+        image.complete = parts_.state.reached() + 1;
+        return image;
     }
 
     durable_snapshots::saved_function when_saved(bool whole, shared_function<void(error_code)> then)
