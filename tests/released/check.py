@@ -279,6 +279,10 @@ def programs_tree(check: Check, tree: pathlib.Path) -> pathlib.Path:
     for folder in ("headers", "packages"):  # These test the commit's own headers and package.
         shutil.rmtree(tree / "tests" / folder)
     leave_out_cases(tree / "tests", check.version)
+    if (inspect := tree / "tests/tools/inspect.cpp").exists():  # It forges a snapshot's header, and ignores the length that this states.
+        stated = ('[] { std::uint32_t size = 0; std::ifstream(root / "newer-store/snapshot-00000000000000000003.snap")'
+                  ".seekg(12).read(reinterpret_cast<char*>(&size), 4); return size; }()")
+        inspect.write_text(inspect.read_text().replace("perdure::snapshot_format::header_size, 8, 9", stated + ", 8, 9"))
     return tree
 
 

@@ -277,13 +277,13 @@ TEST_CASE("history: an unfinished copy does not keep its space", "[standby][sim]
     };
     REQUIRE(m.wait(has_copy, 60s));
     m.cluster.isolate("b");
-    m.cluster.run_for(10ms);
+    m.cluster.run_for(2ms); // This small copy has arrived whole, and takes some 20 ms to install.
     {
         // Another object on this directory deletes nothing.
         std::remove_reference_t<decltype(*m.at(1)->copy)> const unopened(
             m.cluster.world_of("b"), {.directory = "state", .primary = "10.0.0.1:7001", .self = 3});
     }
-    m.cluster.run_for(10ms);
+    m.cluster.run_for(2ms);
     REQUIRE(has_copy());
     m.cluster.crash("a");
     if (GENERATE(false, true))

@@ -559,8 +559,10 @@ void unknown()
     expect("backup newer newer-backup", 3);
 
     make_store("newer-store", 3);
-    patch(root / "newer-store/snapshot-00000000000000000003.snap", 0,
-          perdure::snapshot_format::header_size, 8, 9);
+    auto const newest = root / "newer-store/snapshot-00000000000000000003.snap";
+    std::byte header_size[4]{};
+    std::ifstream(newest, std::ios::binary).seekg(12).read(reinterpret_cast<char*>(header_size), 4);
+    patch(newest, 0, perdure::load_little<std::uint32_t>(header_size), 8, 9);
     r = expect("verify newer-store", 3);
     check(r.says("newer than this"), "a newer snapshot is called so", r);
     r = expect("backup newer-store newer-store-backup", 3);
