@@ -185,7 +185,7 @@ public:
     {
         switch (static_cast<errc>(value)) {
         case errc::bad_magic: return "the bytes are not of this format";
-        case errc::unsupported_version: return "the data needs a newer program";
+        case errc::unsupported_version: return "the format is newer than this program reads";
         case errc::checksum_mismatch: return "a checksum does not match its bytes";
         case errc::truncated: return "the bytes end too early";
         case errc::malformed: return "a field holds a value that its format forbids";
