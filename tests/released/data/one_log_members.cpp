@@ -5,15 +5,10 @@
 // Two groups share one log in each process, and answer the admin messages of the other build.
 // Their settings and identities outlive the change of builds.
 
+#include "admin_messages.hpp"
 #include "ledger_members.hpp"
 #include <perdure/replicated/peer_link.hpp>
 #include <perdure/replicated/shared_log.hpp>
-
-#if __has_include(<perdure/replicated/group/detail/admin/admin_message.hpp>)
-#include <perdure/replicated/group/detail/admin/admin_message.hpp>
-#else // Up to 0.6.0.
-#include <perdure/replicated/group/detail/admin_message.hpp>
-#endif
 
 #include <chrono>
 #include <cstdint>
