@@ -32,7 +32,8 @@ objects with_version(objects const& sound, std::string const& name, std::uint8_t
     auto& bytes = copy->objects.at(name).bytes;
     bytes = std::make_shared<std::vector<std::byte>>(*bytes);
     (*bytes)[8] = std::byte{major};
-    auto const end = (name.ends_with(".snap") ? snapshot_format::header_size : bytes->size()) - 4;
+    std::size_t const header_size = load_little<std::uint32_t>(bytes->data() + 12);
+    auto const end = (name.ends_with(".snap") ? header_size : bytes->size()) - 4;
     if (fits)
         store_little(bytes->data() + end, crc32c(std::span(*bytes).first(end)));
     return copy;

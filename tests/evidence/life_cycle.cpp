@@ -17,6 +17,7 @@
 #include <perdure/workflow.hpp>
 #include <perdure/workflow/replicated_workflows.hpp>
 
+#include <algorithm>
 #include <chrono>
 #include <functional>
 #include <map>
@@ -174,7 +175,12 @@ public:
 
         auto const successor = make_(cluster_.world_of("a"));
         successor.open(counted([&](error_code ec) { opening_ = ec; }));
-        REQUIRE(cluster_.run_until([&] { return in_flight_ == 0; }, 30s));
+        if (!cluster_.run_until([&] { return in_flight_ == 0; }, 30s)) {
+            // A failed write may leave damage, after which a group of one needs its operator.
+            CHECK(how == interruption::disk_fails);
+            CHECK(std::ranges::count(cluster_.disk("a").paths(), "d/damaged-tail") == 1);
+            return in_time;
+        }
         INFO(opening_.what());
         CHECK(!opening_);
         return in_time;
