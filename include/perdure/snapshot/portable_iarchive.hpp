@@ -1005,6 +1005,7 @@ PERDURE_DECL void* portable_iarchive::address_of(std::uint32_t id)
 
 } // namespace perdure
 
+/// @cond
 // Boost calls a separate `load` through these two classes, so they tell the archive of it.
 namespace boost::serialization {
 
@@ -1028,6 +1029,7 @@ struct free_loader<perdure::portable_iarchive, T> {
 };
 
 } // namespace boost::serialization
+/// @endcond
 
 BOOST_SERIALIZATION_REGISTER_ARCHIVE(perdure::portable_iarchive)
 
