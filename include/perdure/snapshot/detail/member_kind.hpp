@@ -14,7 +14,7 @@
 #include <memory>
 #include <type_traits>
 
-/* What an archive knows about a member from its type. Unlike a workflow's fingerprint, this calls no
+/* The kind of a member, which follows from its type. Unlike a workflow's fingerprint, it calls no
  * `serialize`, so it works for every type. docs/formats/shapes.md defines the kinds.
  */
 namespace perdure::detail {

@@ -23,7 +23,7 @@
  */
 namespace perdure::detail {
 
-/// What is known about a member besides its shape. None of it is stored.
+/// The facts about a member besides its shape. None of them is stored.
 struct seen_member {
     void const* address = nullptr;
     std::string name{};
