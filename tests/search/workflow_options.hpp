@@ -19,6 +19,7 @@ inline void draw(run const& r, cluster& c, perdure::workflow_options& o)
 {
     // Not drawn: directory, on_event, because the service sets them.
     // Not drawn: record_waits, because the promise for wrong programs needs it.
+    // Not drawn: parks_at_newer_signals, because these signals have no class versions.
     constexpr auto most = std::numeric_limits<std::uint64_t>::max();
     r.draw("results_kept", o.results_kept, {1, 1, 10}, 5);
     r.draw("results_kept.huge", o.results_kept, {most, most - 4090}, 0.1);

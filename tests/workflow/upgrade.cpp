@@ -405,6 +405,13 @@ workflow<std::size_t> buy_either(steps& run, std::chrono::hours)
     co_await newer;
     co_return first;
 }
+/// Treats the two parcels as unrelated classes, which look alike to perdure.
+workflow<std::size_t> buy_both(steps& run, std::chrono::hours)
+{
+    co_await run.signal<parcel<0>>("sent");
+    co_await run.signal<parcel<1>>("sent");
+    co_return 2;
+}
 /// Takes all signals over into a backlog first.
 template <class Parcel>
 workflow<std::size_t> buy_later(steps& run, std::chrono::hours delay)
@@ -420,6 +427,7 @@ void add_buy(sim_workflows& f)
     f.add("buy", 1, release == 0 ? buy<parcel<0>> : release == 1 ? buy<parcel<1>> : buy<int>);
     f.add("later", 1, release == 0 ? buy_later<parcel<0>> : buy_later<parcel<1>>);
     f.add("either", 1, buy_either);
+    f.add("both", 1, buy_both);
 }
 
 TEST_CASE("workflow: no timeout wins against a signal of a newer program", "[workflow][sim]")
@@ -489,6 +497,21 @@ TEST_CASE("workflow: other unreadable signals leave the decision to the timeout"
     }
     s.machines.run_for(1s);
     CHECK(s.result("1", 200h).get<std::size_t>() == 1);
+}
+
+TEST_CASE("workflow: without parks_at_newer_signals, similar classes can share a name",
+          "[workflow][sim]")
+{
+    shop s(add_buy);
+    s.now()->async_start("1", buy_both, 0h)(ignore);
+    s.now()->async_signal("1", "sent", parcel<1>(), ignore);
+    s.now()->async_signal("1", "sent", parcel<0>(), ignore);
+    s.machines.run_for(1s);
+    CHECK_THAT(s.now()->list().at(0).parked, Catch::Contains("is for a newer program"));
+
+    s.adjust = [](workflow_options& o) { o.parks_at_newer_signals = false; };
+    s.crash();
+    CHECK(s.result("1").get<std::size_t>() == 2);
 }
 
 template <int Version>

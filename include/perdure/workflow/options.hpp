@@ -96,6 +96,10 @@ struct workflow_options {
     /// replay that does not get there. With `false`, a new program can change a wait that has
     /// begun: perdure obeys no such record, and only replaces those that the program misses.
     bool record_waits = true;
+    /// Parks a workflow whose wait meets a signal with a newer class version. With `false`, the
+    /// wait passes over that signal, and a timeout can win after a rollback. Choose that only if
+    /// signals of one name have several classes that perdure cannot tell apart.
+    bool parks_at_newer_signals = true;
 };
 
 /// A step that failed and is being retried.

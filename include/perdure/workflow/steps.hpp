@@ -503,7 +503,7 @@ private:
             };
             if (auto const why = s.is_newer(e.result, e.type);
                 !why.empty() && std::ranges::none_of(under_way_, reads_it)) {
-                if (!has_continued(winner))
+                if (home_->parks_at_newer_signals && !has_continued(winner))
                     diverged_ = "'" + *s.name + "' is for a newer program: " + why;
                 return;
             }

@@ -29,7 +29,8 @@ struct step_home {
     asio::any_io_executor executor;
     std::map<std::type_index, void*> services;
     std::vector<own_state_type> own_states;
-    bool records_waits = true; ///< See workflow_options::record_waits.
+    bool records_waits = true;          ///< See workflow_options::record_waits.
+    bool parks_at_newer_signals = true; ///< See workflow_options.
 };
 
 /// @throws workflow_diverged if the program does not keep such a state, or has no such commands for it.

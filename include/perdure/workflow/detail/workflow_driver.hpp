@@ -60,6 +60,7 @@ public:
     {
         program_->home->executor = executor_;
         program_->home->records_waits = options_.record_waits;
+        program_->home->parks_at_newer_signals = options_.parks_at_newer_signals;
         program_->format = options_.format;
         program_->unique_keys = options_.unique_keys;
         program_->results_kept = options_.results_kept;
