@@ -208,8 +208,8 @@ public:
         s_.follower.fetched();
         if (p.index <= s_.applied.index)
             return false;
-        if (s_.role
-                .leading()) // Its followers would take the snapshot's index for its commit index.
+        // A leader's followers would take the snapshot's index for its commit index.
+        if (s_.role.leading())
             s_.step_down();
         s_.log.go_on_from(p.index, p.proposed);
         for (auto const& a : p.applied)
