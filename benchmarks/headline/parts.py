@@ -63,7 +63,8 @@ def availability(rows: Rows) -> Iterator[Figure]:
 
 def durable(rows: Rows) -> Iterator[Figure]:
     for what, unit, column, ours in (("writes to 300 000 keys", "/s", 1, "whole"), ("their longest pause", "s", 3, "whole"),
-                                     ("the same with slices", "s", 3, "slices"), ("peak memory, without slices", "MB", 6, "whole")):
+                                     ("the same with snapshots_by_replay", "s", 3, "replay"), ("the same with slices", "s", 3, "slices"),
+                                     ("peak memory, with neither", "MB", 6, "whole")):
         peers = {peer: cell(rows, column, peer.lower()) for peer in ("RocksDB", "Redis")}
         yield Figure(what, unit, cell(rows, column, ours), peers, cell(rows, column, "floor"))
 
@@ -110,7 +111,8 @@ PARTS = {part.read.__name__: part for part in (
     Part("Write-ahead log", log, "benchmark_wal", "for rows in equal threads batches; do ./benchmark_wal --only $rows || exit; done"),
     Part("Hash ring", ring, "benchmark_ring_libmemcached ring_go ring_rust", '"$SOURCE"/ring/compare.py .'),
     Part("Availability", availability, "solve_tree", '"$SOURCE"/availability/scram.py solve_tree'),
-    Part("Durable state", durable, "benchmark_large_state", "./benchmark_large_state 300000 300000 300000 floor whole slices rocksdb redis"),
+    Part("Durable state", durable, "benchmark_large_state",
+         "./benchmark_large_state 300000 300000 300000 floor whole replay slices rocksdb redis"),
     Part("Group of three", group, MEMBERS,
          '"$SOURCE"/replicated/compare.py --build . --directory . --only one --brief --rows 256x1024 65536x64 --turns 3'),
     Part("Failover", failover, MEMBERS, '"$SOURCE"/replicated/failover.py .'),
