@@ -169,6 +169,12 @@ need_databases() {
     need /usr/include/rocksdb/db.h librocksdb-dev
 }
 
+need_servers() {
+    need etcd etcd-server
+    compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null || need initdb postgresql
+    need /usr/sbin/pgbouncer pgbouncer
+}
+
 need_grpc() {
     need_protobuf
     need /usr/include/grpcpp/grpcpp.h libgrpc++-dev

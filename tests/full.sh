@@ -77,9 +77,7 @@ USAGE
 install_servers() {
     refresh_package_lists
     need redis-server redis-server
-    need etcd etcd-server
-    need /usr/lib/postgresql postgresql
-    need /usr/sbin/pgbouncer pgbouncer
+    need_servers
     need curl curl
     install_needed
 }

@@ -24,8 +24,6 @@ case $* in
     *) usage >&2; exit 2 ;;
 esac
 refresh_package_lists
-need etcd etcd-server
-compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null || need initdb postgresql
-need /usr/sbin/pgbouncer pgbouncer
+need_servers
 install_needed
 exec tests/run.sh replicated/coordination/etcd_servers '^transaction/postgresql'

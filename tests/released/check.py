@@ -243,6 +243,7 @@ def check_programs(check: Check) -> Results:
     for name in sources.keys() - wanted:
         if "TEST_CASE(" in sources[name].read_text():
             sources[name].write_text("")
+    follow_moved_headers(tests)
     # The programs of the quick run work with the compiled engines too, and build faster with them.
     return run_tests(check, tree, lambda name: name in wanted or name.startswith("example/") and is_asked(name),
                      f"-DHEADER_ONLY={check.is_header_only and not check.quick}",
@@ -267,9 +268,24 @@ def check_tools(check: Check) -> Results:
 
     if check.expression == quick:
         return {}
-    results = run_tests(check, programs_tree(check, check.work / "tools"), is_asked,
-                        "-DPERDURE_BUILD_TOOLS=ON", f"-DHEADER_ONLY={check.is_header_only}")
+    tree = programs_tree(check, check.work / "tools")
+    follow_moved_headers(tree / "tests")
+    results = run_tests(check, tree, is_asked, "-DPERDURE_BUILD_TOOLS=ON", f"-DHEADER_ONLY={check.is_header_only}")
     return {name_of(test): wrong for test, wrong in results.items()}
+
+
+def follow_moved_headers(tests: pathlib.Path) -> None:
+    """Private headers may move. A few tests include one only to forge their input, and can still run."""
+    today = root / "include"
+
+    def place_of(include: re.Match[str]) -> str:
+        if (today / include[0]).exists():
+            return include[0]
+        found = list(today.glob(f"perdure/**/detail/**/{include[1]}"))
+        return found[0].relative_to(today).as_posix() if len(found) == 1 else include[0]
+
+    for file in tests.rglob("*.[ch]pp"):
+        file.write_text(re.sub(r"(?<=#include <)perdure/[\w/]*detail/(?:\w+/)*(\w+\.hpp)", place_of, file.read_text()))
 
 
 def programs_tree(check: Check, tree: pathlib.Path) -> pathlib.Path:
