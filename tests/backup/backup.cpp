@@ -878,13 +878,14 @@ struct staging {
     error_code opened;
 };
 
-/// Takes ten seconds for each object, if a read takes a millisecond.
 struct slow_backend : memory_backend {
     simulation::world world;
+    int milliseconds = 10'000; ///< For each object, if a read takes a millisecond.
 
     upload create(std::string const& name, error_code& ec)
     {
-        for (int i = 0; i != 10'000; ++i) // A simulated job lasts as long as its file operations.
+        for (int i = 0; i != milliseconds;
+             ++i) // A simulated job lasts as long as its file operations.
             world.blocking_files().list("state/log", ec);
         return memory_backend::create(name, ec);
     }
@@ -1243,6 +1244,51 @@ TEST_CASE("backup: its hold ends at keep_bytes before it opens, and when space i
     CHECK(s.from_bucket({.last = 1}) == 1);
     CHECK((s.from_bucket({.last = 500}) == 0) == has_gap);
     CHECK((text_of_problem(s).find("a gap") != std::string::npos) == has_gap);
+}
+
+TEST_CASE("backup: a disk that is short of space gives a working backup no gap", "[standby][sim]")
+{
+    simulation::options machine;
+    machine.disk.capacity = 500'000;
+    stepped s(machine);
+    s.options.snapshot_every_bytes = 0;
+    s.how.part_bytes = 1000;
+    s.how.every = GENERATE(1s, 3600s);
+    CAPTURE(s.how.every.count());
+    REQUIRE_FALSE(s.open());
+    REQUIRE_FALSE(s.back_up_to_bucket());
+    for (int i = 0; i != 30; ++i) {
+        s.execute(60, 1);
+        s.snapshot();
+    }
+    CHECK_FALSE(s.reach());
+    for (position last = 100; last <= 1800; last += 100)
+        CHECK(s.from_bucket({.last = last}) == last);
+    CHECK(s.problems().empty());
+}
+
+TEST_CASE("backup: a storage that lags far behind gets a gap before the disk is full",
+          "[standby][sim]")
+{
+    int const milliseconds = GENERATE(30, 1000);
+    CAPTURE(milliseconds);
+    simulation::options machine;
+    machine.disk.capacity = 400'000;
+    machine.disk.read_min = 1ms;
+    stepped s(machine);
+    s.options.snapshot_every_bytes = 0;
+    s.how.part_bytes = 1000;
+    REQUIRE_FALSE(s.open());
+    s.back_up_to(slow_backend{memory_backend(s.stored), s.world(), milliseconds});
+    s.run_for(10s);
+    for (int batch = 0; batch != 35; ++batch) {
+        for (int i = 0; i != 300; ++i)
+            s.state->async_execute(0, [](error_code ec, std::uint64_t) { CHECK_FALSE(ec); });
+        s.wait([&](auto done) { s.state->async_execute(0, done); });
+        s.wait([&](auto done) { s.state->async_snapshot(done); });
+    }
+    CHECK(s.state->applied() == 35 * 301);
+    CHECK((s.copy->status().shortened != 0) == (milliseconds == 1000));
 }
 
 TEST_CASE("backup: it begins again in a bucket that was emptied", "[standby][sim]")

@@ -633,9 +633,21 @@ private:
         // Not apart, because a silent storage blocks those jobs.
         disk_->measure_space(world_, this->on_loop([this](error_code ec, std::uint64_t free) {
             disk_->on_measured();
-            if (!ec && has_hold() && disk_->must_give_up(held_bytes_max(), free))
+            if (ec || !has_hold() || !disk_->crowds_state(free))
+                return;
+            if (keeps_up())
+                term_->core.want(committed());
+            else
                 give_up_held();
         }));
+    }
+    /// Such a backup frees its hold by sending. A small disk is always short of space, and a burst
+    /// must not cause a gap there.
+    bool keeps_up() const
+    {
+        constexpr std::chrono::seconds upload_time(10);
+        auto const s = status();
+        return is_sending() && !s.cause && s.age - upload_time < options_.every;
     }
 
     void give_up_held()

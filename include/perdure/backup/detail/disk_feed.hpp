@@ -73,13 +73,16 @@ public:
 
     // -- the limits of the hold
 
-    /// @param free  the disk's free bytes, if they are known
-    bool must_give_up(std::uint64_t bytes_max, std::uint64_t free = ~std::uint64_t{0})
+    bool must_give_up(std::uint64_t bytes_max)
     {
-        return held_bytes() != 0 && (held_bytes() > bytes_max ||
-                                     free < state_.source().space_needed() || is_disk_full());
+        return held_bytes() != 0 && (held_bytes() > bytes_max || is_disk_full());
     }
-    /// Whether must_give_up() may have a new answer. This one is cheap enough for each batch.
+    /// Whether the hold takes space that the state will need. @param free  the disk's free bytes
+    bool crowds_state(std::uint64_t free)
+    {
+        return held_bytes() != 0 && free < state_.source().space_needed();
+    }
+    /// Whether one of these two may have a new answer. This one is cheap enough for each batch.
     bool needs_look(std::uint64_t bytes_max)
     {
         return must_give_up(bytes_max) ||
