@@ -131,6 +131,7 @@ struct row {
     /// The bytes that a call may add to a documented cache, if no option scales that cache.
     unsigned cached_per_call = 0;
     unsigned unfilled_per_call = 0; ///< The part of that which remains in a cell that fills caches.
+    unsigned noise_per_call = 0;    ///< Reused buffers vary by these bytes for each call of a day.
     unsigned volume_cycles = 16;    ///< The size of a small volume, in cycle_bytes().
     unsigned noise_cycles = 1;      ///< A disk may grow by as many cycle_bytes() by chance.
     std::string_view cause{};       ///< problems() must contain it at the end of an outage.

@@ -300,6 +300,7 @@ bool const has_backup = add_row(
      .load = 5,
      .snapshots_min = 6,
      .cached_per_call = 72, // The times of commits, in a vector that doubles up to 1 MiB.
+     .noise_per_call = 16,
      .cause = "backup_failed",
      .serves_in_outage = true,
      .in_ci = "kill outage outage_at_start month",
