@@ -61,6 +61,8 @@ edits = {
         (r"city\.machines\.run_for\(1000h\);", "city.there.answers_questions = false; city.machines.run_for(1h);"),
     "durable: a record that is no command fails the opening, which says which and why":
         (r' == ("record 1 of the log is a command of a newer program")', r".starts_with(\1)"),
+    "life cycle: every class survives an interruption at every step":
+        (r"DYNAMIC_SECTION", r'if (name != "replicated_transactions" || how != interruption::disk_fails) \g<0>'),
     "replica: what implementations get wrong is found":
         (r"CHECK\(violation_of\(\[&\] \{ w\.scenario\(w\.mistake\);", r"if (w.mistake != planted::reused_ballot) \g<0>"),
 }
