@@ -40,7 +40,7 @@ services workflow | traces in an OpenTelemetry Collector | scripts/collector_ins
 services world | metrics in Prometheus | . scripts/system.sh && . scripts/toolchains.sh && need_prometheus && tests/run.sh metrics/prometheus
 services availability | an objective, judged from Prometheus's samples | . scripts/system.sh && . scripts/toolchains.sh && need_prometheus && tests/run.sh tools/availability_prometheus
 availability | fault trees and their curves, compared with SCRAM | tests/availability/scram.sh
-headers | headers: linked twice, and without compiled engines | tests/run.sh --label headers
+headers | headers: alone, linked twice, and without compiled engines | tests/run.sh --label headers
 headers compilers | headers with the newest GCC and with libc++ | tests/headers/newest.sh
 headers compilers | all engines with the newest GCC at -O2 | CXXFLAGS='-O2 -DNDEBUG' tests/packages/consumer.sh --all
 address compilers | the address sanitizer on the tests that CI leaves out | tests/run.sh --compiler newest-clang --sanitizer address --without address '^(?!availability/|placement/|ring/)'

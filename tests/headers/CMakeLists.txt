@@ -39,14 +39,13 @@ foreach(part IN ITEMS detector wal snapshot durable standby)
 endforeach()
 
 # With one compiler is enough, and syntax only: the linked program compiles them for real.
-option(PERDURE_CHECK_HEADERS "Compile every header alone" OFF)
-if(PERDURE_CHECK_HEADERS AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
+if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND NOT CMAKE_PREFIX_PATH AND NOT CMAKE_CROSSCOMPILING)
   list(JOIN headers "\n" alone)
   file(CONFIGURE OUTPUT headers.txt CONTENT "${alone}\n" @ONLY)
   find_package(Python3 REQUIRED COMPONENTS Interpreter)
   add_test(NAME headers/alone COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/alone.py
     ${CMAKE_CXX_COMPILER} ${PROJECT_SOURCE_DIR}/include ${CMAKE_CURRENT_BINARY_DIR}/headers.txt)
-  set_tests_properties(headers/alone PROPERTIES LABELS headers TIMEOUT 900 PROCESSORS 2)
+  set_tests_properties(headers/alone PROPERTIES LABELS headers TIMEOUT 3600 PROCESSORS 2)
 endif()
 
 # An optimiser or another compiler would inline other functions, and so shift the shares that this test compares.
@@ -67,6 +66,11 @@ endif()
 add_test(NAME headers/beside_linux_tcp COMMAND ${CMAKE_CXX_COMPILER} -std=c++20 -fsyntax-only -I ${PROJECT_SOURCE_DIR}/include
   -include linux/tcp.h -include perdure/world/posix_files.hpp -include perdure/snapshot/catalogue.hpp -x c++ /dev/null)
 set_tests_properties(headers/beside_linux_tcp PROPERTIES LABELS compiler TIMEOUT 300)
+
+# The metrics name every part, but include none. Other tests include the parts first, which hides a missing declaration.
+add_test(NAME headers/metrics_alone COMMAND ${CMAKE_CXX_COMPILER} -std=c++20 -fsyntax-only -I ${PROJECT_SOURCE_DIR}/include
+  -include perdure/metrics.hpp -x c++ /dev/null)
+set_tests_properties(headers/metrics_alone PROPERTIES LABELS compiler TIMEOUT 300)
 
 # What a beginner forgets is said in words, before anything else.
 file(CONFIGURE OUTPUT old/boost/version.hpp CONTENT "#define BOOST_VERSION 107400\n" @ONLY)

@@ -78,7 +78,7 @@ void collect_metrics(metric_set& m, basic_replicated_workflows<World> const& flo
     auto name = detail::name_or_directory(given, e.group->options().directory);
     if (auto const& others = e.state->host().types().beside; given.empty() && others)
         for (auto const& other : *others)
-            if (&detail::state_named(*e.state, other.first) == &e.state->state())
+            if (&state_named(*e.state, other.first) == &e.state->state())
                 name = other.first;
     detail::collect_workflows(m, flows, name);
 }
