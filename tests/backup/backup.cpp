@@ -884,8 +884,8 @@ struct slow_backend : memory_backend {
 
     upload create(std::string const& name, error_code& ec)
     {
-        for (int i = 0; i != milliseconds;
-             ++i) // A simulated job lasts as long as its file operations.
+        // A simulated job lasts as long as its file operations.
+        for (int i = 0; i != milliseconds; ++i)
             world.blocking_files().list("state/log", ec);
         return memory_backend::create(name, ec);
     }
@@ -1254,9 +1254,12 @@ TEST_CASE("backup: a disk that is short of space gives a working backup no gap",
     s.options.snapshot_every_bytes = 0;
     s.how.part_bytes = 1000;
     s.how.every = GENERATE(1s, 3600s);
-    CAPTURE(s.how.every.count());
+    bool const refuses_removals = GENERATE(false, true);
+    CAPTURE(s.how.every.count(), refuses_removals);
     REQUIRE_FALSE(s.open());
     REQUIRE_FALSE(s.back_up_to_bucket());
+    s.bucket->refuses_removals = refuses_removals;
+    s.work(50);
     for (int i = 0; i != 30; ++i) {
         s.execute(60, 1);
         s.snapshot();
@@ -1264,7 +1267,37 @@ TEST_CASE("backup: a disk that is short of space gives a working backup no gap",
     CHECK_FALSE(s.reach());
     for (position last = 100; last <= 1800; last += 100)
         CHECK(s.from_bucket({.last = last}) == last);
-    CHECK(s.problems().empty());
+    CHECK(s.copy->status().shortened == 0);
+    CHECK((refuses_removals || s.problems().empty()));
+}
+
+TEST_CASE("backup: a slow storage leaves room for the state's snapshots", "[standby][sim]")
+{
+    simulation::options machine;
+    // The state needs about 820 000 bytes without a backup.
+    machine.disk.capacity = GENERATE(840'000U, 855'000U, 870'000U);
+    CAPTURE(machine.disk.capacity);
+    machine.disk.read_min = 1ms;
+    stepped s(machine);
+    s.options.snapshot_every_bytes = 100'000;
+    s.how.every = 3600s;
+    s.how.part_bytes = 1000;
+    REQUIRE_FALSE(s.open());
+    std::uint64_t noise = 0; // Compression must not shrink the state.
+    auto const execute = [&](int count) {
+        for (int i = 1; i != count; ++i)
+            s.state->async_execute(noise += 0x9e37'79b9'7f4a'7c15,
+                                   [](error_code, std::uint64_t) {});
+        return s.wait([&](auto done) { s.state->async_execute(0, done); });
+    };
+    for (int batch = 0; batch != 40; ++batch)
+        REQUIRE_FALSE(execute(300));
+    s.back_up_to(slow_backend{memory_backend(s.stored), s.world(), 300});
+    s.run_for(10s);
+    for (int batch = 0; batch != 100; ++batch)
+        execute(100);
+    s.run_for(60s);
+    CHECK_FALSE(execute(100));
 }
 
 TEST_CASE("backup: a storage that lags far behind gets a gap before the disk is full",
@@ -1286,6 +1319,8 @@ TEST_CASE("backup: a storage that lags far behind gets a gap before the disk is 
             s.state->async_execute(0, [](error_code ec, std::uint64_t) { CHECK_FALSE(ec); });
         s.wait([&](auto done) { s.state->async_execute(0, done); });
         s.wait([&](auto done) { s.state->async_snapshot(done); });
+        if (batch < 15) // The state is still small, so only the lag can end the hold.
+            CHECK(s.disk().taken() < 220'000);
     }
     CHECK(s.state->applied() == 35 * 301);
     CHECK((s.copy->status().shortened != 0) == (milliseconds == 1000));

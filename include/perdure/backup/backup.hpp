@@ -35,8 +35,9 @@ namespace perdure {
  *  Commands do not wait for the backup, so those younger than status().age are lost with the
  *  machine. To lose nothing, use a standby. Closing the state sends the rest, and ends the backup.
  *
- *  The log keeps the records that the storage lacks, until its disk is short of space. Before the
- *  backup has opened, it keeps at most backup_options::keep_bytes of them. The
+ *  The log keeps the records that the storage lacks. The log drops them if the storage fails or
+ *  lags while the disk is short of space, or if the state's snapshots need the space. Before the
+ *  backup has opened, the log keeps at most backup_options::keep_bytes of them. The
  *  storage keeps the history of backup_options::keep_for, whatever the directory keeps. It holds the
  *  records as plain text, unless the state sets durable_options::encrypts_copies. If records are
  *  lost or damaged, or the object store is emptied, the backup continues from a snapshot.

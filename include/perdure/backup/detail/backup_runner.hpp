@@ -635,19 +635,18 @@ private:
             disk_->on_measured();
             if (ec || !has_hold() || !disk_->crowds_state(free))
                 return;
-            if (keeps_up())
-                term_->core.want(committed());
+            if (keeps_up() && disk_->fits_snapshots(free))
+                term_->core.want(committed()); // run_later() would measure again without a pause.
             else
                 give_up_held();
         }));
     }
-    /// Such a backup frees its hold by sending. A small disk is always short of space, and a burst
-    /// must not cause a gap there.
+    /// A backup that keeps up frees its hold by sending. A small disk is always short of space, and
+    /// a burst must not cause a gap there.
     bool keeps_up() const
     {
         constexpr std::chrono::seconds upload_time(10);
-        auto const s = status();
-        return is_sending() && !s.cause && s.age - upload_time < options_.every;
+        return is_sending() && !outage_ && status().age - upload_time < options_.every;
     }
 
     void give_up_held()

@@ -82,7 +82,12 @@ public:
     {
         return held_bytes() != 0 && free < state_.source().space_needed();
     }
-    /// Whether one of these two may have a new answer. This one is cheap enough for each batch.
+    /// Whether two more snapshots fit, even if the state doubles. Only they let a full log shrink.
+    bool fits_snapshots(std::uint64_t free) const
+    {
+        return free / 4 > state_.source().newest_snapshot().bytes;
+    }
+    /// Whether must_give_up() or crowds_state() may have a new answer. Each batch can afford this.
     bool needs_look(std::uint64_t bytes_max)
     {
         return must_give_up(bytes_max) ||

@@ -425,7 +425,7 @@ private:
         set_replay_base(s);
         bool const is_checkpoint = takes(kind::checkpoint) && s.codec_version == checkpoint_version;
         if (!is_checkpoint)
-            proven_ = {s.id, s.position, complete, is_scheduled};
+            proven_ = {s.id, s.position, complete, is_scheduled, s.raw_size};
         if (takes(kind::checkpoint) && !is_checkpoint && s.id != 0)
             return displace_copy(pause);
         schedule_.measured(s.raw_size);

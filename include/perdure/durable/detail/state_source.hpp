@@ -30,6 +30,7 @@ struct proven_snapshot {
     position at = 0;       ///< As in its header.
     position complete = 0; ///< It may hold effects of all records before this one. 0: it is exact.
     bool is_scheduled = false; ///< Nobody has asked for it.
+    std::uint64_t bytes = 0;   ///< Of the encoded state.
 };
 
 /// Work that a state's close waits for, such as the last upload of a backup.
