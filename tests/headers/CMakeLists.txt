@@ -38,7 +38,7 @@ foreach(part IN ITEMS detector wal snapshot durable standby)
   set_tests_properties(headers/only_${part} PROPERTIES LABELS headers TIMEOUT 120 RESOURCE_LOCK example_1_tutorial_${part})
 endforeach()
 
-# With one compiler is enough, and syntax only: the linked program compiles them for real.
+# One compiler is enough, and it checks only the syntax: the linked program compiles the headers for real.
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND NOT CMAKE_PREFIX_PATH AND NOT CMAKE_CROSSCOMPILING)
   list(JOIN headers "\n" alone)
   file(CONFIGURE OUTPUT headers.txt CONTENT "${alone}\n" @ONLY)
