@@ -6,6 +6,7 @@
 
 #include "month/group.hpp"
 #include <perdure/durable/sqlite.hpp>
+#include <perdure/simulation/disk_files.hpp>
 
 #include <boost/asio/io_context.hpp>
 
@@ -64,6 +65,11 @@ public:
     {
         if (cell_.given.event == routine::kill || cell_.given.event == routine::restart)
             used.memory = 0; // The simulator cannot free the heap of a program that has ended.
+        // SQLite's log keeps the largest size that it ever had, and that size varies with kills.
+        // So that log counts only beyond the writes of about three days.
+        if (cell_.given.event == routine::kill)
+            for (auto const id : ids)
+                used.disk -= std::min<std::uint64_t>(sqlite_log_bytes(id), 3'000'000);
     }
 
 private:
@@ -74,6 +80,15 @@ private:
         std::string problems{};
     };
 
+    std::uint64_t sqlite_log_bytes(member_id id) const
+    {
+        error_code ec;
+        perdure::simulation::disk_files files(machines_.disk(name(id)));
+        for (auto const& file : files.list("state/database", ec))
+            if (file.name == "state.sqlite-wal")
+                return file.size;
+        return 0;
+    }
     void serve(member_id id, mailbox& mail) const
     {
         boost::asio::io_context io;
