@@ -1322,7 +1322,7 @@ TEST_CASE("backup: a storage that lags far behind gets a gap before the disk is 
         if (batch < 15) // The state is still small, so only the lag can end the hold.
             CHECK(s.disk().taken() < 220'000);
     }
-    CHECK(s.state->applied() == 35 * 301);
+    CHECK(s.state->applied() == position{35} * 301);
     CHECK((s.copy->status().shortened != 0) == (milliseconds == 1000));
 }
 

@@ -329,8 +329,8 @@ private:
         std::uint64_t{given_.calls} *
         (given_.fills_caches ? cell_.of.unfilled_per_call : cell_.of.cached_per_call);
     // Each of three machines holds its last command on some evenings, and not on others.
-    std::uint64_t memory_noise_ =
-        16'384 + (3 * given_.command_bytes) + (cell_.of.noise_per_call * given_.calls);
+    std::uint64_t memory_noise_ = 16'384 + (3 * given_.command_bytes) +
+                                  (std::uint64_t{cell_.of.noise_per_call} * given_.calls);
     std::array<series, 6> series_{
         {{"memory", memory_noise_, true, false, cached_},
          {"disk", given_.cycle_bytes() * cell_.of.noise_cycles, true, true},
