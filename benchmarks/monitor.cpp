@@ -14,8 +14,8 @@
 #include "support/measure.hpp"
 #include "support/summary.hpp"
 #include <perdure/detector/chen.hpp>
+#include <perdure/detector/detail/heartbeat_codec.hpp>
 #include <perdure/detector/fixed_timeout.hpp>
-#include <perdure/detector/heartbeat_codec.hpp>
 #include <perdure/detector/monitor.hpp>
 #include <perdure/detector/phi_accrual.hpp>
 

@@ -22,8 +22,8 @@
 
 #include "support/measure.hpp"
 #include <perdure/durable/durable.hpp>
+#include <perdure/replicated/detail/group/result_comparison.hpp>
 #include <perdure/replicated/replicated.hpp>
-#include <perdure/replicated/result_comparison.hpp>
 
 #include <boost/asio/awaitable.hpp>
 #include <boost/asio/co_spawn.hpp>

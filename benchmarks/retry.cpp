@@ -10,7 +10,7 @@
  */
 
 #include "support/measure.hpp"
-#include <perdure/retry/rate_limit.hpp>
+#include <perdure/retry/detail/rate_limit.hpp>
 #include <perdure/retry/retry.hpp>
 
 #include <boost/asio/io_context.hpp>

@@ -15,7 +15,7 @@
 
 #include "support/measure.hpp"
 #include "support/summary.hpp"
-#include <perdure/snapshot/catalogue.hpp>
+#include <perdure/snapshot/detail/store/catalogue.hpp>
 #include <perdure/snapshot/directory_backend.hpp>
 #include <perdure/snapshot/store.hpp>
 #include <perdure/world/posix_files.hpp>

@@ -78,9 +78,9 @@ perdure_part(snapshot_lz4 OPTIONAL PARTS snapshot EXTERNAL perdure::lz4_library
 perdure_part(snapshot_zstd OPTIONAL PARTS snapshot EXTERNAL perdure::zstd_library
   HEADERS snapshot/zstd.hpp)
 perdure_part(snapshot_protobuf OPTIONAL PARTS snapshot EXTERNAL perdure::protobuf_library
-  HEADERS snapshot/protobuf.hpp snapshot/detail/protobuf_fields.hpp snapshot/detail/protobuf_pieces.hpp)
+  HEADERS snapshot/protobuf.hpp snapshot/detail/archive/protobuf_fields.hpp snapshot/detail/archive/protobuf_pieces.hpp)
 perdure_part(snapshot_s3 OPTIONAL PARTS snapshot EXTERNAL OpenSSL::SSL OpenSSL::Crypto
-  HEADERS snapshot/s3.hpp snapshot/detail/s3_protocol.hpp snapshot/detail/tls_connection.hpp)
+  HEADERS snapshot/s3.hpp snapshot/detail/objects/s3_protocol.hpp snapshot/detail/objects/tls_connection.hpp)
 perdure_part(durable PARTS wal snapshot availability)
 # GCC forgets the pragma that keeps perdure's own warnings from -Werror in a precompiled header, and in link-time optimisation.
 target_compile_options(perdure_durable INTERFACE $<$<COMPILE_LANG_AND_ID:CXX,GNU>:-Wno-error=attribute-warning>)
@@ -92,11 +92,11 @@ perdure_part(durable_rocksdb OPTIONAL PARTS durable EXTERNAL perdure::rocksdb_li
 perdure_part(backup PARTS durable)
 perdure_part(replicated PARTS durable)
 perdure_part(replicated_tls OPTIONAL PARTS replicated EXTERNAL OpenSSL::SSL OpenSSL::Crypto
-  HEADERS replicated/tls.hpp replicated/link/tls.hpp)
+  HEADERS replicated/tls.hpp)
 perdure_part(replicated_etcd OPTIONAL PARTS replicated EXTERNAL Boost::json
-  HEADERS replicated/etcd.hpp replicated/coordination/etcd.hpp replicated/coordination/detail/etcd_engine.hpp
-    replicated/coordination/detail/etcd_gateway.hpp replicated/coordination/detail/etcd_text.hpp
-    replicated/coordination/detail/request_slot.hpp)
+  HEADERS replicated/etcd.hpp replicated/detail/coordination/etcd_engine.hpp
+    replicated/detail/coordination/etcd_gateway.hpp replicated/detail/coordination/etcd_text.hpp
+    replicated/detail/coordination/request_slot.hpp)
 perdure_part(standby PARTS replicated backup) # Released programs get the backup from this target.
 perdure_part(workflow PARTS replicated retry)
 perdure_part(transaction PARTS replicated)

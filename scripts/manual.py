@@ -79,7 +79,7 @@ def short_includes() -> dict[str, str]:
     for header in (root / "include/perdure/replicated").glob("*.hpp"):
         if len(included := re.findall(r"#include <(perdure/replicated/\w+/\w+\.hpp)>", header.read_text())) == 1:
             short[included[0]] = f"perdure/replicated/{header.name}"
-    return short | {"perdure/replicated/group/replicated.hpp": "perdure/replicated.hpp"}
+    return short | {"perdure/replicated/replicated.hpp": "perdure/replicated.hpp"}
 
 
 def without_private_names(page: str) -> str:

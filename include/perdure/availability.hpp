@@ -15,11 +15,11 @@
 #include <perdure/availability/composition.hpp>
 #include <perdure/availability/copysets.hpp>
 #include <perdure/availability/data_at_risk.hpp>
+#include <perdure/availability/detail/evidence_text.hpp>
 #include <perdure/availability/detector_quality.hpp>
 #include <perdure/availability/downtime.hpp>
 #include <perdure/availability/durability.hpp>
 #include <perdure/availability/estimate.hpp>
-#include <perdure/availability/evidence_text.hpp>
 #include <perdure/availability/exponential.hpp>
 #include <perdure/availability/failover.hpp>
 #include <perdure/availability/history.hpp>

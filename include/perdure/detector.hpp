@@ -12,6 +12,10 @@
 #include <perdure/detector/chen.hpp>
 #include <perdure/detector/configure.hpp>
 #include <perdure/detector/description.hpp>
+#include <perdure/detector/detail/heartbeat_codec.hpp>
+#include <perdure/detector/detail/heartbeat_listener.hpp>
+#include <perdure/detector/detail/heartbeat_schedule.hpp>
+#include <perdure/detector/detail/phi.hpp>
 #include <perdure/detector/detector.hpp>
 #include <perdure/detector/estimator.hpp>
 #include <perdure/detector/event.hpp>
@@ -19,15 +23,11 @@
 #include <perdure/detector/fixed_timeout.hpp>
 #include <perdure/detector/follow_event.hpp>
 #include <perdure/detector/heartbeat.hpp>
-#include <perdure/detector/heartbeat_codec.hpp>
-#include <perdure/detector/heartbeat_listener.hpp>
-#include <perdure/detector/heartbeat_schedule.hpp>
 #include <perdure/detector/heartbeat_sender.hpp>
 #include <perdure/detector/heartbeat_trace.hpp>
 #include <perdure/detector/heartbeats.hpp>
 #include <perdure/detector/metrics.hpp>
 #include <perdure/detector/monitor.hpp>
-#include <perdure/detector/phi.hpp>
 #include <perdure/detector/phi_accrual.hpp>
 #include <perdure/detector/prober.hpp>
 #include <perdure/detector/process_end.hpp>

@@ -8,7 +8,7 @@
 #include <perdure/backup/metrics.hpp>
 #include <perdure/detector/metrics.hpp>
 #include <perdure/durable/metrics.hpp>
-#include <perdure/replicated/group/metrics.hpp>
+#include <perdure/replicated/metrics.hpp>
 #include <perdure/retry/metrics.hpp>
 #include <perdure/standby/metrics.hpp>
 #include <perdure/transaction/metrics.hpp>

@@ -6,27 +6,27 @@
 
 #include <perdure/snapshot/archive_io.hpp>
 #include <perdure/snapshot/backend.hpp>
-#include <perdure/snapshot/catalogue.hpp>
 #include <perdure/snapshot/chunker.hpp>
 #include <perdure/snapshot/codec.hpp>
 #include <perdure/snapshot/compression.hpp>
-#include <perdure/snapshot/detail/make_snapshot_engine.hpp>
+#include <perdure/snapshot/detail/objects/object_catalogue.hpp>
+#include <perdure/snapshot/detail/store/catalogue.hpp>
+#include <perdure/snapshot/detail/store/incremental_writer.hpp>
+#include <perdure/snapshot/detail/store/layout.hpp>
+#include <perdure/snapshot/detail/store/make_snapshot_engine.hpp>
+#include <perdure/snapshot/detail/store/reader.hpp>
+#include <perdure/snapshot/detail/store/writer.hpp>
 #include <perdure/snapshot/directory_backend.hpp>
 #include <perdure/snapshot/encryption.hpp>
 #include <perdure/snapshot/file.hpp>
-#include <perdure/snapshot/format.hpp>
-#include <perdure/snapshot/incremental_writer.hpp>
 #include <perdure/snapshot/memory_backend.hpp>
 #include <perdure/snapshot/object_backend.hpp>
-#include <perdure/snapshot/object_catalogue.hpp>
 #include <perdure/snapshot/options.hpp>
 #include <perdure/snapshot/own_bytes.hpp>
 #include <perdure/snapshot/portable_iarchive.hpp>
 #include <perdure/snapshot/portable_oarchive.hpp>
-#include <perdure/snapshot/reader.hpp>
 #include <perdure/snapshot/report.hpp>
 #include <perdure/snapshot/slices.hpp>
 #include <perdure/snapshot/store.hpp>
-#include <perdure/snapshot/writer.hpp>
 
 #endif

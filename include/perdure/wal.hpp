@@ -22,8 +22,8 @@
  *   format.hpp              the bytes, as in docs/formats/wal.md; group_builder.hpp makes them, segment_scanner.hpp checks them
  */
 
-#include <perdure/wal/backward_reader.hpp>
 #include <perdure/wal/basic_wal.hpp>
+#include <perdure/wal/detail/read/backward_reader.hpp>
 #include <perdure/wal/log_follower.hpp>
 #include <perdure/wal/log_scrubber.hpp>
 #include <perdure/wal/log_tailer.hpp>

@@ -6,13 +6,13 @@
 
 #include <perdure/world/attachment.hpp>
 #include <perdure/world/concepts.hpp>
+#include <perdure/world/detail/system_sockets.hpp>
+#include <perdure/world/detail/system_timer.hpp>
 #include <perdure/world/files.hpp>
 #include <perdure/world/loop_thread.hpp>
 #include <perdure/world/posix_calls.hpp>
 #include <perdure/world/posix_files.hpp>
 #include <perdure/world/shutdown.hpp>
-#include <perdure/world/system_sockets.hpp>
-#include <perdure/world/system_timer.hpp>
 #include <perdure/world/system_world.hpp>
 #include <perdure/world/waiter_queue.hpp>
 

@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: BSL-1.0
 
 #include "availability/support.hpp"
-#include <perdure/availability/evidence_text.hpp>
+#include <perdure/availability/detail/evidence_text.hpp>
 
 #include <limits>
 

@@ -12,11 +12,11 @@
 #include <perdure/backup/detail/commit_times.hpp>
 #include <perdure/backup/detail/lease_watch.hpp>
 #include <perdure/simulation/disk_files.hpp>
+#include <perdure/snapshot/detail/store/writer.hpp>
 #include <perdure/snapshot/directory_backend.hpp>
 #include <perdure/snapshot/faulty_backend.hpp>
 #include <perdure/snapshot/memory_backend.hpp>
 #include <perdure/snapshot/object_backend.hpp>
-#include <perdure/snapshot/writer.hpp>
 #include <perdure/world/detail/small_file.hpp>
 
 #include <boost/asio/executor_work_guard.hpp>

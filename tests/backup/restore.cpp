@@ -8,9 +8,9 @@
 #include <perdure/durable/detail/directory/epochs_file.hpp>
 #include <perdure/simulation/crash_search.hpp>
 #include <perdure/simulation/disk_files.hpp>
+#include <perdure/snapshot/detail/store/writer.hpp>
 #include <perdure/snapshot/directory_backend.hpp>
 #include <perdure/snapshot/memory_backend.hpp>
-#include <perdure/snapshot/writer.hpp>
 
 #include <algorithm>
 #include <cstddef>

@@ -5,9 +5,9 @@
 
 #include "support/catch.hpp"
 #include <perdure/detector/chen.hpp>
+#include <perdure/detector/detail/heartbeat_codec.hpp>
 #include <perdure/detector/detail/sending_sockets.hpp>
 #include <perdure/detector/fixed_timeout.hpp>
-#include <perdure/detector/heartbeat_codec.hpp>
 #include <perdure/detector/heartbeats.hpp>
 #include <perdure/detector/monitor.hpp>
 #include <perdure/detector/two_window.hpp>

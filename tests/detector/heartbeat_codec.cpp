@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: BSL-1.0
 
 #include "support/catch.hpp"
-#include <perdure/detector/heartbeat_codec.hpp>
+#include <perdure/detector/detail/heartbeat_codec.hpp>
 
 #include <algorithm>
 #include <string>

@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: BSL-1.0
 
 #include "support/catch.hpp"
-#include <perdure/detector/heartbeat_schedule.hpp>
+#include <perdure/detector/detail/heartbeat_schedule.hpp>
 
 using namespace perdure;
 using namespace std::chrono_literals;

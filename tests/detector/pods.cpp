@@ -8,7 +8,7 @@
 #include "support/thrown.hpp"
 #include <perdure/bytes/codec.hpp>
 #include <perdure/bytes/crc32c.hpp>
-#include <perdure/detector/heartbeat_codec.hpp>
+#include <perdure/detector/detail/heartbeat_codec.hpp>
 
 #include <algorithm>
 #include <array>

@@ -10,7 +10,7 @@
 #include <perdure/durable/detail/snapshots/snapshot_trials.hpp>
 #include <perdure/durable/durable.hpp>
 #include <perdure/simulation/disk_world.hpp>
-#include <perdure/snapshot/detail/chunk_pipe.hpp>
+#include <perdure/snapshot/detail/store/chunk_pipe.hpp>
 #include <perdure/world/detail/small_file.hpp>
 
 #include <boost/asio/io_context.hpp>

@@ -12,7 +12,7 @@
 #include <perdure/simulation/crash_search.hpp>
 #include <perdure/simulation/disk_world.hpp>
 #include <perdure/wal/basic_wal.hpp>
-#include <perdure/wal/closed_log.hpp>
+#include <perdure/wal/detail/repair/closed_log.hpp>
 #include <perdure/world/faulty_calls.hpp>
 #include <perdure/world/system_world.hpp>
 

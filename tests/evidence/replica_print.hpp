@@ -5,7 +5,7 @@
 #define PERDURE_TESTS_EVIDENCE_REPLICA_PRINT_HPP
 
 #include <perdure/bytes.hpp>
-#include <perdure/replicated/consensus/detail/replica_core.hpp>
+#include <perdure/replicated/detail/consensus/replica_core.hpp>
 
 #include <cstddef>
 #include <cstdint>

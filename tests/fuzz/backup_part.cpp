@@ -9,7 +9,7 @@
 #include <perdure/backup/detail/backup_manifest.hpp>
 #include <perdure/backup/detail/backup_part.hpp>
 #include <perdure/backup/detail/lease_watch.hpp>
-#include <perdure/snapshot/object_catalogue.hpp>
+#include <perdure/snapshot/detail/objects/object_catalogue.hpp>
 
 #include <vector>
 

@@ -9,14 +9,14 @@
 #include "fuzz/fuzz.hpp"
 #include "replicated/group/group_examples.hpp"
 #include <perdure/durable/detail/commands/command_forms.hpp>
-#include <perdure/durable/record.hpp>
-#include <perdure/replicated/clients/detail/client_message.hpp>
-#include <perdure/replicated/group/detail/admin/admin_message.hpp>
-#include <perdure/replicated/group/detail/health/hash_comparison.hpp>
-#include <perdure/replicated/group/detail/network/group_message.hpp>
-#include <perdure/replicated/group/detail/versions/group_settings.hpp>
-#include <perdure/replicated/log_record.hpp>
-#include <perdure/replicated/message_codec.hpp>
+#include <perdure/durable/detail/commands/record.hpp>
+#include <perdure/replicated/detail/clients/client_message.hpp>
+#include <perdure/replicated/detail/consensus/log_record.hpp>
+#include <perdure/replicated/detail/consensus/message_codec.hpp>
+#include <perdure/replicated/detail/group/admin/admin_message.hpp>
+#include <perdure/replicated/detail/group/health/hash_comparison.hpp>
+#include <perdure/replicated/detail/group/network/group_message.hpp>
+#include <perdure/replicated/detail/group/versions/group_settings.hpp>
 
 #include <span>
 #include <vector>

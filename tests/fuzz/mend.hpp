@@ -5,8 +5,8 @@
 #define PERDURE_TESTS_FUZZ_MEND_HPP
 
 #include <perdure/bytes/hash.hpp>
-#include <perdure/snapshot/format.hpp>
-#include <perdure/wal/format.hpp>
+#include <perdure/snapshot/detail/store/layout.hpp>
+#include <perdure/wal/detail/format/layout.hpp>
 
 #include <algorithm>
 #include <span>

@@ -7,8 +7,8 @@
 // Input: one byte of choices, then a greeting and frames. The same bytes also serve as a certificate's role.
 
 #include "fuzz/fuzz.hpp"
-#include <perdure/replicated/link/detail/peer_inbox.hpp>
-#include <perdure/replicated/link/detail/peer_rights.hpp>
+#include <perdure/replicated/detail/link/peer_inbox.hpp>
+#include <perdure/replicated/detail/link/peer_rights.hpp>
 
 #include <algorithm>
 #include <string>

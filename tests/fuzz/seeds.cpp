@@ -10,9 +10,9 @@
 #include <perdure/bytes/hash.hpp>
 #include <perdure/placement/placement_codec.hpp>
 #include <perdure/placement/placement_map.hpp>
-#include <perdure/replicated/link/detail/peer_outbox.hpp>
+#include <perdure/replicated/detail/link/peer_outbox.hpp>
 #include <perdure/snapshot/codec.hpp>
-#include <perdure/snapshot/format.hpp>
+#include <perdure/snapshot/detail/store/layout.hpp>
 
 #include <boost/serialization/map.hpp>
 #include <boost/serialization/vector.hpp>

@@ -8,9 +8,9 @@
 // The whole input is also read as a member's binding, with a correct checksum.
 
 #include "fuzz/fuzz.hpp"
-#include <perdure/replicated/group/detail/shared_log/shared_log_format.hpp>
-#include <perdure/replicated/group/detail/shared_log/stream_index.hpp>
-#include <perdure/replicated/group/detail/shared_log/stream_records.hpp>
+#include <perdure/replicated/detail/group/shared_log/shared_log_format.hpp>
+#include <perdure/replicated/detail/group/shared_log/stream_index.hpp>
+#include <perdure/replicated/detail/group/shared_log/stream_records.hpp>
 
 #include <algorithm>
 #include <map>

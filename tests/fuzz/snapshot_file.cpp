@@ -8,7 +8,7 @@
 #include "fuzz/fuzz.hpp"
 #include "fuzz/mend.hpp"
 #include <perdure/snapshot/codec.hpp>
-#include <perdure/snapshot/reader.hpp>
+#include <perdure/snapshot/detail/store/reader.hpp>
 
 #include <boost/serialization/map.hpp>
 #include <boost/serialization/string.hpp>

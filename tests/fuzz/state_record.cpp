@@ -7,10 +7,10 @@
 // Input: a record, the file `wal-lock`, or the file `manifest` or `epochs` without its checksum.
 
 #include "fuzz/fuzz.hpp"
+#include <perdure/durable/detail/commands/record.hpp>
 #include <perdure/durable/detail/directory/epochs.hpp>
 #include <perdure/durable/detail/directory/manifest.hpp>
-#include <perdure/durable/record.hpp>
-#include <perdure/wal/detail/log_lock.hpp>
+#include <perdure/wal/detail/read/log_lock.hpp>
 
 #include <algorithm>
 #include <string>

@@ -9,10 +9,10 @@
 #include "../../tools/availability/model_text.hpp"
 #include "../../tools/availability/period_question.hpp"
 #include "fuzz/fuzz.hpp"
-#include <perdure/availability/evidence_text.hpp>
+#include <perdure/availability/detail/evidence_text.hpp>
 #include <perdure/detector/heartbeat_trace.hpp>
-#include <perdure/snapshot/detail/credential_process.hpp>
-#include <perdure/snapshot/detail/http_text.hpp>
+#include <perdure/snapshot/detail/objects/credential_process.hpp>
+#include <perdure/snapshot/detail/objects/http_text.hpp>
 
 #include <chrono>
 #include <sstream>

@@ -8,7 +8,7 @@
 
 #include "fuzz/fuzz.hpp"
 #include "fuzz/mend.hpp"
-#include <perdure/wal/segment_scanner.hpp>
+#include <perdure/wal/detail/format/segment_scanner.hpp>
 
 #include <string>
 #include <vector>

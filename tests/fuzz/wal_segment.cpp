@@ -11,7 +11,7 @@
 #include "fuzz/mend.hpp"
 #include "support/memory_files.hpp"
 #include "wal/plain_log.hpp"
-#include <perdure/wal/detail/log_tail.hpp>
+#include <perdure/wal/detail/read/log_tail.hpp>
 
 #include <optional>
 #include <utility>

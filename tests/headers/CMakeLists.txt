@@ -64,7 +64,7 @@ endif()
 
 # The kernel's header clashes with <netinet/tcp.h>, which Asio's sockets need, but files do not.
 add_test(NAME headers/beside_linux_tcp COMMAND ${CMAKE_CXX_COMPILER} -std=c++20 -fsyntax-only -I ${PROJECT_SOURCE_DIR}/include
-  -include linux/tcp.h -include perdure/world/posix_files.hpp -include perdure/snapshot/catalogue.hpp -x c++ /dev/null)
+  -include linux/tcp.h -include perdure/world/posix_files.hpp -include perdure/snapshot/detail/store/catalogue.hpp -x c++ /dev/null)
 set_tests_properties(headers/beside_linux_tcp PROPERTIES LABELS compiler TIMEOUT 300)
 
 # The metrics name every part, but include none. Other tests include the parts first, which hides a missing declaration.

@@ -76,10 +76,10 @@ def wrong_includes(compiler: str) -> Iterator[str]:
 
     texts = {path.relative_to(INCLUDE).as_posix(): path.read_text() for path in INCLUDE.rglob("*.hpp")}
     engines = {h for h in texts if re.search(r"/detail/(\w+/)?(make_\w+_engines?|\w+_core|log_state|log_writing)\.hpp", h)}
-    engines.remove("perdure/snapshot/detail/make_snapshot_engine.hpp")  # A program compiles it for each back end that it chooses.
+    engines.remove("perdure/snapshot/detail/store/make_snapshot_engine.hpp")  # A program compiles it for each back end that it chooses.
     # Only programs with a database compile its engine.
     public = [h for h in sorted(texts) if "/detail/" not in h and h != "perdure/src.hpp"
-              and "durable/database.hpp" not in h + "".join(re.findall(r"#include <.*>", texts[h]))]
+              and "durable/detail/database/database_edge.hpp" not in h + "".join(re.findall(r"#include <.*>", texts[h]))]
     # The public class replica is its core's adapter, so this include guard leaves it out.
     for header in sorted(engines & included(public, "REPLICATED_CONSENSUS_REPLICA_HPP")):
         yield f"a public header includes the engine {header}"

@@ -5,18 +5,18 @@
 // That script also checks that each public `async_` function appears below the comment that names its header.
 
 #include <perdure/detector/check.hpp>
-#include <perdure/detector/heartbeat_listener.hpp>
+#include <perdure/detector/detail/heartbeat_listener.hpp>
 #include <perdure/detector/process_end.hpp>
 #include <perdure/replicated/client.hpp>
 #include <perdure/replicated/coordination.hpp>
 #include <perdure/replicated/etcd.hpp>
 #include <perdure/replicated/found_group.hpp>
 #include <perdure/simulation/disk_world.hpp>
-#include <perdure/wal/answer_repair.hpp>
+#include <perdure/wal/detail/repair/answer_repair.hpp>
 #include <perdure/workflow/work_pool.hpp>
 #include <perdure/workflow/worker.hpp>
-#include <perdure/world/any_datagrams.hpp>
-#include <perdure/world/any_streams.hpp>
+#include <perdure/world/detail/any_datagrams.hpp>
+#include <perdure/world/detail/any_streams.hpp>
 #include <perdure/world/shutdown.hpp>
 
 #include <boost/asio/as_tuple.hpp>
@@ -111,7 +111,7 @@ struct job {
     int operator()(auto&, error_code&) const { return 0; }
 };
 
-// Tries world/system_world.hpp world/system_timer.hpp world/any_world.hpp
+// Tries world/system_world.hpp world/detail/system_timer.hpp world/detail/any_world.hpp
 // Tries simulation/world.hpp simulation/timer.hpp simulation/disk_world.hpp
 template <class World>
 void world_operations(World& world, typename World::timer& timer)
@@ -124,7 +124,7 @@ template void world_operations(any_world&, any_world::timer&);
 template void world_operations(simulation::world&, simulation::timer&);
 template void world_operations(simulation::disk_world&, simulation::disk_world::timer&);
 
-// Tries world/system_sockets.hpp world/any_streams.hpp world/any_datagrams.hpp
+// Tries world/detail/system_sockets.hpp world/detail/any_streams.hpp world/detail/any_datagrams.hpp
 // Tries simulation/stream.hpp simulation/acceptor.hpp simulation/datagram_socket.hpp
 template <class Stream, class Acceptor, class Socket>
 void socket_operations(Stream& stream, Acceptor& acceptor, Socket& socket)
@@ -146,7 +146,7 @@ void shutdown_operations(asio::io_context& io)
     TRY(async_shutdown(io, shutdown_steps(), 1s, token));
 }
 
-// Tries detector/detector.hpp detector/heartbeat_listener.hpp detector/check.hpp detector/process_end.hpp
+// Tries detector/detector.hpp detector/detail/heartbeat_listener.hpp detector/check.hpp detector/process_end.hpp
 void detector_operations(asio::io_context& io, detector& peers, heartbeat_listener& listener)
 {
     TRY(peers.async_wait_event(token));
@@ -162,7 +162,7 @@ void retry_operations(retry& calls, wal& log)
     TRY(calls.async_call(attempt)(token));
 }
 
-// Tries wal/basic_wal.hpp wal/log_follower.hpp wal/log_tailer.hpp wal/log_scrubber.hpp wal/answer_repair.hpp
+// Tries wal/basic_wal.hpp wal/log_follower.hpp wal/log_tailer.hpp wal/log_scrubber.hpp wal/detail/repair/answer_repair.hpp
 void log_operations(wal& log, log_follower& follower, log_tailer& tailer, log_scrubber& scrubber)
 {
     std::span<std::span<std::byte const> const> const records;
@@ -206,7 +206,7 @@ void durable_operations(durable<account, long>& state)
     TRY(state.async_changed(1, token));
 }
 
-// Tries replicated/group/replicated.hpp replicated/group/group_member.hpp replicated/group/found_group.hpp
+// Tries replicated/replicated.hpp replicated/group_member.hpp replicated/found_group.hpp
 void group_operations(asio::io_context& io, replicated<account, long>& state,
                       durable<account, long>& alone)
 {
@@ -219,14 +219,14 @@ void group_operations(asio::io_context& io, replicated<account, long>& state,
     TRY(async_found_group(io, alone, {}, token));
 }
 
-// Tries replicated/clients/client.hpp
+// Tries replicated/client.hpp
 void client_operations(replicated_client<account, long>& client)
 {
     TRY(client.async_execute(1L, token));
     TRY(client.async_query(&account::balance)(token));
 }
 
-// Tries replicated/link/peer_link.hpp
+// Tries replicated/peer_link.hpp
 void link_operations(peer_link& link, std::span<std::byte const> message)
 {
     TRY(link.async_send(2, message, token));
@@ -234,7 +234,7 @@ void link_operations(peer_link& link, std::span<std::byte const> message)
     TRY(link.async_close(token));
 }
 
-// Tries replicated/coordination/any_coordination.hpp replicated/coordination/coordination_lease.hpp replicated/coordination/etcd.hpp
+// Tries replicated/any_coordination.hpp replicated/coordination_lease.hpp replicated/etcd.hpp
 void coordination_operations(etcd& shared, coordination_lease const& lease)
 {
     TRY(shared.async_get("key", token));

@@ -4,8 +4,8 @@
 #include "support/catch.hpp"
 #include <perdure/retry/backoff.hpp>
 #include <perdure/retry/circuit_breaker.hpp>
-#include <perdure/retry/latency.hpp>
-#include <perdure/retry/rate_limit.hpp>
+#include <perdure/retry/detail/latency.hpp>
+#include <perdure/retry/detail/rate_limit.hpp>
 #include <perdure/retry/retry_budget.hpp>
 #include <perdure/retry/verdict.hpp>
 

@@ -7,10 +7,10 @@
 #include "search/cluster.hpp"
 #include "search/ledger.hpp"
 #include "search/run.hpp"
+#include <perdure/backup/backup_options.hpp>
+#include <perdure/backup/restore_backup.hpp>
 #include <perdure/simulation/disk_files.hpp>
 #include <perdure/snapshot/memory_backend.hpp>
-#include <perdure/standby/backup_options.hpp>
-#include <perdure/standby/restore_backup.hpp>
 
 #include <algorithm>
 #include <cstdint>

@@ -8,11 +8,11 @@
 #include "search/cluster.hpp"
 #include "search/ledger.hpp"
 #include "search/run.hpp"
+#include <perdure/backup/restore_backup.hpp>
 #include <perdure/durable.hpp>
 #include <perdure/simulation/disk_files.hpp>
 #include <perdure/snapshot/faulty_backend.hpp>
 #include <perdure/snapshot/memory_backend.hpp>
-#include <perdure/standby/restore_backup.hpp>
 
 #include <algorithm>
 #include <cstdint>

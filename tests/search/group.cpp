@@ -9,8 +9,8 @@
 #include "search/group_workload.hpp"
 #include "search/heap.hpp"
 #include "search/search.hpp"
+#include <perdure/backup/restore_backup.hpp>
 #include <perdure/simulation/disk_files.hpp>
-#include <perdure/standby/restore_backup.hpp>
 
 #include <algorithm>
 #include <functional>

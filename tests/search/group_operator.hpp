@@ -5,7 +5,7 @@
 #define PERDURE_TESTS_SEARCH_GROUP_OPERATOR_HPP
 
 #include "search/group_members.hpp"
-#include <perdure/wal/format.hpp>
+#include <perdure/wal/detail/format/layout.hpp>
 
 #include <algorithm>
 #include <functional>

@@ -6,10 +6,10 @@
 
 #include "search/group_members.hpp"
 #include "search/ledger.hpp"
+#include <perdure/backup/backup.hpp>
 #include <perdure/replicated/client.hpp>
 #include <perdure/replicated/replicated.hpp>
 #include <perdure/snapshot/memory_backend.hpp>
-#include <perdure/standby/backup.hpp>
 
 #include <cstdint>
 #include <functional>

@@ -6,10 +6,10 @@
 
 #include "search/cluster.hpp"
 #include "search/run.hpp"
+#include <perdure/backup/backup_options.hpp>
 #include <perdure/durable/options.hpp>
 #include <perdure/snapshot/lz4.hpp>
 #include <perdure/snapshot/zstd.hpp>
-#include <perdure/standby/backup_options.hpp>
 #include <perdure/wal/aes_gcm.hpp>
 #include <perdure/wal/lz4.hpp>
 

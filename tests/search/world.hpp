@@ -5,7 +5,7 @@
 #define PERDURE_TESTS_SEARCH_WORLD_HPP
 
 #include <perdure/simulation/world.hpp>
-#include <perdure/world/any_streams.hpp>
+#include <perdure/world/detail/any_streams.hpp>
 
 #include <boost/asio/append.hpp>
 #include <boost/asio/post.hpp>

@@ -4,8 +4,8 @@
 #include "support/catch.hpp"
 #include <perdure/simulation/crash_states.hpp>
 #include <perdure/simulation/disk_files.hpp>
-#include <perdure/snapshot/catalogue.hpp>
 #include <perdure/snapshot/codec.hpp>
+#include <perdure/snapshot/detail/store/catalogue.hpp>
 #include <perdure/snapshot/directory_backend.hpp>
 #include <perdure/snapshot/file.hpp>
 

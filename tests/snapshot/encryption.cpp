@@ -5,7 +5,7 @@
 #include "support/catch.hpp"
 #include "support/test_data.hpp"
 #include <perdure/durable/detail/snapshots/snapshot_cipher.hpp>
-#include <perdure/snapshot/catalogue.hpp>
+#include <perdure/snapshot/detail/store/catalogue.hpp>
 #include <perdure/snapshot/file.hpp>
 #include <perdure/snapshot/lz4.hpp>
 #include <perdure/snapshot/memory_backend.hpp>

@@ -3,11 +3,11 @@
 
 #include "snapshot/support.hpp"
 #include "support/catch.hpp"
-#include <perdure/snapshot/catalogue.hpp>
 #include <perdure/snapshot/codec.hpp>
+#include <perdure/snapshot/detail/store/catalogue.hpp>
 #include <perdure/snapshot/directory_backend.hpp>
 #include <perdure/snapshot/file.hpp>
-#include <perdure/world/counting_calls.hpp>
+#include <perdure/world/detail/counting_calls.hpp>
 #include <perdure/world/faulty_calls.hpp>
 
 #include <string>

@@ -2,8 +2,8 @@
 // SPDX-License-Identifier: BSL-1.0
 
 #include "support/catch.hpp"
-#include <perdure/snapshot/reader.hpp>
-#include <perdure/snapshot/writer.hpp>
+#include <perdure/snapshot/detail/store/reader.hpp>
+#include <perdure/snapshot/detail/store/writer.hpp>
 
 #include <random>
 #include <string>

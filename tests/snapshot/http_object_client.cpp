@@ -4,7 +4,7 @@
 #include "support/catch.hpp"
 #include "support/http_object_server.hpp"
 #include "support/scripted_http_server.hpp"
-#include <perdure/snapshot/http_object_client.hpp>
+#include <perdure/snapshot/detail/objects/http_object_client.hpp>
 
 #include <boost/asio/co_spawn.hpp>
 #include <boost/asio/io_context.hpp>

@@ -6,8 +6,8 @@
 #include "support/test_data.hpp"
 #include <perdure/simulation/disk.hpp>
 #include <perdure/simulation/disk_files.hpp>
-#include <perdure/snapshot/catalogue.hpp>
 #include <perdure/snapshot/codec.hpp>
+#include <perdure/snapshot/detail/store/catalogue.hpp>
 #include <perdure/snapshot/directory_backend.hpp>
 #include <perdure/snapshot/memory_backend.hpp>
 

@@ -10,10 +10,10 @@
 #include "support/memory_files.hpp"
 #include "wal/plain_log.hpp"
 #include <perdure/snapshot/codec.hpp>
+#include <perdure/snapshot/detail/store/reader.hpp>
+#include <perdure/snapshot/detail/store/writer.hpp>
 #include <perdure/snapshot/memory_backend.hpp>
-#include <perdure/snapshot/reader.hpp>
 #include <perdure/snapshot/slices.hpp>
-#include <perdure/snapshot/writer.hpp>
 
 #include <boost/serialization/map.hpp>
 #include <boost/serialization/string.hpp>

@@ -5,7 +5,7 @@
 #include "support/http_object_server.hpp"
 #include "support/local_objects.hpp"
 #include <perdure/snapshot/conformance.hpp>
-#include <perdure/snapshot/http_object_client.hpp>
+#include <perdure/snapshot/detail/objects/http_object_client.hpp>
 #include <perdure/snapshot/object_backend.hpp>
 
 #include <map>

@@ -3,9 +3,9 @@
 
 #include "support/catch.hpp"
 #include "support/hex.hpp"
+#include <perdure/durable/detail/directory/epochs.hpp>
 #include <perdure/durable/detail/directory/epochs_file.hpp>
 #include <perdure/standby/copy_count.hpp>
-#include <perdure/standby/epochs.hpp>
 
 #include <algorithm>
 #include <cstddef>

@@ -6,7 +6,7 @@
 
 #include <perdure/bytes/codec.hpp>
 #include <perdure/bytes/crc32c.hpp>
-#include <perdure/durable/database.hpp>
+#include <perdure/durable/detail/database/database_edge.hpp>
 
 #include <algorithm>
 #include <cstdint>

@@ -4,8 +4,8 @@
 #ifndef PERDURE_TESTS_SUPPORT_NAMED_STREAMS_HPP
 #define PERDURE_TESTS_SUPPORT_NAMED_STREAMS_HPP
 
-#include <perdure/replicated/link/peer_link_options.hpp>
-#include <perdure/world/any_streams.hpp>
+#include <perdure/replicated/peer_link_options.hpp>
+#include <perdure/world/detail/any_streams.hpp>
 #include <perdure/world/detail/run_on.hpp>
 
 #include <boost/asio/ip/tcp.hpp>

@@ -5,7 +5,7 @@
 #define PERDURE_TESTS_SUPPORT_S3_FRONT_HPP
 
 #include "support/http_object_server.hpp"
-#include <perdure/snapshot/detail/s3_protocol.hpp>
+#include <perdure/snapshot/detail/objects/s3_protocol.hpp>
 
 #include <chrono>
 #include <cstdio>

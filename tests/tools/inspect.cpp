@@ -7,7 +7,7 @@
 #include "checking.hpp"
 #include <perdure/durable/detail/directory/state_directory.hpp>
 #include <perdure/standby/detail/standby_disk.hpp>
-#include <perdure/wal/detail/log_lock.hpp>
+#include <perdure/wal/detail/read/log_lock.hpp>
 #include <perdure/world/posix_files.hpp>
 
 #include <boost/asio/io_context.hpp>

@@ -3,8 +3,8 @@
 
 #include "checking.hpp"
 #include <perdure/durable/detail/directory/state_directory.hpp>
-#include <perdure/replicated/consensus/log.hpp>
 #include <perdure/replicated/coordination.hpp>
+#include <perdure/replicated/detail/consensus/log.hpp>
 #include <perdure/replicated/replicated.hpp>
 #include <perdure/world/posix_files.hpp>
 

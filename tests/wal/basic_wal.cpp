@@ -3,7 +3,7 @@
 
 #include "support/catch.hpp"
 #include <perdure/wal/basic_wal.hpp>
-#include <perdure/world/counting_calls.hpp>
+#include <perdure/world/detail/counting_calls.hpp>
 #include <perdure/world/system_world.hpp>
 
 #include <boost/asio/awaitable.hpp>

@@ -10,7 +10,7 @@
 #include "wal/plain_log.hpp"
 #include <perdure/simulation/disk.hpp>
 #include <perdure/simulation/disk_files.hpp>
-#include <perdure/wal/closed_log.hpp>
+#include <perdure/wal/detail/repair/closed_log.hpp>
 
 #include <random>
 #include <set>

@@ -10,8 +10,8 @@
 #include <perdure/repair.hpp>
 #include <perdure/simulation/disk.hpp>
 #include <perdure/simulation/disk_files.hpp>
-#include <perdure/wal/closed_log.hpp>
 #include <perdure/wal/closed_log_copy.hpp>
+#include <perdure/wal/detail/repair/closed_log.hpp>
 #include <perdure/wal/lz4.hpp>
 
 #include <algorithm>

@@ -6,8 +6,8 @@
 #include "support/catch.hpp"
 #include "support/temporary_directory.hpp"
 #include <perdure/wal/basic_wal.hpp>
-#include <perdure/wal/detail/segment_frames.hpp>
-#include <perdure/wal/opening.hpp>
+#include <perdure/wal/detail/recover/opening.hpp>
+#include <perdure/wal/detail/recover/segment_frames.hpp>
 #include <perdure/world/faulty_calls.hpp>
 #include <perdure/world/loop_thread.hpp>
 #include <perdure/world/system_world.hpp>

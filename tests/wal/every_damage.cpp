@@ -10,7 +10,7 @@
 #include "support/depth.hpp"
 #include "support/sanitized.hpp"
 #include "wal/damage_search.hpp"
-#include <perdure/wal/recovery.hpp>
+#include <perdure/wal/detail/recover/recovery.hpp>
 
 #include <iostream>
 #include <random>

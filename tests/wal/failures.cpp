@@ -5,7 +5,7 @@
 
 #include "support/catch.hpp"
 #include "wal/faulty_log.hpp"
-#include <perdure/wal/answer_repair.hpp>
+#include <perdure/wal/detail/repair/answer_repair.hpp>
 
 #include <boost/asio/steady_timer.hpp>
 

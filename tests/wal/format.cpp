@@ -3,9 +3,9 @@
 
 #include "support/catch.hpp"
 #include "support/test_data.hpp"
-#include <perdure/wal/format.hpp>
-#include <perdure/wal/group_builder.hpp>
-#include <perdure/wal/segment_scanner.hpp>
+#include <perdure/wal/detail/format/group_builder.hpp>
+#include <perdure/wal/detail/format/layout.hpp>
+#include <perdure/wal/detail/format/segment_scanner.hpp>
 
 #include <array>
 #include <fstream>

@@ -4,7 +4,7 @@
 // What a log decides, by tables: without a disk, a loop or a clock.
 
 #include "support/catch.hpp"
-#include <perdure/wal/detail/log_core.hpp>
+#include <perdure/wal/detail/write/log_core.hpp>
 
 #include <boost/system/errc.hpp>
 

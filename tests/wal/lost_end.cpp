@@ -6,7 +6,7 @@
 #include "support/catch.hpp"
 #include "wal/scripted_log.hpp"
 #include <perdure/wal/closed_log_copy.hpp>
-#include <perdure/wal/detail/last_write.hpp>
+#include <perdure/wal/detail/recover/last_write.hpp>
 
 #include <algorithm>
 #include <array>

@@ -6,8 +6,8 @@
 #include "support/depth.hpp"
 #include "wal/damage_search.hpp"
 #include <perdure/wal/aes_gcm.hpp>
-#include <perdure/wal/closed_log.hpp>
 #include <perdure/wal/closed_log_copy.hpp>
+#include <perdure/wal/detail/repair/closed_log.hpp>
 #include <perdure/wal/lz4.hpp>
 
 #include <algorithm>

@@ -4,8 +4,8 @@
 #ifndef PERDURE_TESTS_WAL_PLAIN_LOG_HPP
 #define PERDURE_TESTS_WAL_PLAIN_LOG_HPP
 
-#include <perdure/wal/detail/log_files.hpp>
-#include <perdure/wal/log_reader.hpp>
+#include <perdure/wal/detail/read/log_reader.hpp>
+#include <perdure/wal/detail/write/log_files.hpp>
 
 #include <string>
 #include <vector>

@@ -6,7 +6,7 @@
 #include "support/catch.hpp"
 #include "support/memory_files.hpp"
 #include "wal/plain_log.hpp"
-#include <perdure/wal/backward_reader.hpp>
+#include <perdure/wal/detail/read/backward_reader.hpp>
 
 #include <algorithm>
 #include <random>

@@ -4,7 +4,7 @@
 #include "support/catch.hpp"
 #include "support/memory_files.hpp"
 #include "wal/plain_log.hpp"
-#include <perdure/wal/recovery.hpp>
+#include <perdure/wal/detail/recover/recovery.hpp>
 
 using namespace perdure;
 

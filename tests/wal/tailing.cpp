@@ -6,7 +6,7 @@
 #include "support/catch.hpp"
 #include <perdure/simulation/disk_world.hpp>
 #include <perdure/wal.hpp>
-#include <perdure/wal/closed_log.hpp>
+#include <perdure/wal/detail/repair/closed_log.hpp>
 
 #include <boost/asio/bind_cancellation_slot.hpp>
 #include <boost/asio/cancellation_signal.hpp>

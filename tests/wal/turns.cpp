@@ -7,8 +7,8 @@
 #include "support/catch.hpp"
 #include "support/tracking_executor.hpp"
 
-#include <perdure/wal/detail/log_files.hpp>
-#include <perdure/wal/detail/log_writing.hpp>
+#include <perdure/wal/detail/write/log_files.hpp>
+#include <perdure/wal/detail/write/log_writing.hpp>
 
 #include <boost/asio/bind_executor.hpp>
 #include <boost/asio/io_context.hpp>

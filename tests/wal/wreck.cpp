@@ -2,8 +2,8 @@
 // SPDX-License-Identifier: BSL-1.0
 
 #include "support/catch.hpp"
-#include <perdure/wal/group_builder.hpp>
-#include <perdure/wal/wreck.hpp>
+#include <perdure/wal/detail/format/group_builder.hpp>
+#include <perdure/wal/detail/recover/wreck.hpp>
 
 #include <map>
 #include <string>

@@ -9,7 +9,7 @@
 #include "workflow/shop.hpp"
 #include <perdure/durable/archive_command_codec.hpp>
 #include <perdure/simulation/disk_files.hpp>
-#include <perdure/workflow/journal.hpp>
+#include <perdure/workflow/detail/journal.hpp>
 #include <perdure/workflow/workflows.hpp>
 
 #include <boost/asio/awaitable.hpp>

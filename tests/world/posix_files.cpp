@@ -4,7 +4,7 @@
 #include "support/catch.hpp"
 #include "support/temporary_directory.hpp"
 #include "world/posix_support.hpp"
-#include <perdure/world/counting_calls.hpp>
+#include <perdure/world/detail/counting_calls.hpp>
 #include <perdure/world/faulty_calls.hpp>
 #include <perdure/world/posix_files.hpp>
 

@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: BSL-1.0
 
 #include "support/catch.hpp"
-#include <perdure/world/system_sockets.hpp>
+#include <perdure/world/detail/system_sockets.hpp>
 #include <perdure/world/system_world.hpp>
 
 #include <boost/asio/awaitable.hpp>

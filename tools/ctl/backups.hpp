@@ -5,7 +5,7 @@
 #define PERDURE_TOOLS_CTL_BACKUPS_HPP
 
 #include "arguments.hpp"
-#include <perdure/replicated/group/detail/admin/admin_message.hpp>
+#include <perdure/replicated/detail/group/admin/admin_message.hpp>
 
 #include <cstddef>
 #include <cstdint>

@@ -7,8 +7,8 @@
 #include "arguments.hpp"
 #include "session.hpp"
 #include <perdure/detail/valid_text.hpp>
-#include <perdure/replicated/group/detail/health/group_problems.hpp>
-#include <perdure/replicated/link/detail/certificate_watch.hpp>
+#include <perdure/replicated/detail/group/health/group_problems.hpp>
+#include <perdure/replicated/detail/link/certificate_watch.hpp>
 #include <perdure/replicated/status.hpp>
 
 #include <algorithm>

@@ -6,8 +6,8 @@
 
 #include <perdure/error.hpp>
 #include <perdure/replicated/ballot.hpp>
-#include <perdure/replicated/link/detail/peer_format.hpp>
-#include <perdure/world/any_streams.hpp>
+#include <perdure/replicated/detail/link/peer_format.hpp>
+#include <perdure/world/detail/any_streams.hpp>
 #include <perdure/world/detail/host_port.hpp>
 
 #include <boost/asio/buffer.hpp>

@@ -6,10 +6,10 @@
 
 #include "arguments.hpp"
 #include "probe.hpp"
-#include <perdure/replicated/group/detail/admin/admin_message.hpp>
-#include <perdure/replicated/group/detail/network/link_share.hpp>
-#include <perdure/replicated/group/options.hpp>
-#include <perdure/replicated/link/detail/peer_rights.hpp>
+#include <perdure/replicated/detail/group/admin/admin_message.hpp>
+#include <perdure/replicated/detail/group/network/link_share.hpp>
+#include <perdure/replicated/detail/link/peer_rights.hpp>
+#include <perdure/replicated/options.hpp>
 #include <perdure/replicated/peer_link.hpp>
 #include <perdure/replicated/tls.hpp>
 

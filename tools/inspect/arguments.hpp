@@ -6,7 +6,7 @@
 
 #include "asked_time.hpp"
 #include "url.hpp"
-#include <perdure/wal/format.hpp>
+#include <perdure/wal/detail/format/layout.hpp>
 #include <perdure/wal/recovery_report.hpp>
 
 #include <algorithm>

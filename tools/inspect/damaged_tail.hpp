@@ -5,8 +5,8 @@
 #define PERDURE_TOOLS_INSPECT_DAMAGED_TAIL_HPP
 
 #include "places.hpp"
-#include <perdure/replicated/group/detail/log/damaged_tail.hpp>
-#include <perdure/replicated/log.hpp>
+#include <perdure/replicated/detail/consensus/log.hpp>
+#include <perdure/replicated/detail/group/log/damaged_tail.hpp>
 
 #include <cstddef>
 #include <cstdint>

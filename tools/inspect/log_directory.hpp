@@ -4,11 +4,11 @@
 #ifndef PERDURE_TOOLS_INSPECT_LOG_DIRECTORY_HPP
 #define PERDURE_TOOLS_INSPECT_LOG_DIRECTORY_HPP
 
-#include <perdure/wal/detail/log_directories.hpp>
-#include <perdure/wal/detail/log_lock.hpp>
-#include <perdure/wal/log_reader.hpp>
+#include <perdure/wal/detail/format/log_directories.hpp>
+#include <perdure/wal/detail/read/log_lock.hpp>
+#include <perdure/wal/detail/read/log_reader.hpp>
+#include <perdure/wal/detail/recover/recovery.hpp>
 #include <perdure/wal/lz4.hpp>
-#include <perdure/wal/recovery.hpp>
 #include <perdure/world/posix_files.hpp>
 
 #include <boost/system/errc.hpp>

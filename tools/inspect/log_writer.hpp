@@ -5,8 +5,8 @@
 #define PERDURE_TOOLS_INSPECT_LOG_WRITER_HPP
 
 #include "log_directory.hpp"
-#include <perdure/wal/detail/segment_frames.hpp>
-#include <perdure/wal/group_builder.hpp>
+#include <perdure/wal/detail/format/group_builder.hpp>
+#include <perdure/wal/detail/recover/segment_frames.hpp>
 
 #include <algorithm>
 #include <array>

@@ -9,13 +9,13 @@
 #include "from_s3.hpp"
 #include "output.hpp"
 #include "shared_log.hpp"
+#include <perdure/durable/detail/commands/record.hpp>
 #include <perdure/durable/detail/durable_types.hpp>
-#include <perdure/durable/record.hpp>
 #include <perdure/repair/repair.hpp>
-#include <perdure/replicated/lone_member.hpp>
+#include <perdure/replicated/detail/consensus/lone_member.hpp>
 #include <perdure/wal/basic_wal.hpp>
 #include <perdure/wal/closed_log_copy.hpp>
-#include <perdure/wal/detail/log_tail.hpp>
+#include <perdure/wal/detail/read/log_tail.hpp>
 
 #include <boost/asio/io_context.hpp>
 

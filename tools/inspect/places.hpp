@@ -9,8 +9,8 @@
 #include <perdure/backup/detail/backup_draft.hpp>
 #include <perdure/durable/detail/directory/recoverable.hpp>
 #include <perdure/durable/detail/directory/state_directory.hpp>
-#include <perdure/replicated/group/detail/log/log_place.hpp>
-#include <perdure/replicated/log.hpp>
+#include <perdure/replicated/detail/consensus/log.hpp>
+#include <perdure/replicated/detail/group/log/log_place.hpp>
 #include <perdure/standby/detail/standby_disk.hpp>
 
 #include <cstddef>

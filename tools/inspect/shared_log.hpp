@@ -5,11 +5,11 @@
 #define PERDURE_TOOLS_INSPECT_SHARED_LOG_HPP
 
 #include "copying.hpp"
-#include <perdure/replicated/group/detail/log/damaged_tail.hpp>
-#include <perdure/replicated/group/detail/shared_log/shared_log_format.hpp>
-#include <perdure/replicated/group/detail/shared_log/stream_index.hpp>
-#include <perdure/replicated/group/detail/shared_log/stream_records.hpp>
-#include <perdure/replicated/log_record.hpp>
+#include <perdure/replicated/detail/consensus/log_record.hpp>
+#include <perdure/replicated/detail/group/log/damaged_tail.hpp>
+#include <perdure/replicated/detail/group/shared_log/shared_log_format.hpp>
+#include <perdure/replicated/detail/group/shared_log/stream_index.hpp>
+#include <perdure/replicated/detail/group/shared_log/stream_records.hpp>
 
 #include <cstddef>
 #include <cstdint>

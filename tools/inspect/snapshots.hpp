@@ -6,9 +6,9 @@
 
 #include "log_directory.hpp"
 #include <perdure/durable/detail/directory/recoverable.hpp>
-#include <perdure/replicated/log_point.hpp>
+#include <perdure/replicated/detail/consensus/log_point.hpp>
+#include <perdure/snapshot/detail/store/reader.hpp>
 #include <perdure/snapshot/lz4.hpp>
-#include <perdure/snapshot/reader.hpp>
 #include <perdure/snapshot/slices.hpp>
 #include <perdure/snapshot/zstd.hpp>
 

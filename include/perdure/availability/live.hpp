@@ -4,8 +4,8 @@
 #ifndef PERDURE_AVAILABILITY_LIVE_HPP
 #define PERDURE_AVAILABILITY_LIVE_HPP
 
+#include <perdure/availability/detail/evidence_text.hpp>
 #include <perdure/availability/detector_quality.hpp>
-#include <perdure/availability/evidence_text.hpp>
 #include <perdure/availability/live_report.hpp>
 #include <perdure/availability/observed.hpp>
 #include <perdure/availability/posterior.hpp>

@@ -5,7 +5,7 @@
 #define PERDURE_BACKUP_RESTORE_OPTIONS_HPP
 
 #include <perdure/snapshot/encryption.hpp>
-#include <perdure/wal/format.hpp>
+#include <perdure/wal/detail/format/layout.hpp>
 #include <perdure/wal/packing.hpp>
 #include <perdure/wal/position.hpp>
 

@@ -16,8 +16,8 @@
 #include <perdure/detector/heartbeat_sender.hpp>
 #include <perdure/detector/work_monitor.hpp>
 #include <perdure/fwd.hpp>
-#include <perdure/world/any_datagrams.hpp>
 #include <perdure/world/detail/any_address.hpp>
+#include <perdure/world/detail/any_datagrams.hpp>
 
 #include <boost/asio/ip/udp.hpp>
 #include <boost/system/system_error.hpp>

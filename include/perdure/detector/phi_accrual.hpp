@@ -5,9 +5,9 @@
 #define PERDURE_DETECTOR_PHI_ACCRUAL_HPP
 
 #include <perdure/detector/detail/interval_window.hpp>
+#include <perdure/detector/detail/phi.hpp>
 #include <perdure/detector/detail/require.hpp>
 #include <perdure/detector/estimator.hpp>
-#include <perdure/detector/phi.hpp>
 
 #include <algorithm>
 #include <cmath>

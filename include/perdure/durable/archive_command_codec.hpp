@@ -6,7 +6,7 @@
 
 #include <perdure/durable/detail/commands/byte_command.hpp>
 #include <perdure/durable/detail/commands/command_forms.hpp>
-#include <perdure/durable/versions.hpp>
+#include <perdure/durable/detail/commands/versions.hpp>
 #include <perdure/error.hpp>
 #include <perdure/fwd.hpp>
 #include <perdure/snapshot/archive_io.hpp>

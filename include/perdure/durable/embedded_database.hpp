@@ -4,7 +4,7 @@
 #ifndef PERDURE_DURABLE_EMBEDDED_DATABASE_HPP
 #define PERDURE_DURABLE_EMBEDDED_DATABASE_HPP
 
-#include <perdure/world/any_files.hpp>
+#include <perdure/world/detail/any_files.hpp>
 
 #include <cstddef>
 #include <cstdint>

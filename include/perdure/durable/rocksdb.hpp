@@ -4,7 +4,7 @@
 #ifndef PERDURE_DURABLE_ROCKSDB_HPP
 #define PERDURE_DURABLE_ROCKSDB_HPP
 
-#include <perdure/durable/database.hpp>
+#include <perdure/durable/detail/database/database_edge.hpp>
 #include <perdure/durable/detail/database/rocksdb_database.hpp>
 
 #include <cstddef>

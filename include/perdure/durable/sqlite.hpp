@@ -4,7 +4,7 @@
 #ifndef PERDURE_DURABLE_SQLITE_HPP
 #define PERDURE_DURABLE_SQLITE_HPP
 
-#include <perdure/durable/database.hpp>
+#include <perdure/durable/detail/database/database_edge.hpp>
 #include <perdure/durable/detail/sqlite/database.hpp>
 #include <perdure/durable/sqlite_options.hpp>
 

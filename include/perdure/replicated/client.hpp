@@ -4,6 +4,170 @@
 #ifndef PERDURE_REPLICATED_CLIENT_HPP
 #define PERDURE_REPLICATED_CLIENT_HPP
 
-#include <perdure/replicated/clients/client.hpp>
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
+#include <perdure/durable/archive_command_codec.hpp>
+#include <perdure/durable/commands.hpp>
+#include <perdure/durable/detail/commands/listed_queries.hpp>
+#include <perdure/durable/detail/thrown.hpp>
+#include <perdure/error.hpp>
+#include <perdure/fwd.hpp>
+#include <perdure/replicated/client_options.hpp>
+#include <perdure/replicated/detail/clients/client_engine.hpp>
+#include <perdure/snapshot/codec.hpp>
+#include <perdure/world/detail/any_world.hpp>
+#include <perdure/world/detail/ask.hpp>
+#include <perdure/world/detail/last_token.hpp>
+#include <perdure/world/detail/world_edge.hpp>
+
+#include <boost/asio/deferred.hpp>
+
+#include <concepts>
+#include <cstddef>
+#include <span>
+#include <stdexcept>
+#include <type_traits>
+#include <utility>
+#include <vector>
+
+namespace perdure {
+
+/** A client of a replicated state: executes commands and queries from a process that is not a
+ *  member. It has no disk and no copy of the state.
+ *
+ *      perdure::replicated_client<shop, change> stock(io, {.members = {{1, "10.0.0.1:7001"}, {2, "10.0.0.2:7001"}}});
+ *      co_await stock.async_execute("lamp", 3);
+ *      int const left = co_await stock.async_query(&shop::left, "lamp");
+ *
+ *  It connects to the members' own ports with its first call. If a member cannot serve, it
+ *  retries on another one, and the command still takes effect once. For that, State::exactly_once
+ *  must be true. See basic_commands for the functions that execute commands.
+ *
+ *  It follows members that move, and never switches to another group that gets one of their
+ *  addresses. So construct a new client if the group was founded again.
+ *
+ *  @par Commands       Concurrent commands take effect in any order. These errors mean no effect:
+ *                      unavailable: no member with a majority answered in time; overloaded;
+ *                      too_large; unsupported_version: a member's program is older, or has no such
+ *                      state; cannot_decode, wrong_type: its commands are of another type.
+ *                      timed_out: it may have taken effect, or may still; async_execute_once
+ *                      settles it. result_forgotten: it took effect, and its result is not known.
+ *  @par Memory         the calls that wait, and a connection to each member.
+ *  @par Thread safety  async_ functions: any thread. All others, and destruction: on its executor, which
+ *                      must be a strand if several threads run the loop.
+ *
+ *  Destroying it ends its connections, and its operations with `operation_aborted`. Object and loop
+ *  may be destroyed in any order.
+ */
+template <class State, class Command, class World, class Codec>
+class basic_replicated_client
+    : public basic_commands<State, Command, World, Codec, detail::client_engine> {
+    static_assert(exactly_once_state<State>,
+                  "a client repeats commands, so State needs `static constexpr bool exactly_once = "
+                  "true;`, in the members too");
+
+public:
+    /// Does no I/O. @throws std::invalid_argument naming field, value and rule.
+    template <world_source<World> Source>
+    basic_replicated_client(Source&& source, replicated_client_options options)
+        : basic_replicated_client::basic_commands(detail::make_client_engine(
+              detail::erase_source<World>(source).with(detail::streams_of<World>(source)), options,
+              detail::command_types_of<State, Command, Codec>()))
+    {
+    }
+
+    /** Calls the query with these arguments on a member whose state has all commands that were
+     *  acknowledged before now (a linearizable read).
+     *
+     *  @param query  a const member function that State::queries lists: see has_queries
+     *  @returns      a deferred operation
+     *  @throws std::invalid_argument if it is not listed. Exceptions from encoding the arguments
+     *  propagate.
+     *  @par Completion signature        void(error_code, R): R is the query's result
+     *  @par Errors                      unavailable: no member with a majority answered in time.
+     *                                   unsupported_version: the member's program does not list it.
+     *                                   query_threw. too_large. cannot_decode: the
+     *                                   member's query has other types.
+     *  @par Per-operation cancellation  terminal, partial, total: the wait ends. The member learns of
+     *                                   that, as of a timeout, so that a database can drop the query.
+     */
+    template <class Query, class... Args>
+    [[nodiscard]] auto async_query(Query query, Args&&... args)
+    {
+        constexpr bool listed = has_queries<State> && std::is_member_function_pointer_v<Query>;
+        static_assert(listed,
+                      "a client cannot send code: pass a const member function that the state "
+                      "lists, as in `static constexpr std::tuple queries{&shop::left};`");
+        static_assert((detail::safe_in_co_await<Args> && ...),
+                      "this compiler destroys an aggregate twice that is made inside a co_await "
+                      "expression: give it a name in a line of its own, and pass that");
+        if constexpr (listed) {
+            using types = detail::query_types<Query>;
+            constexpr bool fits = std::is_invocable_v<Query, State const&, Args...>;
+            static_assert(fits,
+                          "async_query(query, args...): the query does not take these arguments");
+            if constexpr (fits)
+                return ask<typename types::result>(
+                    query, typename types::arguments(std::forward<Args>(args)...));
+        }
+    }
+
+    /// The same with a completion token after the arguments.
+    template <class Query, class... Args>
+        requires detail::query_and_token<Query, State, Args...>
+    [[nodiscard]] auto async_query(Query query, Args&&... args)
+    {
+        return detail::start_with_last(
+            [&]<class... Values>(Values&&... values) {
+                return this->async_query(query, std::forward<Values>(values)...);
+            },
+            std::forward<Args>(args)...);
+    }
+
+    /// For each known member: whether it is connected, for how long, and if not, why.
+    std::vector<peer_link_status> status() const
+    {
+        this->engine()->start_own_calls();
+        return this->engine()->status();
+    }
+
+private:
+    template <class Result, class Query, class Arguments>
+    auto ask(Query query, Arguments const& arguments)
+    {
+        auto const number = detail::number_of_query<State>(query);
+        if (!number)
+            throw std::invalid_argument("replicated_client::async_query: State::queries does not "
+                                        "list this member function");
+        memory_sink sink;
+        portable_codec{}.encode(arguments, sink);
+        return detail::ask<Result>(
+            this->engine(),
+            [number = *number, bytes = sink.release()](detail::client_engine& e, auto who) mutable {
+                e.query(
+                    number, std::move(bytes),
+                    [who](error_code ec, std::span<std::byte const> answer) {
+                        Result result{};
+                        memory_source source(answer);
+                        if (!ec)
+                            detail::translate_decode(
+                                [&] { portable_codec{}.decode(source, result); }, ec);
+                        who->complete_all(ec, ec ? Result() : std::move(result));
+                    },
+                    [who] { return !who->empty(); });
+            },
+            asio::deferred);
+    }
+};
+
+} // namespace perdure
+
+#if !defined(PERDURE_SEPARATE_COMPILATION)
+#include <perdure/replicated/detail/clients/make_client_engine.hpp>
+#include <perdure/world/detail/make_system_world.hpp>
+#endif
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -12,7 +12,7 @@
 #include <perdure/retry/detail/retried.hpp>
 #include <perdure/retry/detail/retry_engine.hpp>
 #include <perdure/retry/options.hpp>
-#include <perdure/world/any_world.hpp>
+#include <perdure/world/detail/any_world.hpp>
 #include <perdure/world/detail/initiation.hpp>
 #include <perdure/world/detail/last_token.hpp>
 #include <perdure/world/detail/owned_engine.hpp>

@@ -4,7 +4,7 @@
 #ifndef PERDURE_SNAPSHOT_COMPRESSION_HPP
 #define PERDURE_SNAPSHOT_COMPRESSION_HPP
 
-#include <perdure/snapshot/format.hpp>
+#include <perdure/snapshot/detail/store/layout.hpp>
 
 #include <cstddef>
 #include <span>

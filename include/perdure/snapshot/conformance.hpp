@@ -5,8 +5,8 @@
 #define PERDURE_SNAPSHOT_CONFORMANCE_HPP
 
 #include <perdure/snapshot/backend.hpp>
-#include <perdure/snapshot/catalogue.hpp>
 #include <perdure/snapshot/codec.hpp>
+#include <perdure/snapshot/detail/store/catalogue.hpp>
 
 #include <algorithm>
 #include <array>

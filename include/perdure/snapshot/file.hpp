@@ -5,11 +5,11 @@
 #define PERDURE_SNAPSHOT_FILE_HPP
 
 #include <perdure/snapshot/codec.hpp>
-#include <perdure/snapshot/detail/replaced_file.hpp>
-#include <perdure/snapshot/detail/unreadable.hpp>
+#include <perdure/snapshot/detail/store/reader.hpp>
+#include <perdure/snapshot/detail/store/replaced_file.hpp>
+#include <perdure/snapshot/detail/store/unreadable.hpp>
+#include <perdure/snapshot/detail/store/writer.hpp>
 #include <perdure/snapshot/options.hpp>
-#include <perdure/snapshot/reader.hpp>
-#include <perdure/snapshot/writer.hpp>
 #include <perdure/world/detail/explained.hpp>
 #include <perdure/world/detail/temporary_file.hpp>
 #include <perdure/world/files.hpp>

@@ -5,7 +5,7 @@
 #define PERDURE_SNAPSHOT_OBJECT_BACKEND_HPP
 
 #include <perdure/snapshot/backend.hpp>
-#include <perdure/snapshot/detail/object_upload.hpp>
+#include <perdure/snapshot/detail/objects/object_upload.hpp>
 
 #include <boost/system/errc.hpp>
 

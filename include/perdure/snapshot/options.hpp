@@ -7,8 +7,8 @@
 #include <perdure/detail/bad_value.hpp>
 #include <perdure/snapshot/archive_io.hpp>
 #include <perdure/snapshot/compression.hpp>
+#include <perdure/snapshot/detail/store/layout.hpp>
 #include <perdure/snapshot/encryption.hpp>
-#include <perdure/snapshot/format.hpp>
 #include <perdure/snapshot/incremental_options.hpp>
 
 #include <cstdint>

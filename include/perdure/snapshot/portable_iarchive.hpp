@@ -5,15 +5,15 @@
 #define PERDURE_SNAPSHOT_PORTABLE_IARCHIVE_HPP
 
 #include <perdure/snapshot/archive_io.hpp>
-#include <perdure/snapshot/detail/archive_reader.hpp>
-#include <perdure/snapshot/detail/archive_types.hpp>
-#include <perdure/snapshot/detail/has_serialize.hpp>
-#include <perdure/snapshot/detail/held_versions.hpp>
-#include <perdure/snapshot/detail/serializer_map.hpp>
-#include <perdure/snapshot/detail/std_types.hpp>
+#include <perdure/snapshot/detail/archive/archive_reader.hpp>
+#include <perdure/snapshot/detail/archive/archive_types.hpp>
+#include <perdure/snapshot/detail/archive/has_serialize.hpp>
+#include <perdure/snapshot/detail/archive/held_versions.hpp>
+#include <perdure/snapshot/detail/archive/serializer_map.hpp>
+#include <perdure/snapshot/detail/archive/std_types.hpp>
 #include <perdure/snapshot/own_bytes.hpp>
 #if PERDURE_SNAPSHOT_BODIES
-#include <perdure/snapshot/detail/loaded_objects.hpp>
+#include <perdure/snapshot/detail/archive/loaded_objects.hpp>
 #endif
 
 #include <boost/archive/detail/basic_pointer_iserializer.hpp>

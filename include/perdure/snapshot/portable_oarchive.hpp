@@ -5,16 +5,16 @@
 #define PERDURE_SNAPSHOT_PORTABLE_OARCHIVE_HPP
 
 #include <perdure/snapshot/archive_io.hpp>
-#include <perdure/snapshot/detail/archive_types.hpp>
-#include <perdure/snapshot/detail/has_serialize.hpp>
-#include <perdure/snapshot/detail/member_kind.hpp>
-#include <perdure/snapshot/detail/serializer_map.hpp>
-#include <perdure/snapshot/detail/std_types.hpp>
-#include <perdure/snapshot/detail/versioned_class.hpp>
+#include <perdure/snapshot/detail/archive/archive_types.hpp>
+#include <perdure/snapshot/detail/archive/has_serialize.hpp>
+#include <perdure/snapshot/detail/archive/member_kind.hpp>
+#include <perdure/snapshot/detail/archive/serializer_map.hpp>
+#include <perdure/snapshot/detail/archive/std_types.hpp>
+#include <perdure/snapshot/detail/archive/versioned_class.hpp>
 #include <perdure/snapshot/own_bytes.hpp>
 #if PERDURE_SNAPSHOT_BODIES
-#include <perdure/snapshot/detail/saved_objects.hpp>
-#include <perdure/snapshot/detail/shape_watch.hpp>
+#include <perdure/snapshot/detail/archive/saved_objects.hpp>
+#include <perdure/snapshot/detail/archive/shape_watch.hpp>
 #endif
 
 #include <boost/archive/detail/basic_pointer_oserializer.hpp>

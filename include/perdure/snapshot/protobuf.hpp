@@ -7,10 +7,10 @@
 // Needs Protocol Buffers: link perdure::snapshot_protobuf.
 
 #include <perdure/error.hpp>
-#include <perdure/snapshot/detail/archive_types.hpp>
-#include <perdure/snapshot/detail/has_serialize.hpp>
-#include <perdure/snapshot/detail/protobuf_fields.hpp>
-#include <perdure/snapshot/detail/protobuf_pieces.hpp>
+#include <perdure/snapshot/detail/archive/archive_types.hpp>
+#include <perdure/snapshot/detail/archive/has_serialize.hpp>
+#include <perdure/snapshot/detail/archive/protobuf_fields.hpp>
+#include <perdure/snapshot/detail/archive/protobuf_pieces.hpp>
 #include <perdure/snapshot/own_bytes.hpp>
 #include <perdure/snapshot/portable_oarchive.hpp>
 

@@ -4,7 +4,7 @@
 #ifndef PERDURE_SNAPSHOT_REPORT_HPP
 #define PERDURE_SNAPSHOT_REPORT_HPP
 
-#include <perdure/snapshot/format.hpp>
+#include <perdure/snapshot/detail/store/layout.hpp>
 
 #include <cstdint>
 #include <optional>

@@ -9,10 +9,10 @@
 
 // Needs OpenSSL 1.1.1 or newer: link perdure::snapshot_s3.
 
-#include <perdure/snapshot/detail/credential_process.hpp>
-#include <perdure/snapshot/detail/make_snapshot_engine.hpp>
-#include <perdure/snapshot/detail/s3_protocol.hpp>
-#include <perdure/snapshot/http_object_client.hpp>
+#include <perdure/snapshot/detail/objects/credential_process.hpp>
+#include <perdure/snapshot/detail/objects/http_object_client.hpp>
+#include <perdure/snapshot/detail/objects/s3_protocol.hpp>
+#include <perdure/snapshot/detail/store/make_snapshot_engine.hpp>
 #include <perdure/snapshot/object_backend.hpp>
 #include <perdure/snapshot/store.hpp>
 

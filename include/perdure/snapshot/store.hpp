@@ -10,9 +10,9 @@
 #include <perdure/fwd.hpp>
 #include <perdure/snapshot/backend.hpp>
 #include <perdure/snapshot/codec.hpp>
-#include <perdure/snapshot/detail/encoded_value.hpp>
-#include <perdure/snapshot/detail/snapshot_edge.hpp>
-#include <perdure/snapshot/detail/snapshot_engine.hpp>
+#include <perdure/snapshot/detail/store/encoded_value.hpp>
+#include <perdure/snapshot/detail/store/snapshot_edge.hpp>
+#include <perdure/snapshot/detail/store/snapshot_engine.hpp>
 #include <perdure/snapshot/slices.hpp>
 #include <perdure/world/detail/ask.hpp>
 #include <perdure/world/detail/initiation.hpp>
@@ -409,7 +409,7 @@ private:
 } // namespace perdure
 
 #if !defined(PERDURE_SEPARATE_COMPILATION)
-#include <perdure/snapshot/detail/make_snapshot_engine.hpp>
+#include <perdure/snapshot/detail/store/make_snapshot_engine.hpp>
 #include <perdure/world/detail/make_system_world.hpp>
 #endif
 

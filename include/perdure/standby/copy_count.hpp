@@ -4,7 +4,7 @@
 #ifndef PERDURE_STANDBY_COPY_COUNT_HPP
 #define PERDURE_STANDBY_COPY_COUNT_HPP
 
-#include <perdure/replicated/consensus/ballot.hpp>
+#include <perdure/replicated/ballot.hpp>
 #include <perdure/wal/position.hpp>
 
 #include <algorithm>

@@ -10,7 +10,7 @@
 #include <perdure/durable/detail/change_watch.hpp>
 #include <perdure/durable/durable.hpp>
 #include <perdure/fwd.hpp>
-#include <perdure/replicated/coordination/coordination_lease.hpp>
+#include <perdure/replicated/coordination_lease.hpp>
 #include <perdure/standby/detail/standby_engine.hpp>
 #include <perdure/standby/options.hpp>
 #include <perdure/standby/report.hpp>

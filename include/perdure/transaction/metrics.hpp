@@ -6,7 +6,7 @@
 
 #include <perdure/durable/metrics.hpp>
 #include <perdure/fwd.hpp>
-#include <perdure/replicated/group/metrics.hpp>
+#include <perdure/replicated/metrics.hpp>
 #include <perdure/world/metrics.hpp>
 
 #include <cstddef>

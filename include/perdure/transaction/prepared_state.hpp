@@ -4,7 +4,7 @@
 #ifndef PERDURE_TRANSACTION_PREPARED_STATE_HPP
 #define PERDURE_TRANSACTION_PREPARED_STATE_HPP
 
-#include <perdure/durable/versions.hpp>
+#include <perdure/durable/detail/commands/versions.hpp>
 #include <perdure/transaction/detail/surplus_reservations.hpp>
 
 #include <concepts>

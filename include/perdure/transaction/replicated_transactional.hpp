@@ -5,8 +5,8 @@
 #define PERDURE_TRANSACTION_REPLICATED_TRANSACTIONAL_HPP
 
 #include <perdure/fwd.hpp>
-#include <perdure/replicated/group/group_member.hpp>
-#include <perdure/replicated/group/replicated.hpp>
+#include <perdure/replicated/group_member.hpp>
+#include <perdure/replicated/replicated.hpp>
 #include <perdure/transaction/transactional.hpp>
 
 #include <cstdint>

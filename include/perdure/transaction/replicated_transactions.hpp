@@ -5,15 +5,15 @@
 #define PERDURE_TRANSACTION_REPLICATED_TRANSACTIONS_HPP
 
 #include <perdure/fwd.hpp>
-#include <perdure/replicated/group/group_member.hpp>
-#include <perdure/replicated/group/options.hpp>
-#include <perdure/replicated/group/replicated.hpp>
+#include <perdure/replicated/group_member.hpp>
+#include <perdure/replicated/options.hpp>
+#include <perdure/replicated/replicated.hpp>
 #include <perdure/transaction/commit_log.hpp>
 #include <perdure/transaction/detail/decision_store.hpp>
 #include <perdure/transaction/detail/transaction_engine.hpp>
 #include <perdure/transaction/options.hpp>
 #include <perdure/transaction/transactions.hpp>
-#include <perdure/world/any_world.hpp>
+#include <perdure/world/detail/any_world.hpp>
 #include <perdure/world/detail/world_edge.hpp>
 
 #include <memory>

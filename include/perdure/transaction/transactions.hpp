@@ -15,7 +15,7 @@
 #include <perdure/transaction/detail/transaction_engine.hpp>
 #include <perdure/transaction/options.hpp>
 #include <perdure/transaction/participant.hpp>
-#include <perdure/world/any_world.hpp>
+#include <perdure/world/detail/any_world.hpp>
 #include <perdure/world/detail/ask.hpp>
 #include <perdure/world/detail/last_token.hpp>
 #include <perdure/world/detail/owned_engine.hpp>

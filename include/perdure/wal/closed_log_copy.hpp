@@ -5,11 +5,11 @@
 #define PERDURE_WAL_CLOSED_LOG_COPY_HPP
 
 #include <perdure/repair/copy.hpp>
-#include <perdure/wal/detail/found_log.hpp>
-#include <perdure/wal/detail/log_cursor.hpp>
-#include <perdure/wal/detail/log_files.hpp>
-#include <perdure/wal/detail/log_keys.hpp>
-#include <perdure/wal/recovery.hpp>
+#include <perdure/wal/detail/read/log_cursor.hpp>
+#include <perdure/wal/detail/read/log_keys.hpp>
+#include <perdure/wal/detail/recover/recovery.hpp>
+#include <perdure/wal/detail/repair/found_log.hpp>
+#include <perdure/wal/detail/write/log_files.hpp>
 
 #include <algorithm>
 #include <cstdint>

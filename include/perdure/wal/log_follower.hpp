@@ -9,12 +9,12 @@
 
 #include <perdure/fwd.hpp>
 #include <perdure/wal/basic_wal.hpp>
-#include <perdure/wal/detail/directory_source.hpp>
-#include <perdure/wal/detail/earlier_damage.hpp>
-#include <perdure/wal/detail/follower_errors.hpp>
-#include <perdure/wal/detail/log_operation.hpp>
-#include <perdure/wal/detail/log_view.hpp>
-#include <perdure/wal/log_reader.hpp>
+#include <perdure/wal/detail/format/directory_source.hpp>
+#include <perdure/wal/detail/read/earlier_damage.hpp>
+#include <perdure/wal/detail/read/follower_errors.hpp>
+#include <perdure/wal/detail/read/log_operation.hpp>
+#include <perdure/wal/detail/read/log_reader.hpp>
+#include <perdure/wal/detail/write/log_view.hpp>
 #include <perdure/world/detail/initiation.hpp>
 #include <perdure/world/detail/owned_engine.hpp>
 

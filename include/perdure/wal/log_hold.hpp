@@ -5,7 +5,7 @@
 #define PERDURE_WAL_LOG_HOLD_HPP
 
 #include <perdure/fwd.hpp>
-#include <perdure/wal/detail/log_engine.hpp>
+#include <perdure/wal/detail/write/log_engine.hpp>
 
 #include <memory>
 #include <utility>

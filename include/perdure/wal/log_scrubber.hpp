@@ -10,10 +10,10 @@
 #include <perdure/detail/bad_value.hpp>
 #include <perdure/fwd.hpp>
 #include <perdure/wal/basic_wal.hpp>
-#include <perdure/wal/detail/directory_source.hpp>
-#include <perdure/wal/detail/log_operation.hpp>
-#include <perdure/wal/detail/log_view.hpp>
-#include <perdure/wal/scrub.hpp>
+#include <perdure/wal/detail/format/directory_source.hpp>
+#include <perdure/wal/detail/read/log_operation.hpp>
+#include <perdure/wal/detail/repair/scrub.hpp>
+#include <perdure/wal/detail/write/log_view.hpp>
 #include <perdure/world/detail/initiation.hpp>
 #include <perdure/world/detail/owned_engine.hpp>
 

@@ -10,8 +10,8 @@
 #include <perdure/detail/bad_value.hpp>
 #include <perdure/fwd.hpp>
 #include <perdure/wal/basic_wal.hpp>
-#include <perdure/wal/detail/log_operation.hpp>
-#include <perdure/wal/detail/log_tail.hpp>
+#include <perdure/wal/detail/read/log_operation.hpp>
+#include <perdure/wal/detail/read/log_tail.hpp>
 #include <perdure/world/detail/initiation.hpp>
 #include <perdure/world/detail/owned_engine.hpp>
 

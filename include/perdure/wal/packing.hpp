@@ -4,8 +4,8 @@
 #ifndef PERDURE_WAL_PACKING_HPP
 #define PERDURE_WAL_PACKING_HPP
 
-#include <perdure/wal/group_builder.hpp>
-#include <perdure/wal/segment_scanner.hpp>
+#include <perdure/wal/detail/format/group_builder.hpp>
+#include <perdure/wal/detail/format/segment_scanner.hpp>
 
 #include <array>
 #include <cstddef>

@@ -4,7 +4,7 @@
 #ifndef PERDURE_WAL_RETENTION_HPP
 #define PERDURE_WAL_RETENTION_HPP
 
-#include <perdure/wal/chain.hpp>
+#include <perdure/wal/detail/format/chain.hpp>
 
 #include <chrono>
 #include <cstdint>

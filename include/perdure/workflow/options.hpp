@@ -7,7 +7,7 @@
 #include <perdure/detail/bad_value.hpp>
 #include <perdure/durable/options.hpp>
 #include <perdure/durable/report.hpp>
-#include <perdure/workflow/journal.hpp>
+#include <perdure/workflow/detail/journal.hpp>
 
 #include <chrono>
 #include <cstddef>

@@ -5,11 +5,11 @@
 #define PERDURE_WORKFLOW_REPLICATED_WORKFLOWS_HPP
 
 #include <perdure/fwd.hpp>
-#include <perdure/replicated/group/detail/replicated_engine.hpp>
-#include <perdure/replicated/group/group_member.hpp>
-#include <perdure/replicated/group/options.hpp>
+#include <perdure/replicated/detail/group/replicated_engine.hpp>
+#include <perdure/replicated/group_member.hpp>
+#include <perdure/replicated/options.hpp>
 #include <perdure/workflow/workflows.hpp>
-#include <perdure/world/any_world.hpp>
+#include <perdure/world/detail/any_world.hpp>
 
 #include <memory>
 #include <string>

@@ -4,7 +4,7 @@
 #ifndef PERDURE_WORKFLOW_RESULT_HPP
 #define PERDURE_WORKFLOW_RESULT_HPP
 
-#include <perdure/workflow/journal.hpp>
+#include <perdure/workflow/detail/journal.hpp>
 #include <perdure/workflow/steps.hpp>
 
 #include <string>

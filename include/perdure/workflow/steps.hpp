@@ -5,10 +5,10 @@
 #define PERDURE_WORKFLOW_STEPS_HPP
 
 #include <perdure/workflow/detail/asked_step.hpp>
+#include <perdure/workflow/detail/journal.hpp>
 #include <perdure/workflow/detail/journal_reader.hpp>
 #include <perdure/workflow/detail/step_attempt.hpp>
 #include <perdure/workflow/detail/step_calls.hpp>
-#include <perdure/workflow/journal.hpp>
 #include <perdure/workflow/step_info.hpp>
 #include <perdure/world/detail/co_await_bug.hpp>
 

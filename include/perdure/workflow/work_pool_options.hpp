@@ -4,7 +4,7 @@
 #ifndef PERDURE_WORKFLOW_WORK_POOL_OPTIONS_HPP
 #define PERDURE_WORKFLOW_WORK_POOL_OPTIONS_HPP
 
-#include <perdure/replicated/link/peer_link_options.hpp>
+#include <perdure/replicated/peer_link_options.hpp>
 
 #include <chrono>
 #include <cstddef>

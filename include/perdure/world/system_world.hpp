@@ -14,11 +14,11 @@
 #include <perdure/world/detail/name_lookups.hpp>
 #include <perdure/world/detail/simulated_context.hpp>
 #include <perdure/world/detail/system.hpp>
+#include <perdure/world/detail/system_sockets.hpp>
+#include <perdure/world/detail/system_timer.hpp>
 #include <perdure/world/detail/world_adapter.hpp>
 #include <perdure/world/posix_calls.hpp>
 #include <perdure/world/posix_files.hpp>
-#include <perdure/world/system_sockets.hpp>
-#include <perdure/world/system_timer.hpp>
 
 #include <boost/asio/any_io_executor.hpp>
 #include <boost/asio/async_result.hpp>

@@ -4,7 +4,7 @@
 // Uses that a state in a database cannot support: see mistakes.sh. Compilers instantiate templates
 // in different orders, so the errors that lie deepest come last.
 
-#include <perdure/durable/database.hpp>
+#include <perdure/durable/detail/database/database_edge.hpp>
 #include <perdure/durable/durable.hpp>
 #include <perdure/replicated/rehearse.hpp>
 

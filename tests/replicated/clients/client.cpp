@@ -6,11 +6,11 @@
 #include "support/simulated_group.hpp"
 #include <perdure/durable/detail/command_record.hpp>
 #include <perdure/replicated/client.hpp>
-#include <perdure/replicated/clients/detail/client_calls.hpp>
-#include <perdure/replicated/clients/detail/client_message.hpp>
-#include <perdure/replicated/clients/detail/member_probes.hpp>
-#include <perdure/replicated/group/metrics.hpp>
-#include <perdure/replicated/message_codec.hpp>
+#include <perdure/replicated/detail/clients/client_calls.hpp>
+#include <perdure/replicated/detail/clients/client_message.hpp>
+#include <perdure/replicated/detail/clients/member_probes.hpp>
+#include <perdure/replicated/detail/consensus/message_codec.hpp>
+#include <perdure/replicated/metrics.hpp>
 #include <perdure/replicated/peer_link.hpp>
 #include <perdure/replicated/replicated.hpp>
 #include <perdure/simulation/cluster.hpp>

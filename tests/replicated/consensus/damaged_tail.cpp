@@ -2,9 +2,9 @@
 // SPDX-License-Identifier: BSL-1.0
 
 #include "support/catch.hpp"
-#include <perdure/replicated/consensus/detail/tail_recovery.hpp>
-#include <perdure/replicated/consensus/replica.hpp>
-#include <perdure/replicated/group/detail/versions/released_members.hpp>
+#include <perdure/replicated/detail/consensus/replica.hpp>
+#include <perdure/replicated/detail/consensus/tail_recovery.hpp>
+#include <perdure/replicated/detail/group/versions/released_members.hpp>
 
 #include <cstddef>
 #include <cstdint>

@@ -5,9 +5,9 @@
 #define PERDURE_TESTS_REPLICATED_CONSENSUS_GROUP_HPP
 
 #include "replicated/consensus/group_options.hpp"
-#include <perdure/replicated/group/detail/log/entry_scan.hpp>
-#include <perdure/replicated/message_codec.hpp>
-#include <perdure/replicated/replica.hpp>
+#include <perdure/replicated/detail/consensus/message_codec.hpp>
+#include <perdure/replicated/detail/consensus/replica.hpp>
+#include <perdure/replicated/detail/group/log/entry_scan.hpp>
 #include <perdure/simulation/random.hpp>
 
 #include <algorithm>

@@ -4,12 +4,12 @@
 #include "support/catch.hpp"
 #include "support/seeds.hpp"
 #include <perdure/replicated/configuration.hpp>
-#include <perdure/replicated/consensus/detail/byte_arena.hpp>
-#include <perdure/replicated/consensus/detail/entry_store.hpp>
-#include <perdure/replicated/consensus/detail/planned_records.hpp>
-#include <perdure/replicated/log.hpp>
-#include <perdure/replicated/log_point.hpp>
-#include <perdure/replicated/message_codec.hpp>
+#include <perdure/replicated/detail/consensus/byte_arena.hpp>
+#include <perdure/replicated/detail/consensus/entry_store.hpp>
+#include <perdure/replicated/detail/consensus/log.hpp>
+#include <perdure/replicated/detail/consensus/log_point.hpp>
+#include <perdure/replicated/detail/consensus/message_codec.hpp>
+#include <perdure/replicated/detail/consensus/planned_records.hpp>
 
 #include <algorithm>
 #include <cstddef>

@@ -4,7 +4,7 @@
 #ifndef PERDURE_TESTS_REPLICATED_COORDINATION_ETCD_STAND_IN_HPP
 #define PERDURE_TESTS_REPLICATED_COORDINATION_ETCD_STAND_IN_HPP
 
-#include <perdure/replicated/coordination/detail/etcd_text.hpp>
+#include <perdure/replicated/detail/coordination/etcd_text.hpp>
 #include <perdure/simulation/cluster.hpp>
 
 #include <boost/asio/awaitable.hpp>

@@ -8,7 +8,7 @@
 #include "support/catch.hpp"
 #include <perdure/backup/backup.hpp>
 #include <perdure/durable/durable.hpp>
-#include <perdure/replicated/group/detail/admin/admin_message.hpp>
+#include <perdure/replicated/detail/group/admin/admin_message.hpp>
 #include <perdure/replicated/metrics.hpp>
 #include <perdure/replicated/peer_link.hpp>
 #include <perdure/snapshot/faulty_backend.hpp>

@@ -5,7 +5,7 @@
 #define PERDURE_TESTS_REPLICATED_GROUP_CORE_GROUP_HPP
 
 #include "support/catch.hpp"
-#include <perdure/replicated/group/detail/group_core.hpp>
+#include <perdure/replicated/detail/group/group_core.hpp>
 
 #include <algorithm>
 #include <chrono>

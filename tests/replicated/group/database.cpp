@@ -12,8 +12,8 @@
 #include <perdure/backup/backup.hpp>
 #include <perdure/durable.hpp>
 #include <perdure/replicated.hpp>
-#include <perdure/replicated/clients/detail/client_calls.hpp>
-#include <perdure/replicated/clients/detail/client_message.hpp>
+#include <perdure/replicated/detail/clients/client_calls.hpp>
+#include <perdure/replicated/detail/clients/client_message.hpp>
 #include <perdure/replicated/found_group.hpp>
 #include <perdure/replicated/peer_link.hpp>
 #include <perdure/simulation/disk_files.hpp>

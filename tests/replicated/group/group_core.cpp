@@ -5,8 +5,8 @@
 
 #include "replicated/group/core_group.hpp"
 #include "support/catch.hpp"
-#include <perdure/replicated/group/detail/group_core.hpp>
-#include <perdure/replicated/group/detail/network/member_links.hpp>
+#include <perdure/replicated/detail/group/group_core.hpp>
+#include <perdure/replicated/detail/group/network/member_links.hpp>
 
 #include <algorithm>
 #include <chrono>

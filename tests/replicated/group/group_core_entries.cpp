@@ -5,7 +5,7 @@
 
 #include "replicated/group/core_group.hpp"
 #include "support/catch.hpp"
-#include <perdure/replicated/group/detail/group_core.hpp>
+#include <perdure/replicated/detail/group/group_core.hpp>
 
 #include <algorithm>
 #include <cstddef>

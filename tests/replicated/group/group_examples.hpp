@@ -8,12 +8,12 @@
 #include <perdure/durable/archive_command_codec.hpp>
 #include <perdure/durable/detail/durable_image.hpp>
 #include <perdure/durable/detail/durable_types_of.hpp>
-#include <perdure/replicated/group/detail/admin/admin_message.hpp>
-#include <perdure/replicated/group/detail/network/group_message.hpp>
-#include <perdure/replicated/group/detail/versions/group_settings.hpp>
-#include <perdure/replicated/log_point.hpp>
-#include <perdure/replicated/log_record.hpp>
-#include <perdure/replicated/message_codec.hpp>
+#include <perdure/replicated/detail/consensus/log_point.hpp>
+#include <perdure/replicated/detail/consensus/log_record.hpp>
+#include <perdure/replicated/detail/consensus/message_codec.hpp>
+#include <perdure/replicated/detail/group/admin/admin_message.hpp>
+#include <perdure/replicated/detail/group/network/group_message.hpp>
+#include <perdure/replicated/detail/group/versions/group_settings.hpp>
 
 /// One of each that members of a group send and store, with other numbers in all fields.
 namespace group_examples {

@@ -5,8 +5,8 @@
 #include "support/catch.hpp"
 #include "support/hex.hpp"
 #include <perdure/durable/detail/commands/command_forms.hpp>
-#include <perdure/replicated/group/detail/log/damaged_tail.hpp>
-#include <perdure/replicated/group/detail/shared_log/shared_log_format.hpp>
+#include <perdure/replicated/detail/group/log/damaged_tail.hpp>
+#include <perdure/replicated/detail/group/shared_log/shared_log_format.hpp>
 
 #include <span>
 #include <vector>

@@ -4,8 +4,8 @@
 // The checks that stay in release builds. Each test makes the mistake that a bug would make.
 
 #include "support/catch.hpp"
-#include <perdure/replicated/group/detail/log/replica_writer.hpp>
-#include <perdure/replicated/group/detail/pending_requests.hpp>
+#include <perdure/replicated/detail/group/log/replica_writer.hpp>
+#include <perdure/replicated/detail/group/pending_requests.hpp>
 
 #include <cstdint>
 #include <vector>

@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: BSL-1.0
 
 #include "support/catch.hpp"
-#include <perdure/replicated/result_comparison.hpp>
+#include <perdure/replicated/detail/group/result_comparison.hpp>
 
 #include <cstdint>
 #include <random>

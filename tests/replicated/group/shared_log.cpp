@@ -4,8 +4,8 @@
 #include "support/catch.hpp"
 #include "support/simulated_group.hpp"
 #include "support/temporary_directory.hpp"
-#include <perdure/replicated/group/detail/membership/founding_mark.hpp>
-#include <perdure/replicated/group/detail/shared_log/log_share.hpp>
+#include <perdure/replicated/detail/group/membership/founding_mark.hpp>
+#include <perdure/replicated/detail/group/shared_log/log_share.hpp>
 #include <perdure/replicated/memory_budget.hpp>
 #include <perdure/replicated/replicated.hpp>
 #include <perdure/replicated/shared_log.hpp>

@@ -7,10 +7,10 @@
 #include "support/simulated_group.hpp"
 #include <perdure/durable/detail/problem_list.hpp>
 #include <perdure/replicated/client.hpp>
-#include <perdure/replicated/consensus/detail/catch_up.hpp>
-#include <perdure/replicated/consensus/detail/transit.hpp>
-#include <perdure/replicated/group/detail/network/member_links.hpp>
-#include <perdure/replicated/group/detail/network/tail_exchange.hpp>
+#include <perdure/replicated/detail/consensus/catch_up.hpp>
+#include <perdure/replicated/detail/consensus/transit.hpp>
+#include <perdure/replicated/detail/group/network/member_links.hpp>
+#include <perdure/replicated/detail/group/network/tail_exchange.hpp>
 #include <perdure/replicated/replicated.hpp>
 #include <perdure/replicated/shared_connections.hpp>
 #include <perdure/simulation/cluster.hpp>

@@ -6,7 +6,7 @@
 #include "support/unsteady_link.hpp"
 #include <perdure/durable/archive_command_codec.hpp>
 #include <perdure/durable/detail/durable_types_of.hpp>
-#include <perdure/replicated/group/detail/snapshots/snapshot_exchange.hpp>
+#include <perdure/replicated/detail/group/snapshots/snapshot_exchange.hpp>
 #include <perdure/replicated/peer_link.hpp>
 #include <perdure/replicated/replicated.hpp>
 #include <perdure/simulation/cluster.hpp>

@@ -5,7 +5,7 @@
 #include "support/simulated_group.hpp"
 #include "support/temporary_directory.hpp"
 #include <perdure/replicated/client.hpp>
-#include <perdure/replicated/group/detail/snapshots/snapshot_turns.hpp>
+#include <perdure/replicated/detail/group/snapshots/snapshot_turns.hpp>
 #include <perdure/replicated/replicated.hpp>
 #include <perdure/simulation/cluster.hpp>
 

@@ -3,8 +3,8 @@
 
 #include "support/catch.hpp"
 #include "support/simulated_group.hpp"
-#include <perdure/durable/versions.hpp>
-#include <perdure/replicated/group/detail/versions/settings_negotiation.hpp>
+#include <perdure/durable/detail/commands/versions.hpp>
+#include <perdure/replicated/detail/group/versions/settings_negotiation.hpp>
 #include <perdure/replicated/replicated.hpp>
 #include <perdure/simulation/cluster.hpp>
 

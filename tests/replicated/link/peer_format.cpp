@@ -3,8 +3,8 @@
 
 #include "support/catch.hpp"
 #include "support/hex.hpp"
-#include <perdure/replicated/link/detail/peer_inbox.hpp>
-#include <perdure/replicated/link/detail/peer_outbox.hpp>
+#include <perdure/replicated/detail/link/peer_inbox.hpp>
+#include <perdure/replicated/detail/link/peer_outbox.hpp>
 #include <perdure/replicated/peer_link_options.hpp>
 
 #include <algorithm>

@@ -5,7 +5,7 @@
 #include "support/driver_contract.hpp"
 #include "support/named_streams.hpp"
 #include <perdure/bytes/codec.hpp>
-#include <perdure/replicated/link/detail/peer_outbox.hpp>
+#include <perdure/replicated/detail/link/peer_outbox.hpp>
 
 #include <boost/asio/as_tuple.hpp>
 #include <boost/asio/awaitable.hpp>

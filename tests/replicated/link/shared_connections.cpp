@@ -4,7 +4,7 @@
 #include "support/catch.hpp"
 #include "support/simulated_group.hpp"
 #include "support/temporary_directory.hpp"
-#include <perdure/replicated/link/detail/process_heartbeats.hpp>
+#include <perdure/replicated/detail/link/process_heartbeats.hpp>
 #include <perdure/replicated/replicated.hpp>
 #include <perdure/replicated/shared_connections.hpp>
 #include <perdure/simulation/cluster.hpp>

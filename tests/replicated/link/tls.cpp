@@ -4,8 +4,8 @@
 #include "support/catch.hpp"
 #include "support/temporary_directory.hpp"
 #include <perdure/replicated/client.hpp>
-#include <perdure/replicated/group/detail/network/group_message.hpp>
-#include <perdure/replicated/link/detail/peer_rights.hpp>
+#include <perdure/replicated/detail/group/network/group_message.hpp>
+#include <perdure/replicated/detail/link/peer_rights.hpp>
 #include <perdure/replicated/metrics.hpp>
 #include <perdure/replicated/peer_link.hpp>
 #include <perdure/replicated/replicated.hpp>

@@ -6,7 +6,7 @@
 
 #include "shard_map.hpp"
 #include <perdure/bytes/codec.hpp>
-#include <perdure/durable/record.hpp>
+#include <perdure/durable/detail/commands/record.hpp>
 
 #include <boost/asio/ip/tcp.hpp>
 

@@ -4,8 +4,8 @@
 #ifndef PERDURE_TESTS_SYSTEM_FAILOVER_ROT_HPP
 #define PERDURE_TESTS_SYSTEM_FAILOVER_ROT_HPP
 
-#include <perdure/snapshot/format.hpp>
-#include <perdure/wal/format.hpp>
+#include <perdure/snapshot/detail/store/layout.hpp>
+#include <perdure/wal/detail/format/layout.hpp>
 
 #include <algorithm>
 #include <cstddef>

@@ -6,7 +6,7 @@
 
 #include "options.hpp"
 #include "storage_node.hpp"
-#include <perdure/world/counting_calls.hpp>
+#include <perdure/world/detail/counting_calls.hpp>
 #include <perdure/world/system_world.hpp>
 
 #include <boost/asio/co_spawn.hpp>

@@ -9,7 +9,7 @@
 // The program prints each call, and answers each line of its input. service.py reads both.
 
 #include <perdure/replicated.hpp>
-#include <perdure/replicated/group/metrics.hpp>
+#include <perdure/replicated/metrics.hpp>
 #include <perdure/replicated/tls.hpp>
 #include <perdure/world.hpp>
 

@@ -6,7 +6,7 @@
 
 #include <perdure/durable/detail/directory/state_directory.hpp>
 #include <perdure/error.hpp>
-#include <perdure/wal/format.hpp>
+#include <perdure/wal/detail/format/layout.hpp>
 #include <perdure/world/detail/explained.hpp>
 #include <perdure/world/files.hpp>
 #include <perdure/world/posix_files.hpp>

@@ -7,7 +7,7 @@
 #include <perdure/backup/backup_options.hpp>
 #include <perdure/backup/detail/backup_storage.hpp>
 #include <perdure/durable/detail/state_engine.hpp>
-#include <perdure/world/any_world.hpp>
+#include <perdure/world/detail/any_world.hpp>
 #include <perdure/world/detail/ask.hpp>
 
 #include <functional>

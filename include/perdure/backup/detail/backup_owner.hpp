@@ -9,7 +9,7 @@
 #include <perdure/bytes/codec.hpp>
 #include <perdure/durable/detail/directory/state_directory.hpp>
 #include <perdure/error.hpp>
-#include <perdure/world/any_files.hpp>
+#include <perdure/world/detail/any_files.hpp>
 #include <perdure/world/detail/explained.hpp>
 #include <perdure/world/detail/small_file.hpp>
 

@@ -8,7 +8,7 @@
 #include <perdure/bytes/crc32c.hpp>
 #include <perdure/error.hpp>
 #include <perdure/snapshot/backend.hpp>
-#include <perdure/wal/format.hpp>
+#include <perdure/wal/detail/format/layout.hpp>
 #include <perdure/wal/packing.hpp>
 #include <perdure/wal/position.hpp>
 

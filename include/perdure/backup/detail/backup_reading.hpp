@@ -9,7 +9,7 @@
 #include <perdure/backup/detail/backup_part.hpp>
 #include <perdure/backup/detail/backup_storage.hpp>
 #include <perdure/durable/detail/snapshots/snapshot_files.hpp>
-#include <perdure/snapshot/reader.hpp>
+#include <perdure/snapshot/detail/store/reader.hpp>
 
 #include <algorithm>
 #include <array>

@@ -9,7 +9,7 @@
 #include <perdure/backup/detail/backup_storage.hpp>
 #include <perdure/backup/detail/sent_bytes.hpp>
 #include <perdure/durable/detail/snapshots/snapshot_files.hpp>
-#include <perdure/world/any_files.hpp>
+#include <perdure/world/detail/any_files.hpp>
 
 #include <algorithm>
 #include <cstddef>

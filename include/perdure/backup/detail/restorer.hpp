@@ -19,7 +19,7 @@
 #include <perdure/durable/detail/snapshots/snapshot_cipher.hpp>
 #include <perdure/durable/detail/snapshots/snapshot_files.hpp>
 #include <perdure/snapshot/backend.hpp>
-#include <perdure/wal/closed_log.hpp>
+#include <perdure/wal/detail/repair/closed_log.hpp>
 #include <perdure/world/detail/explained.hpp>
 
 #include <boost/system/errc.hpp>

@@ -5,7 +5,7 @@
 #define PERDURE_BACKUP_DETAIL_SENT_BYTES_HPP
 
 #include <perdure/error.hpp>
-#include <perdure/snapshot/format.hpp>
+#include <perdure/snapshot/detail/store/layout.hpp>
 
 #include <algorithm>
 #include <cstddef>

@@ -8,8 +8,8 @@
 // Qt's macros are hidden until the end of this file.
 
 #include <perdure/detector/heartbeat.hpp>
-#include <perdure/world/any_streams.hpp>
-#include <perdure/world/any_world.hpp>
+#include <perdure/world/detail/any_streams.hpp>
+#include <perdure/world/detail/any_world.hpp>
 #include <perdure/world/detail/driver.hpp>
 #include <perdure/world/detail/host_port.hpp>
 

@@ -7,8 +7,8 @@
 #include <perdure/bytes/codec.hpp>
 #include <perdure/bytes/crc32c.hpp>
 #include <perdure/detector/authentication.hpp>
+#include <perdure/detector/detail/heartbeat_codec.hpp>
 #include <perdure/detector/heartbeat.hpp>
-#include <perdure/detector/heartbeat_codec.hpp>
 #include <perdure/error.hpp>
 
 #include <algorithm>

@@ -4,14 +4,14 @@
 #ifndef PERDURE_DETECTOR_DETAIL_MAKE_SENDER_ENGINE_HPP
 #define PERDURE_DETECTOR_DETAIL_MAKE_SENDER_ENGINE_HPP
 
+#include <perdure/detector/detail/heartbeat_codec.hpp>
+#include <perdure/detector/detail/heartbeat_schedule.hpp>
 #include <perdure/detector/detail/require.hpp>
 #include <perdure/detector/detail/sender_engine.hpp>
 #include <perdure/detector/detail/sending_sockets.hpp>
 #include <perdure/detector/detail/throw_if_not_open.hpp>
-#include <perdure/detector/heartbeat_codec.hpp>
-#include <perdure/detector/heartbeat_schedule.hpp>
-#include <perdure/world/any_datagrams.hpp>
 #include <perdure/world/detail/alarm.hpp>
+#include <perdure/world/detail/any_datagrams.hpp>
 
 #include <algorithm>
 #include <array>

@@ -6,11 +6,11 @@
 
 #include <perdure/detail/invariant.hpp>
 #include <perdure/detector/detail/absent_nodes.hpp>
+#include <perdure/detector/detail/heartbeat_schedule.hpp>
 #include <perdure/detector/detail/inquiries.hpp>
 #include <perdure/detector/detail/member_table.hpp>
 #include <perdure/detector/detail/observer_message.hpp>
 #include <perdure/detector/detail/observer_outbox.hpp>
-#include <perdure/detector/heartbeat_schedule.hpp>
 #include <perdure/time.hpp>
 
 #include <algorithm>

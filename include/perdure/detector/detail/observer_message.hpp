@@ -8,9 +8,9 @@
 #include <perdure/bytes/crc32c.hpp>
 #include <perdure/detector/authentication.hpp>
 #include <perdure/detector/detail/encoded_description.hpp>
+#include <perdure/detector/detail/heartbeat_codec.hpp>
 #include <perdure/detector/detail/join_message.hpp>
 #include <perdure/detector/heartbeat.hpp>
-#include <perdure/detector/heartbeat_codec.hpp>
 #include <perdure/error.hpp>
 
 #include <bit>

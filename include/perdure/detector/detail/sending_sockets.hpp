@@ -9,8 +9,8 @@
 
 #include <perdure/detector/heartbeat_options.hpp>
 #include <perdure/error.hpp>
-#include <perdure/world/any_datagrams.hpp>
 #include <perdure/world/concepts.hpp>
+#include <perdure/world/detail/any_datagrams.hpp>
 
 #include <boost/asio/error.hpp>
 #include <boost/asio/ip/udp.hpp>

@@ -14,9 +14,9 @@
 #include <perdure/durable/detail/snapshots/guarded_trial.hpp>
 #include <perdure/error.hpp>
 #include <perdure/snapshot/store.hpp>
-#include <perdure/wal/detail/log_engine.hpp>
-#include <perdure/wal/detail/log_view.hpp>
-#include <perdure/world/any_world.hpp>
+#include <perdure/wal/detail/write/log_engine.hpp>
+#include <perdure/wal/detail/write/log_view.hpp>
+#include <perdure/world/detail/any_world.hpp>
 #include <perdure/world/detail/owned_engine.hpp>
 #include <perdure/world/waiter_queue.hpp>
 

@@ -6,8 +6,8 @@
 
 #include <perdure/durable/detail/commands/command_archives.hpp>
 #include <perdure/durable/detail/commands/command_forms.hpp>
+#include <perdure/durable/detail/commands/record.hpp>
 #include <perdure/durable/detail/durable_types.hpp>
-#include <perdure/durable/record.hpp>
 #include <perdure/error.hpp>
 #include <perdure/snapshot/codec.hpp>
 

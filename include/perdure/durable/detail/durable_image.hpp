@@ -6,11 +6,11 @@
 
 #include <perdure/bytes/codec.hpp>
 #include <perdure/detail/shared_function.hpp>
+#include <perdure/durable/detail/commands/client_sessions.hpp>
 #include <perdure/durable/detail/directory/failure_history.hpp>
 #include <perdure/durable/detail/durable_types.hpp>
 #include <perdure/durable/detail/snapshots/nested_archive.hpp>
 #include <perdure/durable/detail/snapshots/session_slices.hpp>
-#include <perdure/durable/sessions.hpp>
 #include <perdure/error.hpp>
 #include <perdure/snapshot/codec.hpp>
 #include <perdure/snapshot/slices.hpp>

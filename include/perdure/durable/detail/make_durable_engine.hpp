@@ -14,7 +14,7 @@
 #include <perdure/durable/detail/state_engine.hpp>
 #include <perdure/durable/detail/state_runner.hpp>
 #include <perdure/durable/options.hpp>
-#include <perdure/snapshot/detail/make_snapshot_engine.hpp>
+#include <perdure/snapshot/detail/store/make_snapshot_engine.hpp>
 #include <perdure/wal/basic_wal.hpp>
 
 #include <memory>

@@ -4,8 +4,8 @@
 #ifndef PERDURE_DURABLE_DETAIL_PROBLEM_LIST_HPP
 #define PERDURE_DURABLE_DETAIL_PROBLEM_LIST_HPP
 
+#include <perdure/durable/detail/commands/record.hpp>
 #include <perdure/durable/health.hpp>
-#include <perdure/durable/record.hpp>
 #include <perdure/error.hpp>
 #include <perdure/time.hpp>
 #include <perdure/wal/event.hpp>

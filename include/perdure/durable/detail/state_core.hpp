@@ -9,8 +9,8 @@
 #include <perdure/detail/invariant.hpp>
 #include <perdure/detail/life_cycle.hpp>
 #include <perdure/detail/prefetch.hpp>
+#include <perdure/durable/detail/commands/record.hpp>
 #include <perdure/durable/detail/log/decided_command.hpp>
-#include <perdure/durable/record.hpp>
 #include <perdure/error.hpp>
 #include <perdure/wal/position.hpp>
 

@@ -7,15 +7,15 @@
 #include <perdure/detail/fifo.hpp>
 #include <perdure/detail/shared_function.hpp>
 #include <perdure/durable/detail/change_watch.hpp>
+#include <perdure/durable/detail/commands/record.hpp>
 #include <perdure/durable/detail/durable_types.hpp>
 #include <perdure/durable/detail/state_metrics.hpp>
 #include <perdure/durable/detail/state_source.hpp>
 #include <perdure/durable/options.hpp>
-#include <perdure/durable/record.hpp>
 #include <perdure/durable/report.hpp>
 #include <perdure/snapshot/report.hpp>
 #include <perdure/wal/options.hpp>
-#include <perdure/world/any_world.hpp>
+#include <perdure/world/detail/any_world.hpp>
 #include <perdure/world/detail/waiter.hpp>
 
 #include <cstddef>

@@ -6,7 +6,7 @@
 
 #include <perdure/detail/latency_histogram.hpp>
 #include <perdure/durable/detail/commands/command_limit.hpp>
-#include <perdure/wal/format.hpp>
+#include <perdure/wal/detail/format/layout.hpp>
 #include <perdure/wal/options.hpp>
 
 #include <chrono>

@@ -4,10 +4,10 @@
 #ifndef PERDURE_DURABLE_DETAIL_STATE_OF_HPP
 #define PERDURE_DURABLE_DETAIL_STATE_OF_HPP
 
+#include <perdure/durable/detail/commands/versions.hpp>
 #include <perdure/durable/detail/durable_types.hpp>
 #include <perdure/durable/host.hpp>
 #include <perdure/durable/state_machine.hpp>
-#include <perdure/durable/versions.hpp>
 #include <perdure/error.hpp>
 #include <perdure/snapshot/codec.hpp>
 #include <perdure/snapshot/portable_iarchive.hpp>

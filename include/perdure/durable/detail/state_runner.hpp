@@ -25,7 +25,7 @@
 #include <perdure/durable/detail/state_saver.hpp>
 #include <perdure/durable/detail/thrown.hpp>
 #include <perdure/durable/event.hpp>
-#include <perdure/wal/detail/opening_error.hpp>
+#include <perdure/wal/detail/recover/opening_error.hpp>
 #include <perdure/world/detail/explained.hpp>
 #include <perdure/world/detail/run_on.hpp>
 #include <perdure/world/detail/runner.hpp>

@@ -7,7 +7,7 @@
 #include <perdure/detail/shared_function.hpp>
 #include <perdure/durable/event.hpp>
 #include <perdure/snapshot/report.hpp>
-#include <perdure/world/any_world.hpp>
+#include <perdure/world/detail/any_world.hpp>
 #include <perdure/world/detail/waiter.hpp>
 
 #include <cstddef>

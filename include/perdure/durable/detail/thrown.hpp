@@ -5,7 +5,7 @@
 #define PERDURE_DURABLE_DETAIL_THROWN_HPP
 
 #include <perdure/error.hpp>
-#include <perdure/snapshot/detail/unreadable.hpp>
+#include <perdure/snapshot/detail/store/unreadable.hpp>
 
 #include <boost/system/errc.hpp>
 #include <boost/system/system_error.hpp>

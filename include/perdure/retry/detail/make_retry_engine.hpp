@@ -7,10 +7,10 @@
 #include <perdure/detail/hide_qt_macros.hpp>
 // Qt's macros are hidden until the end of this file.
 
+#include <perdure/retry/detail/latency.hpp>
+#include <perdure/retry/detail/rate_limit.hpp>
 #include <perdure/retry/detail/retry_engine.hpp>
 #include <perdure/retry/detail/time_needed.hpp>
-#include <perdure/retry/latency.hpp>
-#include <perdure/retry/rate_limit.hpp>
 #include <perdure/world/attachment.hpp>
 #include <perdure/world/detail/alarm.hpp>
 #include <perdure/world/detail/deadline_heap.hpp>

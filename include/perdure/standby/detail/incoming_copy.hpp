@@ -4,7 +4,7 @@
 #ifndef PERDURE_STANDBY_DETAIL_INCOMING_COPY_HPP
 #define PERDURE_STANDBY_DETAIL_INCOMING_COPY_HPP
 
-#include <perdure/replicated/link/detail/part_window.hpp>
+#include <perdure/replicated/detail/link/part_window.hpp>
 #include <perdure/standby/detail/message.hpp>
 #include <perdure/time.hpp>
 #include <perdure/wal/position.hpp>

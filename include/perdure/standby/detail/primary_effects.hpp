@@ -5,7 +5,7 @@
 #define PERDURE_STANDBY_DETAIL_PRIMARY_EFFECTS_HPP
 
 #include <perdure/error.hpp>
-#include <perdure/replicated/consensus/ballot.hpp>
+#include <perdure/replicated/ballot.hpp>
 #include <perdure/standby/detail/message.hpp>
 #include <perdure/time.hpp>
 #include <perdure/wal/position.hpp>

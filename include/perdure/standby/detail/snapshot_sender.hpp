@@ -9,7 +9,7 @@
 #include <perdure/durable/detail/log/disk_log.hpp>
 #include <perdure/durable/detail/snapshots/snapshot_files.hpp>
 #include <perdure/durable/detail/state_engine.hpp>
-#include <perdure/snapshot/reader.hpp>
+#include <perdure/snapshot/detail/store/reader.hpp>
 #include <perdure/standby/detail/message.hpp>
 #include <perdure/wal/basic_wal.hpp>
 #include <perdure/wal/log_hold.hpp>

@@ -7,7 +7,7 @@
 #include <perdure/durable/detail/state_engine.hpp>
 #include <perdure/standby/options.hpp>
 #include <perdure/standby/report.hpp>
-#include <perdure/world/any_world.hpp>
+#include <perdure/world/detail/any_world.hpp>
 #include <perdure/world/detail/ask.hpp>
 
 #include <cstdint>

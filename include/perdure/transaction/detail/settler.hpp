@@ -12,7 +12,7 @@
 #include <perdure/transaction/detail/decision_store.hpp>
 #include <perdure/transaction/detail/participant_links.hpp>
 #include <perdure/transaction/options.hpp>
-#include <perdure/world/any_world.hpp>
+#include <perdure/world/detail/any_world.hpp>
 #include <perdure/world/detail/background_alarm.hpp>
 #include <perdure/world/detail/driver.hpp>
 

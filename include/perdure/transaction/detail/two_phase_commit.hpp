@@ -18,7 +18,7 @@
 #include <perdure/transaction/detail/settler.hpp>
 #include <perdure/transaction/options.hpp>
 #include <perdure/transaction/participant.hpp>
-#include <perdure/world/any_world.hpp>
+#include <perdure/world/detail/any_world.hpp>
 #include <perdure/world/detail/ask.hpp>
 #include <perdure/world/detail/driver.hpp>
 #include <perdure/world/detail/explained.hpp>

@@ -5,8 +5,8 @@
 #define PERDURE_WORKFLOW_DETAIL_APPLIED_OWN_STATE_HPP
 
 #include <perdure/durable/detail/applied_state.hpp>
+#include <perdure/workflow/detail/journal.hpp>
 #include <perdure/workflow/detail/own_state.hpp>
-#include <perdure/workflow/journal.hpp>
 
 #include <cstdint>
 #include <exception>

@@ -4,8 +4,8 @@
 #ifndef PERDURE_WORKFLOW_DETAIL_ASKED_STEP_HPP
 #define PERDURE_WORKFLOW_DETAIL_ASKED_STEP_HPP
 
+#include <perdure/workflow/detail/journal.hpp>
 #include <perdure/workflow/detail/step_attempt.hpp>
-#include <perdure/workflow/journal.hpp>
 
 #include <chrono>
 #include <cstddef>

@@ -4,7 +4,7 @@
 #ifndef PERDURE_WORKFLOW_DETAIL_END_WATCHERS_HPP
 #define PERDURE_WORKFLOW_DETAIL_END_WATCHERS_HPP
 
-#include <perdure/workflow/journal.hpp>
+#include <perdure/workflow/detail/journal.hpp>
 
 #include <cstdint>
 #include <map>

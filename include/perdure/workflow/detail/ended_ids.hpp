@@ -7,7 +7,7 @@
 #include <perdure/bytes/hash.hpp>
 #include <perdure/detail/invariant.hpp>
 #include <perdure/durable/archive_command_codec.hpp>
-#include <perdure/workflow/journal.hpp>
+#include <perdure/workflow/detail/journal.hpp>
 
 #include <algorithm>
 #include <cstddef>

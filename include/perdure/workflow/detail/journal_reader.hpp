@@ -4,8 +4,8 @@
 #ifndef PERDURE_WORKFLOW_DETAIL_JOURNAL_READER_HPP
 #define PERDURE_WORKFLOW_DETAIL_JOURNAL_READER_HPP
 
+#include <perdure/workflow/detail/journal.hpp>
 #include <perdure/workflow/detail/signal_backlog.hpp>
-#include <perdure/workflow/journal.hpp>
 
 #include <cstddef>
 #include <cstdint>

@@ -4,11 +4,11 @@
 #ifndef PERDURE_WORKFLOW_DETAIL_MAKE_GROUP_WORKFLOW_ENGINE_HPP
 #define PERDURE_WORKFLOW_DETAIL_MAKE_GROUP_WORKFLOW_ENGINE_HPP
 
-#include <perdure/replicated/group/options.hpp>
+#include <perdure/replicated/options.hpp>
 #include <perdure/workflow/detail/workflow_driver.hpp>
 
 #if !defined(PERDURE_SEPARATE_COMPILATION)
-#include <perdure/replicated/group/detail/make_replicated_engine.hpp>
+#include <perdure/replicated/detail/group/make_replicated_engine.hpp>
 #endif
 
 #include <memory>

@@ -6,13 +6,13 @@
 
 #include <perdure/durable/archive_command_codec.hpp>
 #include <perdure/durable/detail/commands/command_forms.hpp>
+#include <perdure/durable/detail/commands/versions.hpp>
 #include <perdure/durable/detail/durable_types_of.hpp>
 #include <perdure/durable/state_machine.hpp>
-#include <perdure/durable/versions.hpp>
 #include <perdure/error.hpp>
 #include <perdure/snapshot/portable_iarchive.hpp>
 #include <perdure/snapshot/portable_oarchive.hpp>
-#include <perdure/workflow/journal.hpp>
+#include <perdure/workflow/detail/journal.hpp>
 #include <perdure/world/detail/explained.hpp>
 
 #include <boost/system/system_error.hpp>

@@ -5,7 +5,7 @@
 #define PERDURE_WORKFLOW_DETAIL_RESULT_WAITERS_HPP
 
 #include <perdure/error.hpp>
-#include <perdure/workflow/journal.hpp>
+#include <perdure/workflow/detail/journal.hpp>
 #include <perdure/workflow/result.hpp>
 #include <perdure/world/detail/ask.hpp>
 #include <perdure/world/detail/explained.hpp>

@@ -8,8 +8,8 @@
 // Qt's macros are hidden until the end of this file.
 
 #include <perdure/retry/backoff.hpp>
+#include <perdure/workflow/detail/journal.hpp>
 #include <perdure/workflow/detail/step_values.hpp>
-#include <perdure/workflow/journal.hpp>
 #include <perdure/workflow/step_info.hpp>
 #include <perdure/world/detail/run_on.hpp>
 #include <perdure/world/detail/spawn_cancellable.hpp>

@@ -8,9 +8,9 @@
 // Qt's macros are hidden until the end of this file.
 
 #include <perdure/durable/archive_command_codec.hpp>
+#include <perdure/workflow/detail/journal.hpp>
 #include <perdure/workflow/detail/own_state.hpp>
 #include <perdure/workflow/detail/step_values.hpp>
-#include <perdure/workflow/journal.hpp>
 
 #include <boost/asio/any_io_executor.hpp>
 

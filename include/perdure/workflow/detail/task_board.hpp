@@ -6,10 +6,10 @@
 
 #include <perdure/detail/invariant.hpp>
 #include <perdure/error.hpp>
-#include <perdure/replicated/consensus/configuration.hpp>
+#include <perdure/replicated/configuration.hpp>
 #include <perdure/time.hpp>
+#include <perdure/workflow/detail/journal.hpp>
 #include <perdure/workflow/detail/task_messages.hpp>
-#include <perdure/workflow/journal.hpp>
 #include <perdure/workflow/work_pool_options.hpp>
 
 #include <algorithm>

@@ -4,7 +4,7 @@
 #ifndef PERDURE_WORKFLOW_DETAIL_TASK_MESSAGES_HPP
 #define PERDURE_WORKFLOW_DETAIL_TASK_MESSAGES_HPP
 
-#include <perdure/workflow/journal.hpp>
+#include <perdure/workflow/detail/journal.hpp>
 
 #include <cstddef>
 #include <cstdint>

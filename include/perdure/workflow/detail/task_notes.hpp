@@ -5,7 +5,7 @@
 #define PERDURE_WORKFLOW_DETAIL_TASK_NOTES_HPP
 
 #include <perdure/durable/archive_command_codec.hpp>
-#include <perdure/workflow/journal.hpp>
+#include <perdure/workflow/detail/journal.hpp>
 
 #include <cstdint>
 #include <map>

@@ -6,7 +6,7 @@
 
 #include <perdure/durable/archive_command_codec.hpp>
 #include <perdure/workflow/detail/asked_step.hpp>
-#include <perdure/workflow/journal.hpp>
+#include <perdure/workflow/detail/journal.hpp>
 
 #include <algorithm>
 #include <cstddef>

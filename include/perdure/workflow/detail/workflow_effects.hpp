@@ -9,9 +9,9 @@
 
 #include <perdure/bytes/hash.hpp>
 #include <perdure/workflow/detail/delivery_message.hpp>
+#include <perdure/workflow/detail/journal.hpp>
 #include <perdure/workflow/detail/task_notes.hpp>
 #include <perdure/workflow/detail/workflow_observer.hpp>
-#include <perdure/workflow/journal.hpp>
 #include <perdure/workflow/options.hpp>
 #include <perdure/workflow/steps.hpp>
 

@@ -6,9 +6,9 @@
 
 #include <perdure/durable/detail/commands/command_forms.hpp>
 #include <perdure/error.hpp>
+#include <perdure/workflow/detail/journal.hpp>
 #include <perdure/workflow/detail/workflow_engine.hpp>
 #include <perdure/workflow/detail/workflow_run.hpp>
-#include <perdure/workflow/journal.hpp>
 #include <perdure/world/detail/explained.hpp>
 
 #include <boost/core/demangle.hpp>

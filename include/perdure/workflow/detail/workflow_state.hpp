@@ -10,8 +10,8 @@
 #include <perdure/workflow/detail/applied_own_state.hpp>
 #include <perdure/workflow/detail/delivery_message.hpp>
 #include <perdure/workflow/detail/end_watchers.hpp>
+#include <perdure/workflow/detail/journal.hpp>
 #include <perdure/workflow/detail/workflow_program.hpp>
-#include <perdure/workflow/journal.hpp>
 
 #include <algorithm>
 #include <cstddef>

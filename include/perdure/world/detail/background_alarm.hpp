@@ -9,8 +9,8 @@
 
 #include <perdure/error.hpp>
 #include <perdure/time.hpp>
-#include <perdure/world/any_world.hpp>
 #include <perdure/world/detail/alarm.hpp>
+#include <perdure/world/detail/any_world.hpp>
 #include <perdure/world/detail/attached.hpp>
 #include <perdure/world/detail/run_on.hpp>
 #include <perdure/world/detail/simulated_context.hpp>

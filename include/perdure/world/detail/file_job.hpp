@@ -7,8 +7,8 @@
 #include <perdure/detail/hide_qt_macros.hpp>
 // Qt's macros are hidden until the end of this file.
 
-#include <perdure/world/any_world.hpp>
 #include <perdure/world/concepts.hpp>
+#include <perdure/world/detail/any_world.hpp>
 #include <perdure/world/detail/completion_route.hpp>
 #include <perdure/world/detail/flusher.hpp>
 #include <perdure/world/detail/operation_memory.hpp>

@@ -8,7 +8,7 @@
 // Qt's macros are hidden until the end of this file.
 
 #include <perdure/error.hpp>
-#include <perdure/world/any_streams.hpp>
+#include <perdure/world/detail/any_streams.hpp>
 #include <perdure/world/detail/file_job.hpp>
 #include <perdure/world/detail/flusher.hpp>
 #include <perdure/world/detail/run_on.hpp>

@@ -8,9 +8,9 @@
 // Qt's macros are hidden until the end of this file.
 
 #include <perdure/detail/new_shared.hpp>
-#include <perdure/world/any_datagrams.hpp>
-#include <perdure/world/any_streams.hpp>
 #include <perdure/world/concepts.hpp>
+#include <perdure/world/detail/any_datagrams.hpp>
+#include <perdure/world/detail/any_streams.hpp>
 #include <perdure/world/detail/forks.hpp>
 #include <perdure/world/detail/run_on.hpp>
 #include <perdure/world/detail/world_edge.hpp>

@@ -8,7 +8,7 @@
 // Qt's macros are hidden until the end of this file.
 
 #include <perdure/fwd.hpp>
-#include <perdure/world/any_world.hpp>
+#include <perdure/world/detail/any_world.hpp>
 
 #include <boost/asio/execution_context.hpp>
 

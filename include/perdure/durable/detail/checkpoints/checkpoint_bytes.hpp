@@ -9,9 +9,9 @@
 #include <perdure/error.hpp>
 #include <perdure/snapshot/archive_io.hpp>
 #include <perdure/snapshot/codec.hpp>
-#include <perdure/snapshot/detail/shape_watch.hpp>
-#include <perdure/snapshot/reader.hpp>
-#include <perdure/world/any_world.hpp>
+#include <perdure/snapshot/detail/archive/shape_watch.hpp>
+#include <perdure/snapshot/detail/store/reader.hpp>
+#include <perdure/world/detail/any_world.hpp>
 
 #include <boost/system/system_error.hpp>
 

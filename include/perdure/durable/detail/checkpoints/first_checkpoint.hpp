@@ -8,10 +8,10 @@
 #include <perdure/durable/detail/commands/command_fingerprint.hpp>
 #include <perdure/error.hpp>
 #include <perdure/snapshot/archive_io.hpp>
-#include <perdure/snapshot/detail/versioned_class.hpp>
-#include <perdure/wal/format.hpp>
+#include <perdure/snapshot/detail/archive/versioned_class.hpp>
+#include <perdure/wal/detail/format/layout.hpp>
 #include <perdure/wal/position.hpp>
-#include <perdure/world/any_world.hpp>
+#include <perdure/world/detail/any_world.hpp>
 
 #include <charconv>
 #include <cstdint>

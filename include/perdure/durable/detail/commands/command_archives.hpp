@@ -6,7 +6,7 @@
 
 #include <perdure/error.hpp>
 #include <perdure/snapshot/archive_io.hpp>
-#include <perdure/snapshot/detail/unreadable.hpp>
+#include <perdure/snapshot/detail/store/unreadable.hpp>
 #include <perdure/snapshot/portable_iarchive.hpp>
 #include <perdure/snapshot/portable_oarchive.hpp>
 

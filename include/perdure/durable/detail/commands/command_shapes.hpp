@@ -6,7 +6,7 @@
 
 #include <perdure/bytes/codec.hpp>
 #include <perdure/bytes/crc32c.hpp>
-#include <perdure/snapshot/detail/shape_watch.hpp>
+#include <perdure/snapshot/detail/archive/shape_watch.hpp>
 #include <perdure/wal/position.hpp>
 
 #include <algorithm>

@@ -4,7 +4,7 @@
 #ifndef PERDURE_DURABLE_DETAIL_COMMANDS_KEY_USAGE_HPP
 #define PERDURE_DURABLE_DETAIL_COMMANDS_KEY_USAGE_HPP
 
-#include <perdure/durable/record.hpp>
+#include <perdure/durable/detail/commands/record.hpp>
 
 #include <algorithm>
 #include <cstdint>

@@ -8,7 +8,7 @@
 #include <perdure/detail/fifo.hpp>
 #include <perdure/detail/invariant.hpp>
 #include <perdure/durable/detail/commands/key_usage.hpp>
-#include <perdure/durable/record.hpp>
+#include <perdure/durable/detail/commands/record.hpp>
 #include <perdure/error.hpp>
 
 #include <boost/system/system_error.hpp>

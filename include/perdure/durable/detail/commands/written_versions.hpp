@@ -7,8 +7,8 @@
 #include <perdure/detail/bad_value.hpp>
 #include <perdure/durable/detail/commands/command_forms.hpp>
 #include <perdure/durable/detail/durable_types.hpp>
-#include <perdure/snapshot/detail/held_versions.hpp>
-#include <perdure/snapshot/detail/versioned_class.hpp>
+#include <perdure/snapshot/detail/archive/held_versions.hpp>
+#include <perdure/snapshot/detail/archive/versioned_class.hpp>
 
 #include <boost/core/demangle.hpp>
 

@@ -7,7 +7,7 @@
 #include <perdure/durable/detail/database/database_driver.hpp>
 #include <perdure/durable/detail/database/database_offer.hpp>
 #include <perdure/snapshot/codec.hpp>
-#include <perdure/world/any_world.hpp>
+#include <perdure/world/detail/any_world.hpp>
 
 #include <algorithm>
 #include <cstddef>

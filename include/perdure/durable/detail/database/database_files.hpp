@@ -6,7 +6,7 @@
 
 #include <perdure/durable/detail/database/database_notes.hpp>
 #include <perdure/error.hpp>
-#include <perdure/world/any_files.hpp>
+#include <perdure/world/detail/any_files.hpp>
 #include <perdure/world/detail/small_file.hpp>
 
 #include <boost/system/errc.hpp>

@@ -7,7 +7,7 @@
 #include <perdure/bytes/codec.hpp>
 #include <perdure/bytes/hash.hpp>
 #include <perdure/error.hpp>
-#include <perdure/wal/format.hpp>
+#include <perdure/wal/detail/format/layout.hpp>
 #include <perdure/wal/position.hpp>
 
 #include <boost/system/system_error.hpp>

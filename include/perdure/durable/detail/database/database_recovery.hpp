@@ -7,7 +7,7 @@
 #include <perdure/durable/detail/database/applied_database.hpp>
 #include <perdure/durable/detail/database/database_image.hpp>
 #include <perdure/durable/detail/directory/state_directory.hpp>
-#include <perdure/wal/closed_log.hpp>
+#include <perdure/wal/detail/repair/closed_log.hpp>
 #include <perdure/wal/options.hpp>
 
 #include <cstddef>

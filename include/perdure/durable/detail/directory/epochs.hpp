@@ -21,7 +21,7 @@
 #include <vector>
 
 // The history of a log's primaries. docs/formats/standby.md defines the bytes.
-// Programs get these names from <perdure/standby/epochs.hpp>.
+// Programs get these names from <perdure/durable/detail/directory/epochs.hpp>.
 
 namespace perdure {
 

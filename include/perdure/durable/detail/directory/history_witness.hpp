@@ -8,7 +8,7 @@
 #include <perdure/durable/detail/directory/manifest.hpp>
 #include <perdure/durable/detail/directory/state_directory.hpp>
 #include <perdure/error.hpp>
-#include <perdure/wal/detail/log_witness.hpp>
+#include <perdure/wal/detail/recover/log_witness.hpp>
 
 #include <cstdint>
 #include <utility>

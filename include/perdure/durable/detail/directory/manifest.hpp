@@ -9,8 +9,8 @@
 #include <perdure/durable/detail/commands/command_alternatives.hpp>
 #include <perdure/durable/detail/directory/epochs.hpp>
 #include <perdure/error.hpp>
-#include <perdure/wal/detail/end_note.hpp>
-#include <perdure/wal/format.hpp>
+#include <perdure/wal/detail/format/end_note.hpp>
+#include <perdure/wal/detail/format/layout.hpp>
 #include <perdure/wal/position.hpp>
 
 #include <boost/assert.hpp>

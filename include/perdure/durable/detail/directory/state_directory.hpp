@@ -13,7 +13,7 @@
 #include <perdure/durable/detail/directory/manifest.hpp>
 #include <perdure/durable/detail/snapshots/snapshot_files.hpp>
 #include <perdure/error.hpp>
-#include <perdure/wal/closed_log.hpp>
+#include <perdure/wal/detail/repair/closed_log.hpp>
 #include <perdure/wal/options.hpp>
 #include <perdure/world/detail/explained.hpp>
 #include <perdure/world/detail/small_file.hpp>

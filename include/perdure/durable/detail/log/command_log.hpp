@@ -10,7 +10,7 @@
 #include <perdure/durable/detail/log/log_owner.hpp>
 #include <perdure/durable/detail/state_metrics.hpp>
 #include <perdure/durable/options.hpp>
-#include <perdure/world/any_world.hpp>
+#include <perdure/world/detail/any_world.hpp>
 
 #include <cstddef>
 #include <cstdint>

@@ -7,7 +7,7 @@
 #include <perdure/detail/shared_function.hpp>
 #include <perdure/error.hpp>
 #include <perdure/wal/position.hpp>
-#include <perdure/world/any_world.hpp>
+#include <perdure/world/detail/any_world.hpp>
 
 #include <cstddef>
 #include <span>

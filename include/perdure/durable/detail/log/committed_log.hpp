@@ -12,7 +12,7 @@
 #include <perdure/durable/options.hpp>
 #include <perdure/error.hpp>
 #include <perdure/time.hpp>
-#include <perdure/wal/format.hpp>
+#include <perdure/wal/detail/format/layout.hpp>
 #include <perdure/wal/position.hpp>
 #include <perdure/world/detail/explained.hpp>
 

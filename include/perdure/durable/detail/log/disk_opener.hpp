@@ -10,7 +10,7 @@
 #include <perdure/durable/detail/log/log_opener.hpp>
 #include <perdure/durable/detail/log/replay_verdict.hpp>
 #include <perdure/durable/detail/replay_gaps.hpp>
-#include <perdure/wal/detail/earlier_damage.hpp>
+#include <perdure/wal/detail/read/earlier_damage.hpp>
 
 #include <algorithm>
 #include <cstddef>

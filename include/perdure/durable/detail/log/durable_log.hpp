@@ -12,8 +12,8 @@
 #include <perdure/detail/shared_function.hpp>
 #include <perdure/error.hpp>
 #include <perdure/wal/basic_wal.hpp>
-#include <perdure/wal/detail/log_engine.hpp>
-#include <perdure/wal/format.hpp>
+#include <perdure/wal/detail/format/layout.hpp>
+#include <perdure/wal/detail/write/log_engine.hpp>
 #include <perdure/wal/options.hpp>
 #include <perdure/wal/position.hpp>
 #include <perdure/wal/recovery_report.hpp>

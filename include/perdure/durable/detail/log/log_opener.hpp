@@ -9,7 +9,7 @@
 #include <perdure/durable/detail/log/log_owner.hpp>
 #include <perdure/durable/options.hpp>
 #include <perdure/durable/report.hpp>
-#include <perdure/wal/format.hpp>
+#include <perdure/wal/detail/format/layout.hpp>
 #include <perdure/world/detail/guarded.hpp>
 
 #include <cstddef>

@@ -7,13 +7,13 @@
 #include <perdure/durable/detail/log/command_reader.hpp>
 #include <perdure/error.hpp>
 #include <perdure/wal/basic_wal.hpp>
-#include <perdure/wal/detail/directory_source.hpp>
-#include <perdure/wal/detail/earlier_damage.hpp>
-#include <perdure/wal/detail/log_directories.hpp>
-#include <perdure/wal/detail/log_view.hpp>
-#include <perdure/wal/log_reader.hpp>
+#include <perdure/wal/detail/format/directory_source.hpp>
+#include <perdure/wal/detail/format/log_directories.hpp>
+#include <perdure/wal/detail/read/earlier_damage.hpp>
+#include <perdure/wal/detail/read/log_reader.hpp>
+#include <perdure/wal/detail/write/log_view.hpp>
 #include <perdure/wal/position.hpp>
-#include <perdure/world/any_world.hpp>
+#include <perdure/world/detail/any_world.hpp>
 
 #include <algorithm>
 #include <cstddef>

@@ -7,7 +7,7 @@
 #include <perdure/durable/detail/directory/manifest.hpp>
 #include <perdure/durable/detail/directory/recoverable.hpp>
 #include <perdure/error.hpp>
-#include <perdure/wal/format.hpp>
+#include <perdure/wal/detail/format/layout.hpp>
 #include <perdure/wal/recovery_report.hpp>
 
 #include <cstdint>

@@ -12,7 +12,7 @@
 #include <perdure/durable/detail/durable_image.hpp>
 #include <perdure/durable/options.hpp>
 #include <perdure/error.hpp>
-#include <perdure/snapshot/detail/snapshot_engine.hpp>
+#include <perdure/snapshot/detail/store/snapshot_engine.hpp>
 #include <perdure/snapshot/options.hpp>
 #include <perdure/snapshot/report.hpp>
 #include <perdure/snapshot/store.hpp>

@@ -8,7 +8,7 @@
 #include <perdure/durable/detail/durable_image.hpp>
 #include <perdure/durable/detail/snapshots/nested_archive.hpp>
 #include <perdure/snapshot/archive_io.hpp>
-#include <perdure/wal/chain.hpp>
+#include <perdure/wal/detail/format/chain.hpp>
 #include <perdure/wal/position.hpp>
 
 #include <cstddef>

@@ -16,7 +16,7 @@
 #include <perdure/error.hpp>
 #include <perdure/snapshot/archive_io.hpp>
 #include <perdure/wal/position.hpp>
-#include <perdure/world/any_world.hpp>
+#include <perdure/world/detail/any_world.hpp>
 
 #include <boost/asio/error.hpp>
 #include <boost/system/system_error.hpp>

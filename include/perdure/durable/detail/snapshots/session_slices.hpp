@@ -5,8 +5,8 @@
 #define PERDURE_DURABLE_DETAIL_SNAPSHOTS_SESSION_SLICES_HPP
 
 #include <perdure/detail/fifo.hpp>
+#include <perdure/durable/detail/commands/client_sessions.hpp>
 #include <perdure/durable/detail/commands/remembered_keys.hpp>
-#include <perdure/durable/sessions.hpp>
 
 #include <boost/assert.hpp>
 

@@ -4,8 +4,8 @@
 #ifndef PERDURE_DURABLE_DETAIL_SNAPSHOTS_SNAPSHOT_FILES_HPP
 #define PERDURE_DURABLE_DETAIL_SNAPSHOTS_SNAPSHOT_FILES_HPP
 
-#include <perdure/snapshot/format.hpp>
-#include <perdure/snapshot/reader.hpp>
+#include <perdure/snapshot/detail/store/layout.hpp>
+#include <perdure/snapshot/detail/store/reader.hpp>
 #include <perdure/world/files.hpp>
 
 #include <algorithm>

@@ -17,7 +17,7 @@
 #include <perdure/durable/detail/thrown.hpp>
 #include <perdure/error.hpp>
 #include <perdure/wal/position.hpp>
-#include <perdure/world/any_world.hpp>
+#include <perdure/world/detail/any_world.hpp>
 
 #include <boost/asio/error.hpp>
 

@@ -12,8 +12,8 @@
 #include <perdure/durable/detail/durable_image.hpp>
 #include <perdure/durable/detail/snapshots/durable_snapshots.hpp>
 #include <perdure/error.hpp>
-#include <perdure/snapshot/detail/snapshot_edge.hpp>
-#include <perdure/snapshot/detail/snapshot_engine.hpp>
+#include <perdure/snapshot/detail/store/snapshot_edge.hpp>
+#include <perdure/snapshot/detail/store/snapshot_engine.hpp>
 #include <perdure/snapshot/report.hpp>
 #include <perdure/snapshot/slices.hpp>
 

@@ -1,0 +1,198 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_DURABLE_DETAIL_COMMANDS_CLIENT_SESSIONS_HPP
+#define PERDURE_DURABLE_DETAIL_COMMANDS_CLIENT_SESSIONS_HPP
+
+#include <perdure/bytes/codec.hpp>
+#include <perdure/durable/detail/commands/record.hpp>
+#include <perdure/durable/detail/commands/refused_clients.hpp>
+#include <perdure/durable/detail/commands/remembered_keys.hpp>
+#include <perdure/error.hpp>
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <span>
+#include <string>
+#include <utility>
+
+namespace perdure {
+
+/// How many clients' commands are told apart, and for how long.
+struct session_options {
+    /// Clients that are remembered, at least 1. Beyond it, the one whose last command lies furthest back in the log is
+    /// forgotten. It may be changed between openings: records say what held for them.
+    std::uint32_t clients = 10'000;
+    /// Results that are kept for each client: as many commands as it has under way at once.
+    std::uint32_t results = 8;
+    /// For so long, at least, an idempotency key and its result are remembered. At least 1 ms.
+    std::chrono::milliseconds keys_for = std::chrono::hours(24);
+    /// How many keys may be remembered, at least 1. While so many are, commands with new keys fail with errc::overloaded. Each takes about 100 bytes
+    /// of memory, and those of the key and the result.
+    std::uint32_t keys = 10'000'000;
+    /// Whether to remember, for `keys_for`, the keys of commands whose `apply` threw, and the ids of the last `keys` clients that were forgotten.
+    /// A late copy of such a command, or of such a client's first one, then has no effect. perdure 0.4 and older cannot read these records, so
+    /// turn it off as long as you may go back to them. A group or a primary writes them while all its members or standbys have it on.
+    bool tombstones = true;
+};
+
+/** Which commands of which clients were applied, and their results: part of a durable state.
+ *
+ *  A pure function of the log, so that recovery comes to the same.
+ *
+ *  @par Complexity  logarithmic in the number of clients.
+ *  @par Thread safety  Distinct objects: safe. Shared objects: unsafe.
+ */
+class client_sessions {
+public:
+    /// What to do with a client's command.
+    enum class verdict : std::uint8_t {
+        apply,     ///< It is new.
+        repeated,  ///< It was applied; its result is kept.
+        forgotten, ///< It was applied, or a later one was; its result is not kept.
+        unknown,   ///< The client is not known, and this is not its first command.
+    };
+
+    /// What is to be done with a command.
+    verdict judge(client_command const& c) const
+    {
+        auto const at = sessions_.find(c.client);
+        if (at == sessions_.end())
+            return c.sequence == 1 ? verdict::apply : verdict::unknown;
+        if (c.sequence > at->second.last)
+            return verdict::apply;
+        return at->second.results.contains(c.sequence) ? verdict::repeated : verdict::forgotten;
+    }
+
+    /// The result of a command that is `repeated`.
+    std::string const& result_of(client_command const& c) const
+    {
+        return sessions_.at(c.client).results.at(c.sequence);
+    }
+
+    /// A command was applied as the record at `position`.
+    void applied(client_command const& c, std::uint64_t position, std::string result,
+                 session_options const& limits)
+    {
+        applied(c, position, std::move(result), limits, {});
+    }
+    /// The same with the record's durable_record::key, so that evicted clients may leave tombstones.
+    void applied(client_command const& c, std::uint64_t position, std::string result,
+                 session_options const& limits, command_key const& key)
+    {
+        auto& s = sessions_[c.client];
+        if (s.used != 0)
+            by_use_.erase(s.used);
+        s.used = position;
+        s.last = c.sequence;
+        s.results.emplace(c.sequence, std::move(result));
+        while (s.results.size() > limits.results)
+            s.results.erase(s.results.begin());
+        by_use_.emplace(position, c.client);
+        while (sessions_.size() > limits.clients) {
+            if (key.leaves_tombstones)
+                add_tombstone(by_use_.begin()->second, key);
+            sessions_.erase(by_use_.begin()->second);
+            by_use_.erase(by_use_.begin());
+        }
+    }
+
+    /// Whether the client's session was evicted. Its first command is then not new, whatever judge() returns.
+    bool has_tombstone(std::uint64_t client)
+    {
+        return evicted_.size() != 0 && !sessions_.contains(client) && evicted_.find(as_key(client));
+    }
+
+    std::size_t size() const noexcept { return sessions_.size(); }
+
+    /// The commands that came with an idempotency key.
+    detail::remembered_keys& keys() noexcept { return keys_; }
+    /// The same, to read.
+    detail::remembered_keys const& keys() const noexcept { return keys_; }
+
+    /// The clients without a session whose commands have all thrown.
+    detail::refused_clients& refused() noexcept { return refused_; }
+    /// The same, to read.
+    detail::refused_clients const& refused() const noexcept { return refused_; }
+
+    /// Writes all sessions.
+    template <class Archive>
+    void save(Archive& ar) const
+    {
+        ar << static_cast<std::uint64_t>((sessions_.size() + refused_.by_client().size()) |
+                                         (keys_.size() != 0 ? keys_follow : 0) |
+                                         (evicted_.size() != 0 ? evicted_follow : 0));
+        for (auto const& [client, used] : refused_.by_client()) {
+            session const none{0, used, {}};
+            ar << client << none.last << none.used << none.results;
+        }
+        for (auto const& [client, s] : sessions_)
+            ar << client << s.last << s.used << s.results;
+        if (keys_.size() != 0)
+            keys_.save(ar);
+        if (evicted_.size() != 0)
+            evicted_.save(ar);
+    }
+    /// Replaces all sessions by those of an archive.
+    template <class Archive>
+    void load(Archive& ar)
+    {
+        *this = {};
+        std::uint64_t count = 0;
+        ar >> count;
+        for (auto left = count & ~(keys_follow | evicted_follow); left != 0; --left) {
+            std::uint64_t client = 0;
+            session s;
+            ar >> client >> s.last >> s.used >> s.results;
+            if (s.last == 0) {
+                refused_.add(client, s.used, count);
+                continue;
+            }
+            by_use_.emplace(s.used, client);
+            sessions_.emplace(client, std::move(s));
+        }
+        if (count & keys_follow)
+            keys_.load(ar);
+        if (count & evicted_follow)
+            evicted_.load(ar);
+    }
+
+private:
+    static constexpr std::uint64_t keys_follow = std::uint64_t(1) << 63; // in the number of sessions
+    static constexpr std::uint64_t evicted_follow = std::uint64_t(1) << 62;
+
+    static std::string as_key(std::uint64_t client)
+    {
+        std::string key(sizeof client, '\0');
+        store_little(std::as_writable_bytes(std::span(key)).data(), client);
+        return key;
+    }
+
+    void add_tombstone(std::uint64_t client, command_key const& limits)
+    {
+        evicted_.expire(limits);
+        if (auto const key = as_key(client); !evicted_.find(key))
+            evicted_.add(key, limits.time, {});
+        // Unlike new keys, new clients are never refused, so the oldest tombstones make room.
+        while (evicted_.size() > limits.kept_max)
+            evicted_.forget_oldest();
+    }
+
+    struct session {
+        std::uint64_t last = 0; // the highest sequence number that was applied
+        std::uint64_t used = 0; // the position of its record
+        std::map<std::uint64_t, std::string> results;
+    };
+
+    std::map<std::uint64_t, session> sessions_;
+    std::map<std::uint64_t, std::uint64_t> by_use_; // client by position
+    detail::remembered_keys keys_;
+    detail::remembered_keys evicted_; // the tombstones of clients
+    detail::refused_clients refused_;
+};
+
+} // namespace perdure
+
+#endif

@@ -1,0 +1,20 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_REPLICATED_DETAIL_CONSENSUS_BURST_HPP
+#define PERDURE_REPLICATED_DETAIL_CONSENSUS_BURST_HPP
+
+#include <cstddef>
+
+// A burst overflows the queue of a slow link. TCP then delivers nothing for one or two of its own
+// timeouts, of 200 ms and 400 ms, and no earlier round trip gives a warning.
+
+namespace perdure::detail {
+
+inline constexpr std::size_t burst_bytes = std::size_t{128} << 10;
+/// Members and clients bear this many times the usual silence during a burst.
+inline constexpr int burst_patience = 4;
+
+} // namespace perdure::detail
+
+#endif

@@ -1,0 +1,202 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_REPLICATED_DETAIL_CONSENSUS_MEMBER_CONNECTIONS_HPP
+#define PERDURE_REPLICATED_DETAIL_CONSENSUS_MEMBER_CONNECTIONS_HPP
+
+#include <perdure/detail/id_map.hpp>
+#include <perdure/replicated/ballot.hpp>
+#include <perdure/replicated/configuration.hpp>
+#include <perdure/replicated/detail/consensus/adaptive_timeout.hpp>
+#include <perdure/replicated/detail/consensus/burst.hpp>
+#include <perdure/replicated/detail/consensus/entry.hpp>
+#include <perdure/replicated/detail/consensus/leader_entries.hpp>
+#include <perdure/replicated/detail/consensus/link_watch.hpp>
+#include <perdure/replicated/detail/consensus/message_bodies.hpp>
+#include <perdure/replicated/detail/consensus/pulse.hpp>
+#include <perdure/replicated/detail/consensus/ticks.hpp>
+#include <perdure/replicated/detail/consensus/transit.hpp>
+#include <perdure/time.hpp>
+
+#include <algorithm>
+#include <chrono>
+#include <optional>
+
+namespace perdure::detail {
+
+/* A replica's knowledge of its connections: the entries in transit, and the timeouts that they need.
+ *
+ * Each link has its own timeout. The election timeout is that of the leader's link, or that of the
+ * quickest quorum if it is longer. So a slow member that no quorum needs delays no election.
+ *
+ * A bare replica reports no connections. So it takes any message for lost after a timeout, and
+ * keeps the configured one.
+ *
+ * Heartbeats keep their interval while the timeout grows. So each member can choose its own timeout,
+ * and members of earlier releases hear of the leader as often as they expect.
+ */
+class member_connections {
+public:
+    using duration = std::chrono::nanoseconds;
+
+    explicit member_connections(duration timeout) : configured_(timeout), shortest_(timeout) {}
+
+    /// All members use at least this timeout now, so they need fewer heartbeats.
+    void set_shortest_timeout(duration timeout) { shortest_ = timeout; }
+    duration heartbeat_interval() const { return shortest_ / ticks_per_election_timeout; }
+    duration election_timeout(member_id leader) const
+    {
+        // Candidates wait for shares of this time, which a rejected leader must not lengthen.
+        return (std::max)(quorum_timeout_,
+                          watch_.is_leader_rejected() ? shortest_ : timeout_of(leader));
+    }
+    duration timeout_of(member_id id) const
+    {
+        return (std::max)(shortest_, measured_.needed_for(id));
+    }
+    duration longest_timeout() const { return (std::max)(shortest_, measured_.longest()); }
+    /// Whether its round trips need more than the configured timeout.
+    bool is_slow(member_id id) const { return measured_.is_slow(id, configured_); }
+    link_watch& watch() noexcept { return watch_; }
+    link_watch const& watch() const noexcept { return watch_; }
+    adaptive_timeout const& measured() const noexcept { return measured_; }
+
+    void on_connected(member_id id) { all_[id] = transit(); }
+    void on_disconnected(member_id id)
+    {
+        all_.erase(id);
+        measured_.on_disconnected(id);
+    }
+    /// Peers that get no heartbeats can prove no delivery.
+    void on_members_changed(pulse const& heartbeats)
+    {
+        for (auto& [id, t] : all_)
+            if (!heartbeats.find(id))
+                t = transit();
+    }
+
+    bool any() const { return !all_.empty(); }
+    bool is_connected(member_id id) const { return all_.contains(id); }
+    /// Null without a connection.
+    transit* find(member_id id)
+    {
+        auto const t = all_.find(id);
+        return t == all_.end() ? nullptr : &t->second;
+    }
+    /// Whether a kind of message, or the entry with an index, may still be on its way.
+    bool carries(member_id to, auto what, ballot attempt) const
+    {
+        auto const t = all_.find(to);
+        return t != all_.end() && t->second.carries(what, attempt);
+    }
+    /// Whether a long message of that member has arrived in part.
+    bool is_arriving(member_id from) const
+    {
+        auto const t = all_.find(from);
+        return t != all_.end() && t->second.is_arriving();
+    }
+
+    /// @param leader  the newest that this member knows
+    void on_response(member_id from, heartbeat_response const& r, ballot leader, time_point now)
+    {
+        auto* const t = find(from);
+        if (!t || r.heartbeat_sent_at > now || r.heartbeat_sent_at < now - std::chrono::hours(24))
+            return;
+        auto const round_trip = now - r.heartbeat_sent_at;
+        measured_.on_response(from, round_trip, t->is_loaded());
+        t->on_response(r.round, measured_.is_prompt(from, round_trip, configured_));
+        if (from != leader.member || r.known_leader != leader)
+            return;
+        if (r.since_quorum_contact > heartbeat_interval() + configured_ / 5)
+            watch_.on_slow_quorum(now);
+        // The leader's links to its quorum may be slower than all links of this member.
+        if (r.is_settled_leader)
+            measured_.raise_to(
+                from, 2 * std::clamp(r.since_quorum_contact, duration(0), election_timeout(from)),
+                configured_);
+    }
+
+    /// This member's place in its group.
+    struct standing {
+        member_id self = 0;
+        configuration const& members;
+        pulse const& heartbeats;
+        ballot leader{};      ///< The newest that it knows.
+        bool follows = false; ///< It accepts that leader's entries, and its disk keeps up.
+        log_index length = 0; ///< Of its log.
+    };
+    /// Call it with each regular round of heartbeats.
+    void on_heartbeats(standing const& s, time_point now)
+    {
+        for (auto const& r : s.heartbeats.reports())
+            if (auto* const t = find(r.id)) {
+                if (auto const wait = t->take_wait())
+                    measured_.on_waiting(r.id, *wait);
+                if (t->waits_behind_burst())
+                    measured_.raise_to(r.id, burst_patience * configured_, configured_);
+                t->on_heartbeat(now);
+            }
+        auto const elapsed = now - measured_at_.value_or(now);
+        measured_at_ = now;
+        measured_.tick(configured_, elapsed);
+        quorum_timeout_ = quickest_quorum(s, now);
+        watch_.set_voters(count_voters(s.members, [](member_id) { return true; }));
+        if (any())
+            watch_.tick(s.leader, judge_leader(s, now),
+                        (std::min)(elapsed, 2 * heartbeat_interval()), now);
+    }
+
+private:
+    /// A member stops counting shortly before its timeout, so that a slower one can take its place.
+    bool answers(standing const& s, member_id id, time_point now) const
+    {
+        auto const* const r = s.heartbeats.find(id);
+        return r && !r->is_stalled && r->asked >= now - timeout_of(id) + heartbeat_interval();
+    }
+
+    duration quickest_quorum(standing const& s, time_point now) const
+    {
+        auto quickest = longest_timeout();
+        auto const try_with = [&](duration timeout) {
+            if (timeout < quickest && is_quorum(s.members, [&](member_id id) {
+                    return id == s.self || (timeout_of(id) <= timeout && answers(s, id, now));
+                }))
+                quickest = timeout;
+        };
+        try_with(shortest_);
+        for (auto const& r : s.heartbeats.reports())
+            try_with(timeout_of(r.id));
+        return quickest == shortest_ ? duration(0) : quickest; // shortest_ may fall meanwhile.
+    }
+
+    leader_link judge_leader(standing const& s, time_point now)
+    {
+        auto const leader = s.leader.member;
+        if (!is_connected(leader) || !answers(s, leader, now))
+            return leader_link::unknown;
+        auto const& report = *s.heartbeats.find(leader);
+        if (s.leader != watch_.leader())
+            entries_ = {};
+        entries_.update(report, s.follows ? s.length : report.length, now);
+        if (entries_.delay(now) <= shortest_ && !is_slow(leader))
+            return leader_link::good;
+        if (!is_quorum(s.members, [&](member_id id) {
+                return id == s.self || (id != leader && answers(s, id, now) && !is_slow(id));
+            }))
+            return leader_link::slow_like_others;
+        bool const is_full = s.length < report.length || find(leader)->has_entries();
+        return is_full && !entries_.grows() ? leader_link::draining : leader_link::slow_alone;
+    }
+
+    duration configured_, shortest_;
+    duration quorum_timeout_{0};
+    adaptive_timeout measured_;
+    link_watch watch_;
+    leader_entries entries_;
+    std::optional<time_point> measured_at_;
+    id_map<member_id, transit> all_;
+};
+
+} // namespace perdure::detail
+
+#endif

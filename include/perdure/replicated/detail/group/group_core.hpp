@@ -1,0 +1,700 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_REPLICATED_DETAIL_GROUP_GROUP_CORE_HPP
+#define PERDURE_REPLICATED_DETAIL_GROUP_GROUP_CORE_HPP
+
+#include <perdure/detail/invariant.hpp>
+#include <perdure/detail/life_cycle.hpp>
+#include <perdure/detail/new_shared.hpp>
+#include <perdure/durable/detail/commands/command_limit.hpp>
+#include <perdure/durable/detail/commands/record.hpp>
+#include <perdure/durable/detail/log/decided_command.hpp>
+#include <perdure/durable/detail/problem_list.hpp>
+#include <perdure/error.hpp>
+#include <perdure/replicated/detail/consensus/message_codec.hpp>
+#include <perdure/replicated/detail/consensus/replica_core.hpp>
+#include <perdure/replicated/detail/group/group_clock.hpp>
+#include <perdure/replicated/detail/group/group_effects.hpp>
+#include <perdure/replicated/detail/group/health/group_status.hpp>
+#include <perdure/replicated/detail/group/health/result_exchange.hpp>
+#include <perdure/replicated/detail/group/log/log_reclaim.hpp>
+#include <perdure/replicated/detail/group/log/older_entries.hpp>
+#include <perdure/replicated/detail/group/log/replica_writer.hpp>
+#include <perdure/replicated/detail/group/membership/change_request.hpp>
+#include <perdure/replicated/detail/group/membership/founding_point.hpp>
+#include <perdure/replicated/detail/group/membership/group_beginning.hpp>
+#include <perdure/replicated/detail/group/membership/peer_identities.hpp>
+#include <perdure/replicated/detail/group/membership/pending_changes.hpp>
+#include <perdure/replicated/detail/group/membership/working_voters.hpp>
+#include <perdure/replicated/detail/group/network/group_message.hpp>
+#include <perdure/replicated/detail/group/network/quiescence.hpp>
+#include <perdure/replicated/detail/group/network/tail_exchange.hpp>
+#include <perdure/replicated/detail/group/pending_requests.hpp>
+#include <perdure/replicated/detail/group/snapshots/snapshot_points.hpp>
+#include <perdure/replicated/detail/group/versions/settings_negotiation.hpp>
+#include <perdure/replicated/options.hpp>
+#include <perdure/time.hpp>
+#include <perdure/world/detail/explained.hpp>
+
+#include <algorithm>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <span>
+#include <string>
+#include <utility>
+#include <vector>
+
+namespace perdure::detail {
+
+/* One member of a group: a replica, and all decisions around it. A group_runner does its I/O.
+ *
+ * The replica orders the commands. This class adds the callers' deadlines, the operator's requests,
+ * the checks that stop a member, and the close. All inputs between two steps form one batch, which
+ * shares its messages and its sync. Times count the time that the machine is suspended.
+ *
+ * Invariants:
+ * 1. Each command and each change request gets one outcome, also if the member fails.
+ * 2. A member that has failed or left writes nothing, and its replica sends nothing.
+ * 3. The log closes only after that.
+ */
+class group_core {
+    using phase = life_cycle::phase;
+    using kind = group_message::kind;
+    using bytes = std::span<std::byte const>;
+
+public:
+    /// @param random  names the disk if it is new
+    group_core(replicated_options const& options, std::uint64_t random)
+        : options_(options),
+          random_(random),
+          shared_replica_(new_shared<replica_core>(
+              options.consensus, random, delay_limits{.spare_entries = options.spare_delay}))
+    {
+        [[maybe_unused]] auto const ec = life_.begin_opening();
+    }
+    group_core(group_core const&) = delete;
+    group_core& operator=(group_core const&) = delete;
+
+    // -- opening, in this order
+
+    /// @param reads       the schema versions of this program
+    /// @param forms_file  see released_members
+    void on_program(command_forms reads, bytes forms_file)
+    {
+        has_keys_ = reads.keys || std::ranges::any_of(reads.beside, &command_forms::keys);
+        settings_ = negotiation_for(std::move(reads));
+        settings_.released().read_file(forms_file);
+    }
+    /// The opening restores the snapshot and replays the log into it.
+    replica_core& recovering_replica() noexcept { return replica_; }
+    /// See replica_writer::note_record.
+    void on_record(position at, std::size_t size) { writer_.note_record(at, size); }
+    /// The log has dropped a damaged tail.
+    void on_damaged_tail(bool is_one_write) { beginning_.lost_tail(is_one_write); }
+    /// Founds a group from a backup: see restored_log. @returns the point of its first snapshot.
+    /// @param alone  see restored_log::alone
+    log_point const& found_restored(log_index first, log_point const* alone)
+    {
+        auto point = alone ? *alone : founding_point(options_.consensus, random_ | 1, first);
+        point.index = first;
+        point.members.settings = encode(settings_.own()); // The others may take long to come.
+        replica_.restore(std::move(point));
+        return replica_.point();
+    }
+    /// @param newest   the last configuration on this disk.
+    /// @param applied  see group_replay::applied
+    void on_recovered(time_point now, configuration const& newest,
+                      log_point const* applied = nullptr)
+    {
+        snapshots_.on_loaded();
+        if (applied)
+            replica_.resume_at(*applied);
+        negotiate(settings_, replica_, now);
+        requests_.on_snapshot_loaded();
+        writer_.note_state();
+        beginning_.open(now, newest);
+    }
+    /// The connections are open. @param heartbeats  see peer_engine::share_heartbeats
+    void on_listening(std::shared_ptr<process_heartbeats const> heartbeats = nullptr)
+    {
+        quiescence_.rely_on(std::move(heartbeats));
+        life_.opened();
+    }
+
+    // -- the program and the operator
+
+    /// `ec` says why the command is refused. Otherwise it comes back in group_effects::decided, or
+    /// first in resumable() if the group's settings are not known yet.
+    void propose(bytes record, time_point now, error_code& ec)
+    {
+        // A closing member's last commands only spare the others a wait. They must not hold up the
+        // last member that closes.
+        auto const patience = closes_soon_ ? (std::min)(options_.patience, 2 * election_timeout())
+                                           : options_.patience;
+        auto const deadline = resumed_deadline_.value_or(after(now, patience));
+        ec = life_.refusal();
+        if (ec)
+            return;
+        if (!resumed_deadline_ && (!settings_.is_ready() || requests_.deferred() != 0))
+            return requests_.defer_command(record.size(), deadline, options_.consensus, ec);
+        if (record.size() > settings_.limits().command_bytes &&
+            record.size() <= options_.consensus.command_bytes_max)
+            ec = explained(errc::too_large, "this command, which a member of the group could not "
+                                            "receive; raise network.message_bytes_max on all");
+        auto const ticket = ec ? 0 : replica_.execute(record, ec);
+        if (ec == errc::overloaded)
+            ec = overloaded_by(command_limit::waiting_bytes);
+        if (ec)
+            return;
+        requests_.add_command(ticket, deadline, identity_expires(record));
+    }
+    /// The number of commands that have waited for the settings, and must be proposed again now.
+    std::size_t resumable() const noexcept
+    {
+        return settings_.is_ready() ? requests_.deferred() : 0;
+    }
+    /// The next propose() is for the oldest of these, and keeps its deadline.
+    void resume_next() { resumed_deadline_ = requests_.take_deferred(); }
+    bool is_resuming() const noexcept { return resumed_deadline_.has_value(); }
+    void on_resumed() noexcept { resumed_deadline_.reset(); }
+    /// Starts a linearizable read. @returns its ticket.
+    std::uint64_t read(time_point now)
+    {
+        auto const ticket = replica_.read();
+        requests_.add_read(ticket, after(now, options_.patience));
+        return ticket;
+    }
+    void on_reads_done(std::uint64_t up_to) { requests_.end_reads(up_to); }
+
+    /// Why no change is accepted. No error if one is.
+    error_code change_refusal() const
+    {
+        return closes_soon_ && life_.is(phase::open) ? errc::closed : life_.refusal();
+    }
+    /// @returns the number of its result in group_effects::changes.
+    std::uint64_t change(change_request request, time_point now)
+    {
+        BOOST_ASSERT(!change_refusal());
+        return changes_.add(std::move(request), now, after(now, options_.patience));
+    }
+
+    // -- the wall clock, which only idempotency keys need: see group_clock
+
+    bool owes_wall_time(time_point now) const
+    {
+        return has_keys_ && clock_.is_due(now, is_quiescent_);
+    }
+    void send_wall_time(std::uint64_t milliseconds, time_point now)
+    {
+        clock_.send(milliseconds, replica_.members(), options_.self, now, next_);
+    }
+    void correct_times(command_key& key, time_point now)
+    {
+        clock_.correct(key, replica_.members(), now);
+    }
+
+    // -- the network
+
+    /// Whether this member accepts messages of that peer.
+    bool listens_to(member_id peer) const
+    {
+        return takes_part() && !replica_.is_other_group(identities_.group_of(peer));
+    }
+    /// @returns false if the message is for a service of the runner.
+    bool receive(member_id from, kind what, bytes body, time_point now)
+    {
+        if (!takes_part())
+            return true;
+        refresh(now);
+        if (what == kind::announcement)
+            identities_.set_group(from, group_message::decode_group(body));
+        if (what == kind::consensus)
+            on_consensus(from, body, now);
+        else if (!listens_to(from))
+            return true;
+        else if (what == kind::held_entries)
+            tails_.on_report(from, body);
+        else if (what == kind::tail_part)
+            on_tail_part(from, body, now);
+        else if (what == kind::change)
+            on_change(from, body, now);
+        else if (what == kind::refusal)
+            changes_.on_refused(byte_reader(body).u64(), next_);
+        else if (what == kind::clock)
+            clock_.on_reading(from, body, now);
+        else if (what == kind::results || what == kind::data_hash)
+            on_results(from, what, body);
+        else if (what == kind::results_ask)
+            results_.on_request(from, body, next_);
+        else if (what == kind::announcement)
+            settings_.on_announcement(from, body, now);
+        else
+            return false;
+        return true;
+    }
+    void on_connected(member_id peer, time_point now)
+    {
+        announce(peer);
+        clock_.on_connected(peer);
+        results_.hashes().report_again();
+        refresh(now);
+        quiescence_.on_connected(peer);
+        replica_.on_connected(peer);
+        if (!beginning_.begun())
+            return;
+        replica_.reachable(peer, true, now);
+        // An empty member listens only briefly for its group, however long the timeout is now.
+        if (election_timeout() != options_.consensus.election_timeout)
+            replica_.tick_at(now);
+    }
+    /// @returns whether that is news. Each failed attempt to connect reports it again.
+    bool on_unreachable(member_id peer, time_point now)
+    {
+        auto const* const known = replica_.others().find(peer);
+        if (!beginning_.begun() || !known || !known->reachable)
+            return false;
+        refresh(now);
+        replica_.reachable(peer, false, now);
+        return true;
+    }
+    void on_disconnected(member_id peer, time_point now)
+    {
+        settings_.on_disconnected(peer);
+        clock_.on_disconnected(peer, replica_.members());
+        identities_.disconnected(peer);
+        voters_.on_disconnected(peer, now);
+        refresh(now);
+        quiescence_.on_disconnected(peer, now);
+        replica_.on_disconnected(peer);
+        tails_.on_disconnected(peer);
+    }
+    /// The send queue has taken a message with entries, which ends at this byte of its channel.
+    void on_queued(member_id to, message const& m, std::uint64_t end)
+    {
+        replica_.on_queued(to, m, end);
+    }
+    /// The send queue had no room for it.
+    void on_dropped(member_id to, message const& m) { replica_.on_dropped(to, m); }
+    /// The bytes of that channel that the socket has taken, and those of an incomplete incoming
+    /// message. Report them before each step that sends regular heartbeats.
+    void on_progress(member_id peer, std::uint64_t written, std::size_t arriving, time_point now)
+    {
+        replica_.on_progress(peer, written, arriving + tails_.take_arriving(peer), now);
+    }
+    /// See peer_listener::peer_idle.
+    void on_idle(member_id peer, idle_point at, time_point now)
+    {
+        refresh(now); // The earlier responses have confirmed its earlier point.
+        quiescence_.on_idle(peer, at, now);
+    }
+    /// Call it before the observers, because an idle member takes no steps.
+    void refresh(time_point now) { quiescence_.refresh(now, settings_.all_back_off()); }
+
+    // -- the disk and the state
+
+    /// See log_listener::written.
+    void on_written(error_code ec, position first, std::size_t count)
+    {
+        if (takes_part() && !ec)
+            ec = writer_.on_written(first, count);
+        if (ec)
+            fail({ec, "the log of this member"});
+    }
+    /// The disk of a shared log may fill up while this member takes no steps.
+    void on_disk_space(bool is_full) noexcept { voters_.set_full(is_full); }
+    void on_durable(position last) { writer_.note_durable(last); }
+    /// A shared log cannot read this member's older records, and so cannot move them.
+    void on_unreadable()
+    {
+        if (takes_part() && beginning_.begun())
+            replica_.rewrite_log();
+    }
+    /// See member_log::last_local_position.
+    log_index stored() const
+    {
+        return takes_part() && writer_.bytes_in_flight() != 0 ? writer_.stored_length()
+                                                              : ~log_index(0);
+    }
+    /// An overloaded state gets no more entries. Their senders repeat them, as if they were lost.
+    void on_state_load(bool is_overloaded) noexcept { is_state_overloaded_ = is_overloaded; }
+    /// No snapshot is fetched while another one waits for the state, because each is a whole state.
+    void on_installing(bool is_installing) noexcept { is_installing_ = is_installing; }
+    /// For a leader: the unapplied commands that take effect in its inherited entries up to `last`.
+    /// They end before a change of members. Their records are valid until the log changes.
+    std::vector<decided_command> inherited_commands(log_index last) const
+    {
+        std::vector<decided_command> commands;
+        auto point = replica_.point();
+        while (point.index < (std::min)(last, replica_.lead().inherited())) {
+            auto const e = replica_.log().at(++point.index);
+            if (e.kind() == entry_kind::configuration)
+                break;
+            if (point.take(e.from()))
+                commands.push_back({.at = point.index, .record = e.bytes()});
+        }
+        return commands;
+    }
+    /// The state's database has inherited_commands(last) from an earlier run.
+    void on_applied_earlier(log_index last) { replica_.recall_commit(last); }
+    /// The runner reports its reads of the log here.
+    older_entries& older() noexcept { return older_; }
+    /// The state reports the results of its commands here.
+    result_exchange& results() noexcept { return results_; }
+
+    /// Until its first step the state lacks the log's entries, so a snapshot gains nothing.
+    bool may_save() const noexcept { return takes_part() && has_stepped_; }
+    /// See snapshot_points::begin_saving.
+    std::vector<std::byte> begin_saving()
+    {
+        reclaim_.on_saving();
+        return snapshots_.begin_saving();
+    }
+    /// The memory_budget asks for the log's memory.
+    void reclaim_log(time_point now) { reclaim_.request(now); }
+    /// Whether only a snapshot can free that memory, and none has begun since.
+    bool wants_snapshot() const noexcept { return reclaim_.wants_snapshot() && takes_part(); }
+    /// See pending_requests::command_memory.
+    std::size_t waiting_bytes() const { return requests_.command_memory(); }
+    /// See snapshot_points::on_saved.
+    void on_saved(std::span<log_index const> kept)
+    {
+        older_.on_snapshot();
+        if (auto const ec = snapshots_.on_saved(kept))
+            fail({ec, "the snapshot of this member"});
+    }
+    void make_room(std::span<log_index const> kept) { snapshots_.make_room(kept); }
+    void on_not_saved() noexcept { snapshots_.on_not_saved(); }
+    void on_unusable_snapshot(error_code ec, time_point now) { snapshots_.on_unusable(ec, now); }
+    /// See snapshot_points::on_fetched.
+    log_index on_fetched(bytes resume)
+    {
+        auto const at = takes_part() ? snapshots_.on_fetched(resume) : 0;
+        if (at != 0)
+            requests_.on_snapshot_loaded();
+        return at;
+    }
+
+    // -- the end
+
+    /// Stops this member. The others continue.
+    void fail(group_effects::failure f)
+    {
+        if (!takes_part())
+            return;
+        life_.fail(f.ec);
+        next_.failed = std::move(f);
+        changes_.end_all(next_);
+        requests_.end_all_commands(next_);
+    }
+    /// A close will follow.
+    void hurry() noexcept { closes_soon_ = true; }
+    /// No command is in flight. The effect `closes` follows.
+    void close(time_point now)
+    {
+        BOOST_ASSERT(has_opened() && !life_.close_requested());
+        [[maybe_unused]] auto const ec = life_.begin_closing();
+        closing_since_ = now;
+        changes_.end_probes(now);
+        replica_.stop_delaying();
+    }
+    /// The log is closed, or the owner is gone.
+    void on_closed() noexcept { life_.closed(); }
+
+    // -- effects
+
+    /// The effects of all inputs since the last step. Further inputs do not change them.
+    group_effects const& step(time_point now, bool disk_is_full)
+    {
+        if (takes_part()) {
+            has_stepped_ = true;
+            refresh(now);
+            requests_.end_overdue(now, next_);
+            if (!changes_.empty())
+                changes_.step(now, settings_.abilities(replica_.leader(now)).renews_configuration,
+                              next_);
+            if (!beginning_.begun())
+                beginning_.step(now, next_);
+            if (beginning_.begun())
+                step_replica(now, disk_is_full);
+        }
+        if (life_.is(phase::closing) && !has_left_ && (life_.failure() || may_leave(now)))
+            has_left_ = next_.closes = true;
+        std::swap(effects_, next_);
+        next_.clear();
+        PERDURE_COSTLY_ASSERT(check_invariants() == 0);
+        return effects_;
+    }
+    /// The time of the next step. Call it once the effects are done, because results count too.
+    /// @param has_services  The runner has work in flight that needs regular steps.
+    time_point deadline(bool has_services = false) const
+    {
+        if (!takes_part())
+            return (time_point::max)();
+        auto const until = changes_.next_deadline(requests_.next_deadline(
+            is_quiescent_ && !has_services ? (time_point::max)() : effects_.deadline));
+        return beginning_.begun() ? (std::min)(until, results_.next_report()) : until;
+    }
+
+    // -- observers
+
+    life_cycle const& life() const noexcept { return life_; }
+    bool has_opened() const noexcept { return !life_.is(phase::opening); }
+    /// Whether it is open, and has neither failed nor left.
+    bool takes_part() const noexcept
+    {
+        return (life_.is(phase::open) || life_.is(phase::closing)) && !life_.failure() &&
+               !has_left_;
+    }
+    /// Whether it has no deadlines of its own, so that each event of the network needs a step.
+    bool is_quiescent() const noexcept { return is_quiescent_; }
+    replica_core const& consensus() const noexcept { return replica_; }
+    /// For services that may outlive this object.
+    std::shared_ptr<replica_core const> shared_consensus() const noexcept
+    {
+        return shared_replica_;
+    }
+    std::uint64_t identity() const noexcept { return replica_.members().group; }
+    group_beginning const& beginning() const noexcept { return beginning_; }
+    snapshot_points const& snapshots() const noexcept { return snapshots_; }
+    pending_requests const& requests() const noexcept { return requests_; }
+    tail_exchange const& tails() const noexcept { return tails_; }
+    working_voters const& voters() const noexcept { return voters_; }
+    settings_negotiation const& settings() const noexcept { return settings_; }
+
+    replicated_status status(time_point now) const
+    {
+        bool const has_failed = life_.failure() && !life_.is(phase::closed);
+        auto const why = life_.failure() == errc::wrong_type ? explanation_of(life_.failure()) : "";
+        auto s =
+            status_of(replica_, replica_.options(), now,
+                      has_failed     ? "stopped: " + (why.empty() ? life_.failure().message() : why)
+                      : takes_part() ? beginning_.why_it_waits()
+                                     : "not open");
+        if (auto const as_of = quiescence_.as_of(now); takes_part() && as_of > replica_.as_of())
+            s.age = now - as_of;
+        auto const& measured =
+            is_quiescent_ ? quiescence_.measured() : replica_.connections().measured();
+        for (auto& m : s.members) {
+            if (auto const at = results_.differs(m.id); at != 0)
+                m.differs = at;
+            m.reachable = m.reachable && !voters_.is_outdated(m.id);
+            m.older = m.id != options_.self && settings_.is_older(m.id);
+            m.round_trip = measured.round_trip(m.id);
+            m.late = measured.is_late(m.id, options_.consensus.election_timeout);
+            m.caught_up = s.leader != 0 && !voters_.fault_of(m.id, now);
+            m.can_stop = s.leader != 0 && voters_.are_quorum(replica_.members(), m.id, now);
+        }
+        return s;
+    }
+
+private:
+    /// The number of the first invariant that does not hold, or 0.
+    int check_invariants() const
+    {
+        if (!takes_part() && !life_.is(phase::closed) && !changes_.empty())
+            return 1;
+        bool const stops_now = effects_.failed || effects_.closes;
+        if (!takes_part() && !stops_now &&
+            !(effects_.records.empty() && effects_.consensus.empty()))
+            return 2;
+        return effects_.closes && takes_part() ? 3 : 0;
+    }
+
+    /// It exceeds that of the options while responses are late; see adaptive_timeout.
+    std::chrono::nanoseconds election_timeout() const
+    {
+        return replica_.options().election_timeout;
+    }
+
+    settings_negotiation negotiation_for(command_forms reads) const
+    {
+        return {options_.self, {std::move(reads), limits_of(options_)}, 2 * election_timeout()};
+    }
+
+    void announce(member_id to)
+    {
+        next_.control.push_back(
+            {to, encode_fields(kind::announcement, bytes(encode(settings_.announce())))});
+    }
+
+    void step_replica(time_point now, bool disk_is_full)
+    {
+        negotiate(settings_, replica_, now);
+        if (is_quiescent_)
+            quiescence_.skip_tick(now);
+        // Space matters more than a gap in a backup, which its next snapshot covers.
+        writer_.trim(disk_is_full ? snapshots_.needed() : older_.needed(snapshots_.needed()),
+                     next_);
+        older_.limit_dropping(snapshots_.next_beginning());
+        snapshots_.step(now);
+        replica_.set_blocked(is_state_overloaded_);
+        replica_.set_backlogged(writer_.bytes_in_flight() > options_.consensus.bytes_waiting_max);
+        auto const& todo = replica_.step(now, disk_);
+        if (auto const ec = writer_.check(todo, snapshots_.newest()))
+            return fail({ec, "the records of this member"});
+        if (auto const ec = requests_.check(todo))
+            return fail({ec, "the entries that this member has decided"});
+        voters_.update(now, disk_is_full, writer_.stored_length());
+        older_.step(disk_.reads, now, next_);
+        next_.consensus = todo.messages;
+        if (!disk_.records.empty()) {
+            writer_.write(todo, disk_.records);
+            std::swap(next_.records, disk_.records);
+        }
+        reclaim_.step(now);
+        tails_.drop_obsolete();
+        next_.members_changed = todo.members_changed;
+        next_.fetch = todo.fetch;
+        next_.fetch_from = todo.fetch_from;
+        next_.deadline = changes_.on_reads_confirmed(todo.reads) ? now : todo.deadline;
+        requests_.decide(todo, next_);
+        if (negotiate(settings_, replica_, now))
+            next_.deadline = now;
+        if (settings_.is_ready())
+            next_.forms_file = settings_.released().take_file();
+        if (settings_.take_news())
+            for (auto const& other : replica_.others().reports())
+                announce(other.id);
+        results_.step(now, next_);
+        is_quiescent_ = quiescence_.step(now, next_) && next_.deadline > now && !has_own_work();
+        if (is_quiescent_ || options_.memory) // A budget does not count spare memory.
+            replica_.free_spare_memory();
+        if (is_quiescent_)
+            replica_.free_lists();
+        stop_if_log_diverges();
+    }
+
+    bool has_own_work() const
+    {
+        return !life_.is(phase::open) || !changes_.empty() || reclaim_.is_pending() ||
+               older_.is_busy() || !settings_.is_ready() ||
+               (settings_.proposal() && replica_.lead().leading());
+    }
+
+    void stop_if_log_diverges()
+    {
+        if (is_majority(replica_.members(), [this](member_id id) {
+                auto const* const r = replica_.others().find(id);
+                return r && r->diverged != 0;
+            }))
+            fail({explained(errc::acknowledged_data_lost,
+                            "the log of this member, which differs from that of a majority"),
+                  "a majority has chosen other entries than this member, so a member's disk was "
+                  "restored from a copy; keep this directory for its commands, and start this "
+                  "member with an empty one",
+                  true});
+    }
+
+    /// Whether a closing member has finished its work for the group.
+    bool may_leave(time_point now)
+    {
+        if (!changes_.empty())
+            return false;
+        // A closed log is whole after its last beginning, so that every release can open it.
+        if (replica_.log().rewrites() && now < closing_since_ + options_.patience)
+            return false;
+        // A leader first hands over, so that the others need not detect that it is gone.
+        if (replica_.leader(now) == options_.self && now < closing_since_ + election_timeout())
+            for (bool const takes_bad_links : {false, true})
+                for (auto const& r : replica_.others().reports())
+                    if (r.asked >= now - election_timeout() / 2 &&
+                        (takes_bad_links || !replica_.has_bad_link(r.id)) &&
+                        replica_.hand_over(r.id, now))
+                        return false;
+        return true;
+    }
+
+    // -- one handler for each kind of message
+
+    void on_consensus(member_id from, bytes body, time_point now)
+    {
+        error_code ec;
+        if (auto m = decode_received(body, ec); !ec)
+            on_consensus(from, std::move(m), now);
+    }
+    void on_tail_part(member_id from, bytes body, time_point now)
+    {
+        if (auto m = tails_.join(from, body))
+            on_consensus(from, std::move(*m), now);
+    }
+    void on_consensus(member_id from, message&& m, time_point now)
+    {
+        if (m.from != from)
+            return;
+        identities_.set_group(from, m.group);
+        if (!listens_to(from))
+            return;
+        if (identities_.set_disk(from, m.disk))
+            results_.forget(from);
+        if (group_message::channel_of(m.kind) == 0)
+            settings_.on_message(from);
+        if (is_state_overloaded_ && entry_count(m) != 0)
+            return;
+        if (is_installing_ && m.kind == message_kind::learned && m.snapshot != 0)
+            return;
+        if (beginning_.begun())
+            replica_.receive(std::move(m), now);
+        else
+            beginning_.hear(m, now, next_);
+    }
+
+    void on_change(member_id from, bytes body, time_point now)
+    {
+        if (auto const c = group_message::decode_change(body);
+            c && !changes_.propose(c->request, now))
+            next_.control.push_back({from, group_message::encode_refusal(c->number)});
+    }
+
+    void on_results(member_id from, kind what, bytes body)
+    {
+        bool const is_new = what == kind::results ? results_.on_results(from, body, next_)
+                                                  : results_.on_hash(from, body, next_);
+        constexpr auto why = "the results of this member differ from those of a majority";
+        if (is_new && options_.stops_when_different && results_.is_outvoted())
+            fail({explained(errc::wrong_type, why), why, true});
+    }
+
+    replicated_options const& options_;
+    std::uint64_t random_;
+    std::shared_ptr<replica_core> shared_replica_;
+    replica_core& replica_ = *shared_replica_;
+
+    group_beginning beginning_{replica_, options_, random_ | 1};
+    disk_requests disk_;
+    replica_writer writer_{replica_};
+    older_entries older_{replica_, writer_.positions(), writer_.beginnings()};
+    snapshot_points snapshots_{replica_};
+    log_reclaim reclaim_{replica_};
+    pending_requests requests_{replica_};
+    pending_changes changes_{replica_, options_.self};
+    result_exchange results_{options_, replica_};
+    working_voters voters_{replica_};
+    quiescence quiescence_{replica_, options_.consensus.election_timeout};
+    tail_exchange tails_{replica_.log(), options_.consensus.message_bytes,
+                         options_.network.message_bytes_max};
+    peer_identities identities_;
+    group_clock clock_;
+    settings_negotiation settings_ = negotiation_for({});
+    std::optional<time_point>
+        resumed_deadline_; ///< The deadline of the command from resume_next().
+
+    life_cycle life_;
+    bool has_keys_ = false; ///< A state takes commands with idempotency keys.
+    bool has_stepped_ = false;
+    bool is_state_overloaded_ = false;
+    bool is_installing_ = false;
+    bool is_quiescent_ = false;
+    bool closes_soon_ = false;
+    bool has_left_ = false; ///< The effect `closes` was given out.
+    time_point closing_since_{};
+
+    group_effects next_, effects_;
+};
+
+} // namespace perdure::detail
+
+#endif

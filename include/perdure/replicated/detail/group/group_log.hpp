@@ -1,0 +1,157 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_REPLICATED_DETAIL_GROUP_GROUP_LOG_HPP
+#define PERDURE_REPLICATED_DETAIL_GROUP_GROUP_LOG_HPP
+
+#include <perdure/durable/detail/commands/command_limit.hpp>
+#include <perdure/durable/detail/log/command_log.hpp>
+#include <perdure/error.hpp>
+#include <perdure/replicated/detail/group/group_runner.hpp>
+#include <perdure/replicated/detail/group/ignored_options.hpp>
+#include <perdure/replicated/detail/group/log/backup_feed.hpp>
+#include <perdure/replicated/detail/group/log/committed_commands.hpp>
+#include <perdure/replicated/detail/group/member_opener.hpp>
+#include <perdure/replicated/detail/group/member_parts.hpp>
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <span>
+#include <utility>
+#include <vector>
+
+namespace perdure::detail {
+
+/// A member of a group as the command_log of its state. It passes all calls on to the group_core.
+template <class World>
+class group_log final : public command_log, private member_log {
+public:
+    group_log(std::shared_ptr<group_runner<World>> runner, ignored_options ignored)
+        : runner_(std::move(runner)), ignored_(std::move(ignored))
+    {
+    }
+
+    std::unique_ptr<log_opener> open(log_opener::context c) override
+    {
+        return std::make_unique<member_opener<World>>(std::move(c), runner_, std::move(ignored_));
+    }
+    member_log* member() noexcept override { return this; }
+    void attach(member_state& state) override { parts_.owner = &state; }
+
+    // -- commands and reads
+
+    log_rules rules(session_options const& own) const override
+    {
+        return {.sessions = core_.settings().sessions(own),
+                .allows_stamps = !negotiated_versions() || negotiated_versions()->stamps,
+                .waits_for_others = true,
+                .returns_records = true,
+                .holds_commands = true,
+                .reads_from_disk = parts_.reads_entries()};
+    }
+    command_forms const* negotiated_versions() const override
+    {
+        return core_.settings().versions();
+    }
+    void correct_times(command_key& key) override { core_.correct_times(key, parts_.now()); }
+    void propose(std::span<std::byte const> record, error_code& ec) override
+    {
+        auto const inside = runner_->enter();
+        if (core_.is_resuming() || runner_->memory().admits(record.size()))
+            core_.propose(record, parts_.now(), ec);
+        else
+            ec = overloaded_by(command_limit::memory_budget);
+        runner_->run_later(); // The step also corrects the budget, if the core has refused.
+    }
+    std::uint64_t begin_read() override
+    {
+        runner_->run_later();
+        return core_.read(parts_.now());
+    }
+    void compare(position at, std::optional<std::uint64_t> result, std::uint64_t state) override
+    {
+        result ? core_.results().applied(at, *result, state) : core_.results().begin(at, state);
+    }
+    void compare_data(position at, std::uint64_t hash, bool is_first) override
+    {
+        auto& hashes = core_.results().hashes();
+        if (!hashes.has_news() && core_.takes_part()) // An idle member has no next step.
+            runner_->run_later();
+        hashes.add(at, hash, is_first);
+    }
+
+    // -- snapshots
+
+    std::optional<std::vector<std::byte>> begin_snapshot() override
+    {
+        return runner_->may_save() ? std::optional(core_.begin_saving()) : std::nullopt;
+    }
+    void snapshot_taken(position, bool whole, kept_snapshots const& kept) override
+    {
+        feed_.keep_unread();
+        runner_->on_saved(whole, kept ? std::span(*kept) : std::span<log_index const>());
+    }
+    std::unique_ptr<command_reader> read_commands(position from,
+                                                  std::vector<std::byte> const& metadata,
+                                                  shared_function<void()> wake) override
+    {
+        return std::make_unique<committed_commands>(
+            core_, from, metadata, std::move(wake), [this] { runner_->run_later(); },
+            [this] { return runner_->may_save(); });
+    }
+    void make_room(kept_snapshots const& kept) override
+    {
+        parts_.log->release_spare();
+        if (kept)
+            runner_->make_room(*kept);
+    }
+    void snapshot_failed() override
+    {
+        core_.on_not_saved();
+        runner_->run_later(); // Its turn has ended.
+    }
+
+    // -- the end
+
+    void prepare_close() override { core_.hurry(); }
+    void close(done_function done) override { runner_->close(std::move(done)); }
+    void stop() override { runner_->abandon(); }
+
+    // -- observers
+
+    /// A database that is ahead of its log could not continue alone. But a full disk needs a snapshot.
+    position last_local_position() const override
+    {
+        return parts_.disk_is_full() ? ~position(0) : core_.stored();
+    }
+    committed_log* committed() noexcept override
+    {
+        core_.refresh(parts_.now());
+        return core_.takes_part() ? &feed_ : nullptr;
+    }
+    log_status status() const override
+    {
+        auto const& log = *parts_.log;
+        return {log.id(), log.counters(), log.sync_times(), log.is_full()};
+    }
+    health_findings health() override { return runner_->health().findings(); }
+
+private:
+    std::shared_ptr<group_runner<World>> runner_;
+    ignored_options ignored_;
+    member_parts<World>& parts_ = runner_->parts();
+    group_core& core_ = parts_.core;
+    backup_feed feed_{core_.shared_consensus(),
+                      core_.results(),
+                      core_.requests(),
+                      core_.older(),
+                      parts_.options.consensus.bytes_waiting_max,
+                      [this] { runner_->run_later(); },
+                      [this] { return runner_->sends_state(); }};
+};
+
+} // namespace perdure::detail
+
+#endif

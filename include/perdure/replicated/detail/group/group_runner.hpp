@@ -1,0 +1,578 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_REPLICATED_DETAIL_GROUP_GROUP_RUNNER_HPP
+#define PERDURE_REPLICATED_DETAIL_GROUP_GROUP_RUNNER_HPP
+
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
+#include <perdure/detail/new_shared.hpp>
+#include <perdure/detail/wall_time.hpp>
+#include <perdure/durable/detail/durable_image.hpp>
+#include <perdure/durable/detail/log/command_log.hpp>
+#include <perdure/durable/detail/log/record_cursor.hpp>
+#include <perdure/durable/detail/snapshots/snapshot_trials.hpp>
+#include <perdure/durable/detail/snapshots/usual_snapshots.hpp>
+#include <perdure/replicated/detail/clients/client_service.hpp>
+#include <perdure/replicated/detail/group/admin/admin_service.hpp>
+#include <perdure/replicated/detail/group/group_effects.hpp>
+#include <perdure/replicated/detail/group/group_operations.hpp>
+#include <perdure/replicated/detail/group/health/member_health.hpp>
+#include <perdure/replicated/detail/group/log/entry_scan.hpp>
+#include <perdure/replicated/detail/group/log/memory_share.hpp>
+#include <perdure/replicated/detail/group/member_parts.hpp>
+#include <perdure/replicated/detail/group/network/group_message.hpp>
+#include <perdure/replicated/detail/group/network/member_links.hpp>
+#include <perdure/replicated/detail/group/snapshots/snapshot_exchange.hpp>
+#include <perdure/replicated/detail/group/snapshots/snapshot_turns.hpp>
+#include <perdure/replicated/detail/link/peer_engine.hpp>
+#include <perdure/snapshot/detail/store/exchanged_snapshots.hpp>
+#include <perdure/world/detail/alarm.hpp>
+#include <perdure/world/detail/runner.hpp>
+
+#include <boost/asio/error.hpp>
+
+#include <algorithm>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <span>
+#include <string>
+#include <utility>
+#include <vector>
+
+namespace perdure::detail {
+
+/* Runs a group_core: passes it the events of the network and the disk, and performs its effects.
+ *
+ * It also runs the services that need I/O, and routes their messages: the transfer of snapshots,
+ * clients, and perdure-ctl.
+ */
+template <class World>
+class group_runner final : public runner<group_runner<World>, World>,
+                           public log_listener,
+                           private peer_listener {
+    using kind = group_message::kind;
+    using bytes = std::span<std::byte const>;
+    using base = typename group_runner::runner;
+
+public:
+    group_runner(World world, replicated_options options, durable_codec codec,
+                 std::shared_ptr<snapshot_trials> trials)
+        : base(world),
+          parts_(world, std::move(options), std::move(codec), *this),
+          trials_(std::move(trials)),
+          store_(new_shared<exchanged_snapshots<World>>(
+              world, parts_.options.directory + "/snapshots", parts_.options.storage.snapshots)),
+          linger_(world)
+    {
+    }
+
+    member_parts<World>& parts() noexcept { return parts_; }
+    memory_share& memory() noexcept { return memory_; }
+    member_health<World>& health() noexcept { return health_; }
+    bool has_ended() const noexcept { return core_.life().is(life_cycle::phase::closed); }
+    /// Inputs of one turn of the loop share a step.
+    using base::enter;
+    using base::run;
+    using base::run_later;
+
+    std::unique_ptr<durable_snapshots> make_snapshots()
+    {
+        return std::make_unique<usual_snapshots<durable_codec>>(store_, parts_.codec);
+    }
+
+    /// Replaces the member's own log, before it is opened. The shared log guards the directory, so
+    /// the snapshots need no lock, which would cost each group a file descriptor.
+    void share_log(log_place const& place)
+    {
+        auto const make_share = log_share<World>::contents_of(*parts_.options.log).make_share;
+        parts_.log = make_share(parts_.world, parts_.options, place, this->on_loop([this] {
+            core_.on_unreadable();
+            run_later();
+        }));
+        store_->do_without_lock();
+    }
+
+    /// Connects the services to the state that runs on this member. @returns the state's group.
+    std::shared_ptr<replicated_group> serve(std::weak_ptr<state_engine> const& state,
+                                            std::weak_ptr<database_driver> const& database)
+    {
+        database_ = database;
+        operations_.attach(this->weak_from_this(), state);
+        admin_ = new_shared<admin_service>(operations_, core_.consensus(), core_.voters(), state,
+                                           parts_.peers);
+        clients_ = new_shared<client_service<World>>(parts_.world, state, core_.shared_consensus(),
+                                                     parts_.peers);
+        return {this->shared_from_this(), &operations_};
+    }
+
+    /// Ends the opening. The first step is left to the caller.
+    error_code listen()
+    {
+        begin_exchanging();
+        if (parts_.reads_entries())
+            core_.older().enable();
+        core_.on_recovered(parts_.now(), parts_.replay.newest_members(), parts_.replay.applied());
+        peers_.set_identity(parts_.options.joins);
+        error_code ec;
+        peers_.open(ec);
+        if (ec)
+            return ec;
+        if (auto const* const tail = core_.beginning().tail())
+            connect_members(peers_, tail->members(), parts_.options);
+        core_.on_listening(peers_.share_heartbeats(parts_.options.consensus.election_timeout));
+        return {};
+    }
+
+    /// A snapshot that begins during a fetch would be older than the fetched one.
+    bool may_save() const { return core_.may_save() && !exchange_->fetching(); }
+    bool sends_state() const { return exchange_ && exchange_->has_readers(); }
+    /// See command_log::snapshot_taken.
+    void on_saved(bool whole, std::span<log_index const> kept)
+    {
+        exchange_->stored(core_.snapshots().saving(), whole);
+        core_.on_saved(kept);
+        if (parts_.disk_is_full()) // The log must write its new beginning before it can be trimmed.
+            parts_.log->use_last_space();
+        run_later();
+    }
+
+    /// See command_log::make_room.
+    void make_room(std::span<log_index const> kept)
+    {
+        core_.make_room(kept);
+        run_later();
+    }
+
+    void close(command_log::done_function done)
+    {
+        closed_ = std::move(done);
+        if (core_.has_opened()) {
+            core_.close(parts_.now());
+            return run_later();
+        }
+        end_services(errc::closed);
+        peers_.stop();
+        close_log();
+    }
+
+    /// The owner is gone.
+    void abandon()
+    {
+        core_.on_closed();
+        parts_.owner = nullptr;
+        closed_ = nullptr;
+        operations_.abandon();
+        release_snapshots();
+        end_services(asio::error::operation_aborted);
+        linger_.cancel();
+        peers_.stop();
+        parts_.log.reset();
+    }
+
+private:
+    friend base;
+
+    /// The time that a stopped member's last messages get.
+    static constexpr std::chrono::milliseconds linger_time{50};
+
+    // -- effects
+
+    bool step()
+    {
+        if (!core_.has_opened())
+            return false;
+        auto const now = parts_.now();
+        if (core_.takes_part()) {
+            core_.refresh(now);
+            if (core_.owes_wall_time(now))
+                core_.send_wall_time(wall_milliseconds(parts_.options.storage), now);
+            watch_transfers(now);
+            admin_->step(now);
+            recall_commit();
+            if (core_.consensus().is_heartbeat_due(now))
+                report_progress(now);
+        }
+        auto const is_full = parts_.disk_is_full();
+        if (is_full)
+            core_.on_durable(parts_.log->durable_position());
+        auto const& todo = core_.step(now, is_full);
+        bool const was_running = core_.takes_part();
+        send(todo);
+        write(todo);
+        if (todo.members_changed)
+            follow_members();
+        if (todo.fetch != 0)
+            exchange_->fetch(todo.fetch_from, todo.fetch);
+        operations_.complete(todo, now);
+        health_.step(now);
+        for (auto const& [at, member, text] : todo.differences)
+            parts_.owner->differs(at, "member " + std::to_string(member) + text);
+        if (todo.failed)
+            stop(*todo.failed);
+        if (todo.closes)
+            begin_closing();
+        memory_.update(core_.consensus().log().memory(), core_.waiting_bytes());
+        deliver(todo);
+        if (core_.wants_snapshot())
+            parts_.owner->save(true);
+        if (is_full && core_.takes_part() && may_save())
+            parts_.owner->lacks_space();
+        if (core_.takes_part())
+            take_turn(now);
+        if (core_.takes_part())
+            schedule_step(!todo.decided.empty());
+        return was_running && !core_.takes_part(); // An effect has failed.
+    }
+
+    /// After a restart a database may be ahead of the stored commit index, and then makes no copy.
+    /// A leader cannot wait for a quorum to commit those entries, because that quorum may need
+    /// a copy first. The comparison keeps a database with another history from committing anything.
+    void recall_commit()
+    {
+        auto const database = core_.consensus().lead().leading() ? database_.lock() : nullptr;
+        auto const last = database ? database->ahead_until() : 0;
+        if (last != 0 && database->is_ahead_by(core_.inherited_commands(last)))
+            core_.on_applied_earlier(last);
+    }
+
+    /// Setting a timer costs a system call. Callers that were just answered often give their next
+    /// commands at once, which makes the deadline obsolete. So a step after their handlers sets it.
+    void schedule_step(bool has_answered)
+    {
+        auto const deadline = (std::min)(
+            core_.deadline(exchange_->is_busy() || admin_->is_busy() || turns_.is_busy()),
+            health_.deadline());
+        health_.expect_step(deadline);
+        if (this->has_alarm() && alarm_deadline_ <= deadline)
+            return;
+        if (has_answered || this->is_posted())
+            return run_later();
+        alarm_deadline_ = deadline;
+        this->run_at(timer_time(parts_.world, deadline));
+    }
+
+    void report_progress(time_point now)
+    {
+        constexpr auto channel = group_message::log_channel;
+        for (auto const& r : core_.consensus().others().reports())
+            core_.on_progress(r.id, peers_.progress(r.id, channel).written,
+                              peers_.arriving(r.id, channel).size(), now);
+    }
+
+    void send(group_effects const& todo)
+    {
+        if (todo.idle)
+            peers_.set_idle(*todo.idle);
+        for (auto const& m : todo.control)
+            peers_.send(m.to, 0, m.bytes);
+        sender_.send(todo.consensus, core_);
+    }
+
+    void write(group_effects const& todo)
+    {
+        if (todo.trim != 0)
+            parts_.log->trim(todo.trim);
+        if (!todo.records.empty()) {
+            error_code ec;
+            parts_.log->append_from(todo.records, ec);
+            if (ec)
+                core_.on_written(ec, 0, 0);
+        }
+        if (!todo.forms_file.empty())
+            parts_.forms->write(todo.forms_file);
+        for (auto const& scan : todo.reads)
+            read(scan);
+    }
+
+    void read(std::shared_ptr<entry_scan> const& scan)
+    {
+        auto const& log = *parts_.log->wal();
+        if (!scan->cursor) {
+            scan->from = (std::max)(scan->from, log.first_position());
+            scan->cursor = new_shared<record_cursor>(log, scan->from);
+        }
+        scan->cursor->refresh(log);
+        parts_.world.file_job(
+            [scan](any_files& files, error_code& ec) {
+                scan->cursor->read(
+                    files, [&](position, bytes record) { scan->take(record); }, ec);
+            },
+            this->on_loop([this, scan](error_code ec) {
+                auto const [wake, failed] =
+                    core_.older().on_read(*scan, ec, parts_.log->first_position());
+                if (failed != 0)
+                    parts_.owner->not_read(failed, ec);
+                if (wake)
+                    wake();
+                run();
+            }));
+    }
+
+    void follow_members()
+    {
+        peers_.set_identity(core_.identity() != 0 ? core_.identity() : parts_.options.joins);
+        connect_members(peers_, core_.consensus().members(), parts_.options);
+        clients_->members_changed();
+    }
+
+    /// Calls the program, which may close or destroy this member.
+    void deliver(group_effects const& todo)
+    {
+        if (auto const count = core_.resumable()) {
+            parts_.owner->propose_again(count, [this] { core_.resume_next(); });
+            core_.on_resumed();
+        }
+        clients_->decided(todo.decided);
+        if (auto const ec = parts_.owner->decided(todo.decided))
+            core_.fail({ec});
+        if (todo.overdue_reads != 0 && parts_.owner)
+            parts_.owner->on_reads_confirmed(todo.overdue_reads, errc::unavailable);
+        if (todo.confirmed_reads != 0 && core_.takes_part() &&
+            parts_.owner->on_reads_confirmed(todo.confirmed_reads, {}))
+            core_.on_reads_done(todo.confirmed_reads);
+    }
+
+    /// Follows deliver(), because commands make snapshots due.
+    void take_turn(time_point now)
+    {
+        auto const& r = core_.consensus();
+        auto state = parts_.owner->saving();
+        core_.on_state_load(state.is_overloaded);
+        core_.on_installing(state.is_installing);
+        if (!state.lags)
+            parts_.state_as_of = r.as_of();
+        state.is_due = state.is_due && may_save();
+        auto const todo =
+            turns_.step({state, r.point().index, clients_->has_calls(), r.others().reports()}, now);
+        for (auto const& [to, m] : todo.messages)
+            peers_.send(to, 0, group_message::encode(m));
+        clients_->on_leader(r.leader(now));
+        clients_->redirect(todo.redirects_clients);
+        if (todo.saves)
+            parts_.owner->save(true);
+    }
+
+    // -- the end
+
+    void stop(group_effects::failure const& f)
+    {
+        end_services(f.ec);
+        if (f.lingers) {
+            linger_.expires_after(linger_time);
+            linger_.wait([peers = parts_.peers](error_code) { peers->stop(); });
+        } else {
+            peers_.stop();
+        }
+        this->call_last([this, f] { parts_.owner->stopped(f.ec, f.detail); });
+    }
+
+    void end_services(error_code why)
+    {
+        this->cancel_alarm();
+        memory_.leave();
+        parts_.forms->stop();
+        if (exchange_)
+            exchange_->stop_fetching();
+        operations_.end(why);
+    }
+
+    void begin_closing()
+    {
+        end_services(errc::closed);
+        linger_.cancel();
+        if (core_.life().failure())
+            close_log(); // The connections have ended with the failure.
+        else
+            peers_.close();
+    }
+    void peers_closed() override { close_log(); }
+
+    void close_log()
+    {
+        BOOST_ASSERT(!core_.takes_part()); // It would write to a closed log.
+        // Nothing may be written in the directory once its lock is gone.
+        parts_.forms->when_idle(this->on_loop([this] {
+            parts_.log->close(this->on_loop([this](error_code ec) {
+                core_.on_closed();
+                release_snapshots();
+                std::exchange(closed_, nullptr)(ec);
+            }));
+        }));
+    }
+
+    /// Their directory has its own lock.
+    void release_snapshots()
+    {
+        exchange_ = nullptr;
+        store_ = nullptr;
+    }
+
+    // -- snapshots in transfer
+
+    void watch_transfers(time_point now)
+    {
+        bool has_other_sender = false;
+        if (auto const source = exchange_->source()) {
+            exchange_->on_arriving(peers_.arriving(source, group_message::bulk_channel), now);
+            for (auto const& r : core_.consensus().others().reports())
+                has_other_sender |= r.id != source && core_.voters().answers(r.id, now);
+        }
+        exchange_->expire(now, has_other_sender);
+    }
+
+    void begin_exchanging()
+    {
+        typename snapshot_exchange<World>::calls c;
+        c.send = this->on_loop([this](member_id to, std::vector<std::byte> const& message) {
+            peers_.send(to, group_message::bulk_channel, message);
+        });
+        c.fetched = this->on_loop([this](std::shared_ptr<durable_image> const& image) {
+            if (auto const ec = exchange_ ? exchange_->take_failure() : error_code())
+                core_.on_unusable_snapshot(ec, parts_.now());
+            else if (auto const at = core_.on_fetched(image ? bytes(image->resume) : bytes()))
+                parts_.owner->install(std::move(*image), at);
+            run_later();
+        });
+        c.wanted = this->on_loop([this](group_message::snapshot_ask const& a) {
+            if (!core_.takes_part() || core_.consensus().point().index < a.reaching)
+                return;
+            if (auto const database = database_.lock())
+                database->save_for_member();
+            else
+                parts_.owner->save(a.may_be_ahead);
+        });
+        c.database = database_;
+        auto const timeout = (std::max)(10 * parts_.options.consensus.election_timeout,
+                                        std::chrono::nanoseconds(std::chrono::seconds(1)));
+        exchange_ = new_shared<snapshot_exchange<World>>(parts_.world, store_, parts_.codec,
+                                                         trials_, timeout, std::move(c));
+    }
+
+    // -- inputs
+
+    void written(error_code ec, position first, std::size_t count) override
+    {
+        auto const self = this->shared_from_this();
+        auto const inside = enter();
+        core_.on_written(ec, first, count);
+        run();
+    }
+
+    void message_received(member_id from, bytes all) override
+    {
+        if (all.empty())
+            return;
+        auto const self = this->shared_from_this(); // A query may destroy the owner.
+        auto const inside = enter();
+        auto const what = static_cast<kind>(all.front());
+        if (!core_.receive(from, what, all.subspan(1), parts_.now()))
+            route(from, what, all.subspan(1));
+    }
+
+    void route(member_id from, kind what, bytes body)
+    {
+        if (what == kind::snapshot_ask) {
+            if (auto a = group_message::decode_ask(body)) {
+                a->reaching = (std::max)(a->reaching, core_.snapshots().lowest_to_send());
+                core_.older().on_fetch(from, a->reaching, parts_.now());
+                exchange_->serve(from, *a);
+            }
+        } else if (what == kind::snapshot_part) {
+            if (auto const p = group_message::decode_part(body))
+                exchange_->on_part(from, *p);
+        } else if (what == kind::checked_part) {
+            if (auto const p = group_message::decode_checked_part(body))
+                exchange_->on_part(from, *p);
+        } else if (what == kind::snapshot_turn) {
+            if (auto const t = group_message::decode_turn(body))
+                turns_.receive(from, *t, parts_.now());
+        } else if (what == kind::admin_request) {
+            admin_->received(from, false, body, parts_.now());
+        } else if (client_message::is_from_client(what)) {
+            clients_->received(from, what, body);
+            health_.on_client_timeout(clients_->timed_out_at());
+        }
+    }
+
+    bool serves_clients() const override { return true; }
+    void request_received(member_id from, peer_rights rights, bytes all) override
+    {
+        if (all.empty() || !core_.takes_part())
+            return;
+        auto const what = static_cast<kind>(all.front());
+        core_.refresh(parts_.now());
+        if (what == kind::admin_request)
+            admin_->received(from, rights == peer_rights::client, all.subspan(1), parts_.now());
+        else if (client_message::is_from_client(what))
+            message_received(from, all);
+    }
+    void messages_end() override { run(); }
+
+    void peer_connected(member_id who, std::uint64_t /*boot*/) override
+    {
+        core_.on_connected(who, parts_.now());
+        if (exchange_)
+            exchange_->on_connected(who);
+        run_later();
+    }
+    void peer_disconnected(member_id who) override
+    {
+        core_.on_disconnected(who, parts_.now());
+        clients_->disconnected(who);
+        if (exchange_)
+            exchange_->on_disconnected(who);
+        wake();
+    }
+    void peer_unreachable(member_id who) override
+    {
+        if (core_.on_unreachable(who, parts_.now()))
+            run_later();
+    }
+    void peer_silent(member_id) override { wake(); }
+    void peer_idle(member_id who, idle_point at) override
+    {
+        core_.on_idle(who, at, parts_.now());
+        wake();
+    }
+    void peer_written(member_id who) override { clients_->written(who); }
+    /// For events that an active member notices at its next tick.
+    void wake()
+    {
+        if (core_.is_quiescent())
+            run_later();
+    }
+
+    member_parts<World> parts_;
+    group_core& core_ = parts_.core;
+    peer_engine& peers_ = *parts_.peers;
+    member_sender<> sender_{peers_};
+    memory_share memory_{parts_.options.memory, this->executor_, [this] {
+                             core_.reclaim_log(parts_.now());
+                             run_later();
+                         }};
+    member_health<World> health_{parts_};
+    group_operations<World> operations_{parts_, health_, [this] { run_later(); }};
+
+    snapshot_turns turns_{parts_.options.self, 2 * parts_.options.consensus.election_timeout};
+    std::shared_ptr<snapshot_trials> trials_;
+    std::shared_ptr<exchanged_snapshots<World>> store_;
+    std::shared_ptr<snapshot_exchange<World>> exchange_; ///< From listen() until the close.
+    std::weak_ptr<database_driver> database_;
+    std::shared_ptr<admin_service> admin_;
+    std::shared_ptr<client_service<World>> clients_;
+
+    time_point alarm_deadline_{};  ///< On the core's clock.
+    typename World::timer linger_; ///< No alarm, because it also acts when it is cancelled.
+    command_log::done_function closed_;
+};
+
+} // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
+
+#endif

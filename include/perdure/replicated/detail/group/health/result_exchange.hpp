@@ -1,0 +1,144 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_REPLICATED_DETAIL_GROUP_HEALTH_RESULT_EXCHANGE_HPP
+#define PERDURE_REPLICATED_DETAIL_GROUP_HEALTH_RESULT_EXCHANGE_HPP
+
+#include <perdure/replicated/detail/consensus/replica_core.hpp>
+#include <perdure/replicated/detail/group/group_effects.hpp>
+#include <perdure/replicated/detail/group/health/hash_comparison.hpp>
+#include <perdure/replicated/detail/group/network/group_message.hpp>
+#include <perdure/replicated/detail/group/result_comparison.hpp>
+#include <perdure/replicated/options.hpp>
+#include <perdure/time.hpp>
+
+#include <algorithm>
+#include <chrono>
+#include <cstddef>
+#include <span>
+#include <string>
+#include <vector>
+
+namespace perdure::detail {
+
+/// A result_comparison and a hash_comparison that exchange their digests with the other members.
+class result_exchange : public result_comparison {
+public:
+    /// Its history takes a small share of the memory that the options give to the log.
+    result_exchange(replicated_options const& o, replica_core const& r)
+        : result_comparison(o.consensus.bytes_kept / 16 + o.storage.snapshot_every_bytes / 16),
+          self_(o.self),
+          replica_(r)
+    {
+    }
+
+    /// Sends new results if they are due.
+    void step(time_point now, group_effects& out)
+    {
+        if (now < next_report())
+            return;
+        reported_at_ = now;
+        if (has_news())
+            send_to_all(group_message::encode(group_message::kind::results, news()), out);
+        if (hashes_.has_news())
+            send_to_all(encode_fields(group_message::kind::data_hash, hashes_.news()), out);
+    }
+    /// The time at which step() sends results.
+    time_point next_report() const
+    {
+        if (!has_news() && !hashes_.has_news())
+            return (time_point::max)();
+        return has_much() ? reported_at_ : reported_at_ + report_interval;
+    }
+
+    /// Compares another member's results with this one's.
+    /// @returns whether a new difference was found.
+    bool on_results(member_id from, std::span<std::byte const> bytes, group_effects& out)
+    {
+        auto const theirs = group_message::decode_results(bytes);
+        if (!theirs)
+            return false;
+        auto const v = compare(from, *theirs);
+        if (v.ask)
+            out.control.push_back(
+                {from, group_message::encode(group_message::kind::results_ask, *v.ask)});
+        if (v.differs == 0)
+            return false;
+        // The other member may have lagged when it received these results.
+        send_digest(from, v.differs - 1, v.differs, out);
+        out.differences.push_back(
+            {v.differs, from, " came to another result; do both have the same program?"});
+        return true;
+    }
+    void on_request(member_id from, std::span<std::byte const> bytes, group_effects& out)
+    {
+        if (auto const d = group_message::decode_results(bytes))
+            send_digest(from, d->after, d->up_to, out);
+    }
+
+    hash_comparison& hashes() noexcept { return hashes_; }
+    /// As on_results(), for the hash of a database.
+    bool on_hash(member_id from, std::span<std::byte const> bytes, group_effects& out)
+    {
+        auto const theirs = decode_fields<hash_report>(bytes);
+        if (!theirs)
+            return false;
+        auto const v = hashes_.compare(from, *theirs);
+        for (auto const& r : {v.reply, v.ask})
+            if (r)
+                out.control.push_back({from, encode_fields(group_message::kind::data_hash, *r)});
+        if (v.differs == 0)
+            return false;
+        auto text = " has other data after command " + std::to_string(v.differs);
+        text += v.equal == 0 ? ", and perhaps before"
+                             : ", and had the same after command " + std::to_string(v.equal);
+        out.differences.push_back({v.differs, from, text + "; do both have the same libraries?"});
+        return true;
+    }
+
+    /// The first command whose result or data is known to differ on that member, or 0.
+    log_index differs(member_id who) const
+    {
+        auto const result = differing().find(who);
+        auto const data = hashes_.differs(who);
+        if (result == differing().end())
+            return data;
+        return data == 0 ? result->second : (std::min)(data, result->second);
+    }
+    void forget(member_id who)
+    {
+        result_comparison::forget(who);
+        hashes_.forget(who);
+    }
+
+    /// Whether a majority of the voters came to other results or data than this member.
+    bool is_outvoted() const
+    {
+        return is_majority(replica_.members(), [this](member_id id) { return differs(id) != 0; });
+    }
+
+private:
+    static constexpr std::chrono::seconds report_interval{1};
+
+    void send_to_all(std::vector<std::byte> const& bytes, group_effects& out) const
+    {
+        for (auto const& m : replica_.members().members)
+            if (m.id != self_)
+                out.control.push_back({m.id, bytes});
+    }
+
+    void send_digest(member_id to, log_index after, log_index up_to, group_effects& out)
+    {
+        if (auto const own = digest(after, up_to))
+            out.control.push_back({to, group_message::encode(group_message::kind::results, *own)});
+    }
+
+    hash_comparison hashes_;
+    member_id self_;
+    replica_core const& replica_;
+    time_point reported_at_ = time_point() - report_interval;
+};
+
+} // namespace perdure::detail
+
+#endif

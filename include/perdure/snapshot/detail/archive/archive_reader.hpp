@@ -1,0 +1,232 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_SNAPSHOT_DETAIL_ARCHIVE_ARCHIVE_READER_HPP
+#define PERDURE_SNAPSHOT_DETAIL_ARCHIVE_ARCHIVE_READER_HPP
+
+#include <perdure/snapshot/archive_io.hpp>
+#include <perdure/snapshot/detail/archive/archive_types.hpp>
+#include <perdure/snapshot/detail/archive/member_kind.hpp>
+#if PERDURE_SNAPSHOT_BODIES
+#include <perdure/snapshot/detail/archive/shape_watch.hpp>
+#endif
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <cstring>
+#include <utility>
+
+namespace perdure::detail {
+
+/* The numbers, counts and bytes of an archive, each checked against what remains before it is
+ * believed. Throws as portable_iarchive.
+ */
+class archive_reader {
+public:
+    explicit archive_reader(byte_source& source)
+        : watch_(std::exchange(shape_watch_of(source), nullptr)), source_(&source), rest_(source.rest())
+    {
+    }
+
+    // Bytes that were not read yet.
+    std::uint64_t remaining() const noexcept
+    {
+        return rest_ + static_cast<std::uint64_t>(end_ - next_);
+    }
+
+    byte_source& source() const noexcept { return *source_; }
+
+    template <class T>
+    T get_number()
+    {
+        wire_type<T> wire;
+        if (static_cast<std::size_t>(end_ - next_) >= sizeof wire) [[likely]] {
+            std::memcpy(&wire, next_, sizeof wire);
+            next_ += sizeof wire;
+        } else {
+            wire = to_little(static_cast<wire_type<T>>(get_number_slowly(number_type_of<T>)));
+        }
+        return from_wire<T>(wire);
+    }
+
+    void get_bytes(std::byte* p, std::size_t n, number_type type = {})
+    {
+        if (static_cast<std::size_t>(end_ - next_) >= n) [[likely]] {
+            if (n != 0)
+                std::memcpy(p, next_, n);
+            next_ += n;
+        } else {
+            get_bytes_slowly(p, n, type);
+        }
+    }
+
+    bool get_flag()
+    {
+        auto const byte = get_number<std::uint8_t>();
+        if (byte > 1)
+            throw_archive_error(errc::malformed, "a bool is neither 0 nor 1");
+        return byte == 1;
+    }
+
+    // The next `n` bytes where they lie, and passes them; null if they do not lie together.
+    std::byte const* take(std::size_t n) noexcept
+    {
+        if (static_cast<std::size_t>(end_ - next_) < n)
+            return nullptr;
+        return std::exchange(next_, next_ + n);
+    }
+
+    // Every element takes a byte or more (the writer pads), so a larger count cannot be true.
+    std::size_t get_count(std::size_t bytes_each = 1)
+    {
+        auto const n = get_number<std::uint64_t>();
+        if (n > remaining() / bytes_each)
+            throw_archive_error(errc::too_large, "a count exceeds the bytes that remain");
+        return checked_size(n);
+    }
+
+    // How many elements may be reserved before they were read: no more memory than bytes remain.
+    template <class T>
+    std::size_t reservable(std::size_t n) const noexcept
+    {
+        return (std::min)(n, static_cast<std::size_t>(remaining() / sizeof(T)) + 1);
+    }
+
+    void skip_padding(std::uint64_t remaining_at_start, std::size_t n)
+    {
+        while (remaining_at_start - remaining() < n) [[unlikely]]
+            if (get_number<std::uint8_t>() != 0)
+                throw_archive_error(errc::malformed, "padding is not zero");
+    }
+
+protected:
+    // Continues with other bytes, which lie in one piece.
+    void attach(memory_source& source)
+    {
+        auto const all = source.next();
+        source_ = &source;
+        next_ = all.data();
+        end_ = next_ + all.size();
+        rest_ = 0;
+        size_ = all.size();
+        watch_ = shape_watch_of(source);
+    }
+    void detach() noexcept { source_ = nullptr; }
+
+    std::uint64_t offset() const noexcept { return size_ - remaining(); }
+
+    // See shape_watch.
+    [[gnu::cold]] void watch_object(class_table::entry& type, passed_object object);
+    [[gnu::cold]] void watch_member(passed_value value);
+    [[gnu::cold]] void watch_split() noexcept;
+    [[gnu::cold]] void end_watched_object();
+    void lend_watch(byte_source& inner);
+    void show_hidden() noexcept
+    {
+        end_ += hidden_;
+        rest_ -= std::exchange(hidden_, 0);
+    }
+
+    std::uint32_t depth_ = 0;
+    std::uint32_t watched_depth_ = 0;
+    shape_watch* watch_;
+
+private:
+    [[gnu::cold]] void get_bytes_slowly(std::byte* p, std::size_t n, number_type type);
+    [[gnu::cold]] std::uint64_t get_number_slowly(number_type type);
+    void refill();
+    void follow_watch() noexcept;
+
+    std::byte const* next_ = nullptr;
+    std::byte const* end_ = nullptr;
+    byte_source* source_;
+    std::uint64_t rest_; // bytes behind end_
+    std::size_t hidden_ = 0; // those of them in the segment, while the watch wants the slow path
+    std::uint64_t size_ = rest_;
+};
+
+#if PERDURE_SNAPSHOT_BODIES
+PERDURE_DECL void archive_reader::watch_object(class_table::entry& type, passed_object object)
+{
+    type.is_watched = watch_->begin_object(type, object, offset(), depth_);
+    if (type.is_watched)
+        follow_watch();
+}
+
+PERDURE_DECL void archive_reader::watch_member(passed_value value)
+{
+    watch_->begin_member(value, offset(), depth_);
+    follow_watch();
+}
+
+PERDURE_DECL void archive_reader::watch_split() noexcept
+{
+    if (watch_ != nullptr)
+        watch_->note_split(depth_);
+}
+
+PERDURE_DECL void archive_reader::end_watched_object()
+{
+    watch_->end_object(depth_);
+    follow_watch();
+}
+
+PERDURE_DECL void archive_reader::lend_watch(byte_source& inner)
+{
+    if (watch_ != nullptr)
+        watch_->origin = offset();
+    shape_watch_of(inner) = watch_;
+}
+
+PERDURE_DECL void archive_reader::follow_watch() noexcept
+{
+    watched_depth_ = watch_->depth();
+    show_hidden();
+    hidden_ = watch_->wants_bytes() ? static_cast<std::size_t>(end_ - next_) : 0;
+    end_ -= hidden_;
+    rest_ += hidden_;
+}
+
+PERDURE_DECL void archive_reader::get_bytes_slowly(std::byte* p, std::size_t n, number_type type)
+{
+    if (n > remaining())
+        throw_archive_error(errc::truncated, "the archive ends within a value");
+    std::span<std::byte const> const all(p, n);
+    show_hidden();
+    while (n != 0) {
+        if (next_ == end_)
+            refill();
+        std::size_t const part = (std::min)(n, static_cast<std::size_t>(end_ - next_));
+        std::memcpy(p, next_, part);
+        next_ += part;
+        p += part;
+        n -= part;
+    }
+    if (watched_depth_ == 0)
+        return;
+    watch_->copied(all, type, offset() - all.size(), depth_);
+    follow_watch();
+}
+
+PERDURE_DECL std::uint64_t archive_reader::get_number_slowly(number_type type)
+{
+    std::uint64_t wire = 0;
+    get_bytes_slowly(reinterpret_cast<std::byte*>(&wire), type.width, type);
+    return to_little(wire);
+}
+
+PERDURE_DECL void archive_reader::refill()
+{
+    auto const segment = source_->next();
+    if (segment.empty())
+        throw_archive_error(errc::truncated, "the archive ends within a value");
+    rest_ = source_->rest();
+    next_ = segment.data();
+    end_ = next_ + segment.size();
+}
+#endif
+
+} // namespace perdure::detail
+
+#endif

@@ -1,0 +1,45 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_SNAPSHOT_DETAIL_ARCHIVE_HELD_VERSIONS_HPP
+#define PERDURE_SNAPSHOT_DETAIL_ARCHIVE_HELD_VERSIONS_HPP
+
+#include <perdure/snapshot/archive_io.hpp>
+
+#include <atomic>
+#include <cstdint>
+#include <utility>
+
+namespace perdure::detail {
+
+/* The older class versions in which a state is saved, so that an older program can load it.
+ *
+ * Such a snapshot lacks the newer fields. They may have values once the state has read data with a
+ * newer version, as after the rollback of a later deployment. So that releases the hold. The older
+ * program cannot read that data anyway.
+ *
+ * Thread-safe, because snapshots are encoded and decoded beside the loop.
+ */
+class held_versions {
+public:
+    explicit held_versions(class_versions limits) : limits_(std::move(limits)) {}
+
+    /// For portable_oarchive::write_for. Null once the hold is released.
+    class_versions const* for_saving() const noexcept { return is_released_ ? nullptr : &limits_; }
+
+    /// An archive has read a class, whose name is that of class_version.
+    void on_read(char const* name, std::uint32_t version) noexcept
+    {
+        for (auto const& limit : limits_)
+            if (version > limit.version && limit.name == name)
+                is_released_ = true;
+    }
+
+private:
+    class_versions const limits_;
+    std::atomic<bool> is_released_ = false;
+};
+
+} // namespace perdure::detail
+
+#endif

@@ -1,0 +1,146 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_SNAPSHOT_DETAIL_ARCHIVE_MEMBER_KIND_HPP
+#define PERDURE_SNAPSHOT_DETAIL_ARCHIVE_MEMBER_KIND_HPP
+
+#include <perdure/snapshot/detail/archive/archive_types.hpp>
+#include <perdure/snapshot/detail/archive/std_types.hpp>
+
+#include <boost/serialization/nvp.hpp>
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <type_traits>
+
+/* The kind of a member, which follows from its type. Unlike a workflow's fingerprint, it calls no
+ * `serialize`, so it works for every type. docs/formats/shapes.md defines the kinds.
+ */
+namespace perdure::detail {
+
+/// Integers of all widths are one kind, because a program may split or join them.
+enum class number_kind : std::uint8_t { none, integer, float32, float64 };
+
+/// The type of the numbers that an archive copies. Single bytes are none: they may hold anything.
+struct number_type {
+    number_kind kind = number_kind::none;
+    std::uint8_t width = 1;
+};
+
+template <class T>
+inline constexpr number_type number_type_of{std::is_same_v<T, float>    ? number_kind::float32
+                                            : std::is_same_v<T, double> ? number_kind::float64
+                                            : sizeof(T) == 1            ? number_kind::none
+                                                                        : number_kind::integer,
+                                            static_cast<std::uint8_t>(wire_width<T>())};
+
+/// FNV-1a, over words.
+constexpr std::uint32_t add_to_kind(std::uint32_t kind, std::uint64_t word) noexcept
+{
+    return (kind ^ static_cast<std::uint32_t>(word)) * 0x01000193;
+}
+template <class... Words>
+constexpr std::uint32_t kind_from(Words... words) noexcept
+{
+    std::uint32_t kind = 0x811c9dc5;
+    (..., (kind = add_to_kind(kind, static_cast<std::uint64_t>(words))));
+    return kind;
+}
+
+template <class T>
+constexpr std::uint32_t kind_of_other();
+
+/// Equal on all platforms, and for containers that have the same bytes.
+template <class T>
+inline constexpr std::uint32_t kind_of = kind_of_other<T>();
+template <class... T>
+inline constexpr std::uint32_t kind_of_list = kind_from('t', kind_of<std::remove_cv_t<T>>...);
+
+template <class A, class B>
+inline constexpr std::uint32_t kind_of<std::pair<A, B>> = kind_of_list<A, B>;
+template <class... T>
+inline constexpr std::uint32_t kind_of<std::tuple<T...>> = kind_of_list<T...>;
+template <class T, std::size_t N>
+inline constexpr std::uint32_t kind_of<std::array<T, N>> = kind_of<std::remove_cv_t<T>>;
+template <class T>
+inline constexpr std::uint32_t kind_of<std::complex<T>> = kind_of<T>;
+template <class T, class A>
+inline constexpr std::uint32_t kind_of<std::vector<T, A>> = kind_from('s', kind_of<T>);
+template <class C, class R, class A>
+inline constexpr std::uint32_t kind_of<std::basic_string<C, R, A>> = kind_from('s', kind_of<C>);
+template <class T>
+inline constexpr std::uint32_t kind_of<std::optional<T>> =
+    kind_from('o', kind_of<std::remove_cv_t<T>>);
+/// A program may append alternatives.
+template <class T, class... Others>
+inline constexpr std::uint32_t kind_of<std::variant<T, Others...>> =
+    kind_from('v', kind_of<std::remove_cv_t<T>>);
+template <class R, class P>
+inline constexpr std::uint32_t kind_of<std::chrono::duration<R, P>> =
+    kind_from('d', kind_of<R>, P::num, P::den);
+template <class C, class D>
+inline constexpr std::uint32_t kind_of<std::chrono::time_point<C, D>> = kind_of<D>;
+
+template <class T>
+constexpr std::uint32_t kind_of_other()
+{
+    if constexpr (std::is_array_v<T>)
+        return kind_of<std::remove_cv_t<std::remove_extent_t<T>>>;
+    else if constexpr (std::is_floating_point_v<T>)
+        return kind_from('f', sizeof(T));
+    // Platforms disagree about the sign of `char`, `wchar_t` and enumerations.
+    else if constexpr (std::is_enum_v<T>)
+        return kind_from('e', wire_width<std::underlying_type_t<T>>());
+    else if constexpr (std::is_arithmetic_v<T>)
+        return kind_from(std::is_signed_v<T> && sizeof(T) > 1 && !std::is_same_v<T, wchar_t> ? 'i'
+                                                                                             : 'u',
+                         wire_width<T>());
+    else if constexpr (plain_sequence<T> || set_or_map<T>)
+        return kind_from('s', kind_of<typename T::value_type>);
+    else
+        return kind_from('c'); // A class has its own shape, also behind a pointer.
+}
+
+/// One function may pass a pair, and the other one its halves. So only the first element counts.
+template <class T>
+inline constexpr std::uint32_t kind_of_member = kind_of<T>;
+template <class A, class B>
+inline constexpr std::uint32_t kind_of_member<std::pair<A, B>> =
+    kind_of_member<std::remove_cv_t<A>>;
+template <class T, class... Others>
+inline constexpr std::uint32_t kind_of_member<std::tuple<T, Others...>> =
+    kind_of_member<std::remove_cv_t<T>>;
+
+/// A value that a `serialize` passes to its archive.
+struct passed_value {
+    void const volatile* address;
+    char const* name; ///< Null if it has none.
+    std::uint32_t kind;
+    std::uint8_t number_size; ///< Its size in memory if it is a single number; otherwise 0.
+};
+
+template <class T>
+passed_value passed_value_of(T const& value, char const* name = nullptr) noexcept
+{
+    constexpr bool is_number = (std::is_arithmetic_v<T> || std::is_enum_v<T>)&&sizeof(T) <= 8;
+    return {std::addressof(value), name, kind_of_member<std::remove_cv_t<T>>,
+            static_cast<std::uint8_t>(is_number ? sizeof(T) : 0)};
+}
+template <class T>
+passed_value passed_value_of(boost::serialization::nvp<T> const& pair,
+                             char const* = nullptr) noexcept
+{
+    return detail::passed_value_of(pair.const_value(), pair.name());
+}
+
+/// An object whose `serialize` is about to run.
+struct passed_object {
+    void const* address;
+    std::size_t size;
+    bool has_newest_version;
+};
+
+} // namespace perdure::detail
+
+#endif

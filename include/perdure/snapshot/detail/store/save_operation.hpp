@@ -1,0 +1,97 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_SNAPSHOT_DETAIL_STORE_SAVE_OPERATION_HPP
+#define PERDURE_SNAPSHOT_DETAIL_STORE_SAVE_OPERATION_HPP
+
+#include <perdure/snapshot/codec.hpp>
+#include <perdure/snapshot/detail/store/chunked_save.hpp>
+
+#include <boost/assert.hpp>
+
+#include <cstddef>
+#include <functional>
+#include <memory>
+#include <span>
+#include <string>
+#include <utility>
+
+namespace perdure::detail {
+
+/// A save whose bytes are those of a value, all there before it starts, or come from elsewhere a piece at a time.
+template <class State>
+class save_operation final : public chunked_save<State> {
+public:
+    save_operation(std::shared_ptr<State> const& state, std::function<void(byte_source&)> trial)
+        : chunked_save<State>(state, std::move(trial), std::nullopt)
+    {
+        this->is_watched_whole_ = true;
+    }
+    ~save_operation() override { this->leave(); }
+
+    void encode(snapshot_value const& value)
+    {
+        BOOST_ASSERT(!whole_ && this->chunks_.empty());
+        std::string said;
+        shape_watch_of(sink_) = &this->shapes_;
+        translate_encode(
+            [&] {
+                value.encode(sink_);
+                sink_.finish();
+            },
+            this->failed_, &said);
+        whole_ = true;
+        if (this->failed_)
+            this->detail_ = with_place(said, sink_.where());
+    }
+
+    // -- bytes that come from elsewhere, once it has started
+
+    /// Calls `more` on the loop when there is room for the next piece: at once, unless the disk is behind.
+    void add(std::span<std::byte const> bytes, std::function<void()> more)
+    {
+        copy_to(sink_, bytes);
+        more_ = std::move(more);
+        go_on();
+    }
+    /// That was the last piece.
+    void finish()
+    {
+        sink_.finish();
+        whole_ = true;
+        go_on();
+    }
+
+    void cancel() override
+    {
+        chunked_save<State>::cancel();
+        go_on();
+    }
+
+private:
+    void go_on() { this->writing_ ? produce() : this->write_next(); }
+    void produce() override
+    {
+        if (more_ && this->chunks_.size() < chunks_ahead)
+            std::exchange(more_, nullptr)();
+    }
+    bool is_whole() const override { return whole_; }
+
+    struct to_chunks {
+        save_operation* self;
+        chunk_buffer operator()(chunk_buffer b) const
+        {
+            self->chunks_.push_back({std::move(b)});
+            return {};
+        }
+    };
+    static constexpr std::size_t chunks_ahead = 4;
+
+    chunk_sink<to_chunks> sink_{{this}};
+    bool whole_ = false;
+    std::function<void()> more_; ///< Who waits for room.
+};
+
+} // namespace perdure::detail
+
+#endif

@@ -1,0 +1,116 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_WAL_DETAIL_RECOVER_DISK_PLANS_HPP
+#define PERDURE_WAL_DETAIL_RECOVER_DISK_PLANS_HPP
+
+#include <perdure/wal/detail/format/chain.hpp>
+#include <perdure/wal/detail/format/group_builder.hpp>
+#include <perdure/wal/detail/format/segment_survey.hpp>
+#include <perdure/wal/position.hpp>
+#include <perdure/wal/recovery_report.hpp>
+
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <vector>
+
+// What the disk's side of a log is told to do, and what it says then.
+namespace perdure::detail {
+
+/// What opening a log needs to draw at random beforehand.
+struct opening_entropy {
+    wal_format::log_id log;
+    std::uint64_t salt = 0;
+};
+
+/// A log as it is once opened.
+struct opened_log {
+    recovery_report report;
+    std::vector<chain_segment> chain; ///< The last one takes the appends.
+    wal_format::log_id log;
+    position front = 1;
+    std::uint64_t sequence_max = 0;
+    /// What a segment to write to would take of the disk, if the log has none; see log_files::begin().
+    std::uint64_t lacks = 0;
+    log_mark proven; ///< Then, in the last of the chain: up to there it is proven to be on disk.
+    error_code shortage = errc::no_space; ///< Then: why the segment could not be made.
+    position last = 0;                    ///< The last position, once the log has its segment.
+};
+
+using footer_bytes = std::array<std::byte, wal_format::frame_bytes + wal_format::footer_bytes>;
+
+struct group_plan;
+
+/// What became of a group_job. The group comes back, with its memory.
+struct write_result {
+    group_builder group;
+    std::uint64_t digest = 0; ///< Of the log, after the group.
+    std::uint64_t size = 0;   ///< Of what was sealed, without the link.
+    bool rotated = false;     ///< The segment is another one now.
+    bool synced = false;
+    bool failed = false;  ///< More than a shortage.
+    bool removed = false; ///< After a shortage: group_plan::trimmed has left the log,
+    error_code removal;   ///< and this error has left some of its files.
+    /// A continuation that a shortage has kept from beginning. It still has the group.
+    std::shared_ptr<group_plan> postponed;
+    std::vector<chain_segment> begun; ///< If that was to be done: see group_plan::begins.
+    bool may_count = false;  ///< A write found no space, and neither did the erasure of its seal.
+    bool lacks_next = false; ///< There was no space for the next segment.
+};
+
+/// What is to be written of a group, and where.
+struct group_plan {
+    group_builder group;
+    group_builder link;                ///< Empty unless the segment has none yet.
+    std::vector<group_builder> before; ///< Of a continuation: what was not durable yet.
+    std::optional<wal_format::segment_header> next;
+    footer_bytes footer{};
+    std::uint64_t at = 0;
+    std::uint64_t used = 0;
+    /** How groups are sealed. That is done off the loop, because it goes through all their frames if
+     *  they were begun for another segment, or if records are packed. Then `group` stays as it is, and
+     *  what is sealed and written is made of it.
+     */
+    struct sealing {
+        wal_format::segment_header segment;
+        std::uint64_t digest = 0; ///< Before the groups.
+        position claimed = 0;     ///< As durable.
+        position front = 1;
+        std::uint64_t now_ms = 0;
+        bool packs = false;
+    };
+    sealing seal;
+    /// What was written since the last sync, if that is kept for a continuation. Shared with whoever
+    /// made the plan, and touched only where the group is written, while it is.
+    std::shared_ptr<std::vector<group_builder>> unsynced;
+    bool keeps = false; ///< This group comes to it.
+    bool sync = false;
+    bool is_idle_seal = false;
+    bool is_in_a_run = false; ///< Synced groups follow each other without a pause.
+    bool gives_up = false; ///< The segment in use has failed, and gets no footer.
+    /// The log has no segment to write to, because there was no space when it was opened. It gets one, and the group comes back
+    /// to be planned.
+    bool begins = false;
+    /// The segments to remove without a seal, if there is no space for this one.
+    std::vector<std::uint64_t> trimmed;
+    log_mark synced;  ///< In the segment in use: up to there it is on disk.
+    log_mark written; ///< Up to there it was written.
+};
+
+/// How the end of a log is cut off, and what came of it.
+struct cut_plan {
+    std::vector<chain_segment> chain; ///< The log, before and after.
+    position last = 0;                ///< Stays.
+    position given = 0;               ///< The last one that was given out.
+    position front = 1;
+    wal_format::segment_header header; ///< Of the segment in which the log goes on.
+    std::uint64_t now_ms = 0;
+    bool failed = false; ///< With an error: it is not known whether the log was cut.
+};
+
+} // namespace perdure::detail
+
+#endif
