@@ -20,6 +20,9 @@
 #include <vector>
 
 using namespace perdure;
+using perdure::detail::encode_heartbeat;
+using perdure::detail::heartbeat_size_max;
+using perdure::detail::heartbeat_size_written_max;
 namespace asio = boost::asio;
 using asio::ip::udp;
 

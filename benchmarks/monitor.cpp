@@ -33,6 +33,9 @@
 
 using namespace perdure;
 using namespace std::chrono_literals;
+using perdure::detail::decode_heartbeat;
+using perdure::detail::encode_heartbeat;
+using perdure::detail::heartbeat_size_written_max;
 
 namespace {
 

@@ -372,7 +372,7 @@ double durable_alone(std::string const& directory, std::size_t count)
 /// Nanoseconds that a member spends on a command to compare its result with those of two others.
 double comparing(benchmark::settings const& s)
 {
-    perdure::result_comparison own;
+    perdure::detail::result_comparison own;
     perdure::log_index at = 0;
     return benchmark::time_each(s, 20'000, [&](std::size_t count) {
         for (std::size_t i = 0; i != count; ++i) {

@@ -90,7 +90,7 @@ int main(int argc, char** argv)
             breaker.succeeded(permit, now);
         }
     });
-    perdure::rate_limit rate(1e9, 1e9);
+    perdure::detail::rate_limit rate(1e9, 1e9);
     auto const limits = benchmark::time_each(s, count, [&](std::size_t n) {
         for (std::size_t i = 0; i != n; ++i) {
             benchmark::keep(rate.wait(now));

@@ -129,7 +129,7 @@ double second_snapshot(std::string const& directory, std::vector<std::uint64_t>&
     std::filesystem::remove_all(directory);
     perdure::snapshot_options options;
     options.incremental = {.enabled = true, .how = how, .chunk_size = chunk};
-    perdure::snapshot_catalogue<perdure::directory_backend<perdure::posix_files<>>> catalogue(
+    perdure::detail::snapshot_catalogue<perdure::directory_backend<perdure::posix_files<>>> catalogue(
         {{}, directory}, options);
     auto const save = [&] {
         error_code ec;

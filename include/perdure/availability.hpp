@@ -15,7 +15,6 @@
 #include <perdure/availability/composition.hpp>
 #include <perdure/availability/copysets.hpp>
 #include <perdure/availability/data_at_risk.hpp>
-#include <perdure/availability/detail/evidence_text.hpp>
 #include <perdure/availability/detector_quality.hpp>
 #include <perdure/availability/downtime.hpp>
 #include <perdure/availability/durability.hpp>

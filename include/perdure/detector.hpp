@@ -12,10 +12,6 @@
 #include <perdure/detector/chen.hpp>
 #include <perdure/detector/configure.hpp>
 #include <perdure/detector/description.hpp>
-#include <perdure/detector/detail/heartbeat_codec.hpp>
-#include <perdure/detector/detail/heartbeat_listener.hpp>
-#include <perdure/detector/detail/heartbeat_schedule.hpp>
-#include <perdure/detector/detail/phi.hpp>
 #include <perdure/detector/detector.hpp>
 #include <perdure/detector/estimator.hpp>
 #include <perdure/detector/event.hpp>

@@ -7,14 +7,12 @@
 // State that survives: commands are logged before they take effect, snapshots keep recovery short.
 
 #include <perdure/durable/archive_command_codec.hpp>
-#include <perdure/durable/detail/commands/client_sessions.hpp>
-#include <perdure/durable/detail/commands/record.hpp>
-#include <perdure/durable/detail/commands/versions.hpp>
 #include <perdure/durable/durable.hpp>
 #include <perdure/durable/health.hpp>
 #include <perdure/durable/host.hpp>
 #include <perdure/durable/options.hpp>
 #include <perdure/durable/report.hpp>
+#include <perdure/durable/sessions.hpp>
 #include <perdure/durable/state_machine.hpp>
 
 #endif

@@ -27,8 +27,6 @@ template <class Estimator = phi_accrual, class World = system_world>
 class basic_detector;
 template <class World = system_world>
 class basic_heartbeat_sender;
-template <class World = system_world>
-class basic_heartbeat_listener;
 template <class Estimator = phi_accrual, class World = system_world>
 class basic_heartbeats;
 /// The estimator is phi-accrual, the world the system's.
@@ -36,7 +34,6 @@ using detector = basic_detector<>;
 using heartbeats = basic_heartbeats<>;
 using detector_options = basic_detector_options<phi_accrual>;
 using heartbeat_sender = basic_heartbeat_sender<>;
-using heartbeat_listener = basic_heartbeat_listener<>;
 
 // retry: what is done again
 template <class World = system_world>

@@ -8,8 +8,6 @@
 #include <perdure/retry/attempt.hpp>
 #include <perdure/retry/backoff.hpp>
 #include <perdure/retry/circuit_breaker.hpp>
-#include <perdure/retry/detail/latency.hpp>
-#include <perdure/retry/detail/rate_limit.hpp>
 #include <perdure/retry/event.hpp>
 #include <perdure/retry/options.hpp>
 #include <perdure/retry/retry.hpp>

@@ -9,13 +9,7 @@
 #include <perdure/snapshot/chunker.hpp>
 #include <perdure/snapshot/codec.hpp>
 #include <perdure/snapshot/compression.hpp>
-#include <perdure/snapshot/detail/objects/object_catalogue.hpp>
-#include <perdure/snapshot/detail/store/catalogue.hpp>
-#include <perdure/snapshot/detail/store/incremental_writer.hpp>
-#include <perdure/snapshot/detail/store/layout.hpp>
 #include <perdure/snapshot/detail/store/make_snapshot_engine.hpp>
-#include <perdure/snapshot/detail/store/reader.hpp>
-#include <perdure/snapshot/detail/store/writer.hpp>
 #include <perdure/snapshot/directory_backend.hpp>
 #include <perdure/snapshot/encryption.hpp>
 #include <perdure/snapshot/file.hpp>

@@ -5,7 +5,6 @@
 #define PERDURE_WORKFLOW_HPP
 
 // Everything of the part "workflow".
-#include <perdure/workflow/detail/journal.hpp>
 #include <perdure/workflow/options.hpp>
 #include <perdure/workflow/replicated_workflows.hpp>
 #include <perdure/workflow/result.hpp>

@@ -6,8 +6,6 @@
 
 #include <perdure/world/attachment.hpp>
 #include <perdure/world/concepts.hpp>
-#include <perdure/world/detail/system_sockets.hpp>
-#include <perdure/world/detail/system_timer.hpp>
 #include <perdure/world/files.hpp>
 #include <perdure/world/loop_thread.hpp>
 #include <perdure/world/posix_calls.hpp>

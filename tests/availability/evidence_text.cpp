@@ -8,6 +8,9 @@
 
 using namespace perdure::availability;
 using namespace std::chrono_literals;
+using perdure::availability::detail::named_history;
+using perdure::availability::detail::read_evidence;
+using perdure::availability::detail::write_evidence;
 using perdure::tests::message_of;
 using perdure::tests::random_numbers;
 

@@ -40,12 +40,13 @@ using namespace backup_fixtures;
 
 TEST_CASE("backup: the bytes of a part are those of the format's page", "[standby]")
 {
-    std::vector<std::byte> part(backup_format::header_bytes + backup_format::group_bytes);
+    std::vector<std::byte> part(detail::backup_format::header_bytes +
+                                detail::backup_format::group_bytes);
     byte_writer w(part);
     w.sized_text("hello");
     w.sized_text("log");
-    backup_format::finish(part, {0x1122334455667788, 0x99aabbccddeeff00}, 7,
-                          {2, 1'798'761'600'000});
+    detail::backup_format::finish(part, {0x1122334455667788, 0x99aabbccddeeff00}, 7,
+                                  {2, 1'798'761'600'000});
     CHECK(hex(part) ==
           "5045524442414b0a0100000001000000887766554433221100ffeeddccbbaa990700000000000000"
           "0200000000d48bcea20100000500000068656c6c6f030000006c6f676f032151");
@@ -103,7 +104,7 @@ TEST_CASE("backup: a full storage keeps only what the newest backup needs", "[st
         CHECK(r.values.size() == m.safe());
         REQUIRE(names(m.objects_, ".snap").size() == 1);
         for (auto const& name : names(m.objects_, "log-"))
-            CHECK(backup_format::range_of(name)->last >= r.report.snapshots.at(0));
+            CHECK(detail::backup_format::range_of(name)->last >= r.report.snapshots.at(0));
     }
 }
 
@@ -436,7 +437,7 @@ TEST_CASE("backup: an object that keeps failing blocks no other work", "[standby
     detail::backup_contents contents;
     for (position at = 1; at <= 100; ++at)
         contents.part_stored({at, at}, 60);
-    auto const stuck = backup_format::name_of({20, 20});
+    auto const stuck = detail::backup_format::name_of({20, 20});
     auto const work = [&](error_code const& fault) {
         for (int i = 0; i != 400; ++i) {
             if (auto const due = contents.removals().due(); !due.empty()) {
@@ -457,7 +458,7 @@ TEST_CASE("backup: an object that keeps failing blocks no other work", "[standby
     CHECK(contents.parts().size() < 50);
     CHECK(contents.unreadable() == failure);
     CHECK(contents.removals().error() == failure);
-    CHECK_FALSE(contents.removals().contains(backup_format::name_of({21, 21})));
+    CHECK_FALSE(contents.removals().contains(detail::backup_format::name_of({21, 21})));
     CHECK(contents.is_whole(100) == (failure == boost::system::errc::io_error));
     work({});
     CHECK_FALSE(contents.unreadable());
@@ -797,7 +798,9 @@ TEST_CASE("backup: uploads that fail at any call leave a bounded rest", "[standb
     REQUIRE_FALSE(ec);
     std::vector<std::byte> read(bytes.size());
     CHECK(storage.find("slow", ec).read_at(0, read, ec) == bytes.size());
-    CHECK(decode_object_catalogue(bucket->objects.at("catalogue").bytes, ec).pending.size() < 70);
+    CHECK(
+        detail::decode_object_catalogue(bucket->objects.at("catalogue").bytes, ec).pending.size() <
+        70);
     CHECK(bucket->objects.size() < 70);
 }
 
@@ -909,10 +912,10 @@ error_code start_again(stepped& s, std::string const& directory = "state")
     return s.wait([&](auto done) { s.copy->async_open(done); });
 }
 
-object_catalogue catalogue_of(stepped const& s)
+detail::object_catalogue catalogue_of(stepped const& s)
 {
     error_code ec;
-    return decode_object_catalogue(s.bucket->objects.at("catalogue").bytes, ec);
+    return detail::decode_object_catalogue(s.bucket->objects.at("catalogue").bytes, ec);
 }
 
 std::string text_of_problem(stepped const& s)
@@ -996,7 +999,7 @@ TEST_CASE("backup: a rollback to 0.6 during the wait does not make the owner a c
     lock.owner = has_stopped ? 0 : 7;
     lock.lease_seconds = 0;
     ++lock.revision;
-    s.bucket->objects.at("catalogue").bytes = encode_object_catalogue(lock);
+    s.bucket->objects.at("catalogue").bytes = detail::encode_object_catalogue(lock);
 
     REQUIRE(start_again(s) == (ran_here ? error_code() : errc::locked));
     s.execute(1, 2);
@@ -1066,7 +1069,7 @@ TEST_CASE("backup: a lock without a lease goes only to the same host and path", 
     s.kill(true);
     auto lock = catalogue_of(s);
     CHECK(std::exchange(lock.lease_seconds, 0) == (is_released_version ? 90 : 0));
-    s.bucket->objects.at("catalogue").bytes = encode_object_catalogue(lock);
+    s.bucket->objects.at("catalogue").bytes = detail::encode_object_catalogue(lock);
     s.copy_directory("state", "clone");
     CHECK(start_again(s, "clone") == errc::locked);
     CHECK_FALSE(start_again(s));
@@ -1503,7 +1506,8 @@ TEST_CASE("backup: the catalogue stays level while deletions are refused", "[sta
     s.bucket->refuses_removals = true;
     s.work(450);
     error_code ec;
-    auto const catalogue = decode_object_catalogue(s.bucket->objects.at("catalogue").bytes, ec);
+    auto const catalogue =
+        detail::decode_object_catalogue(s.bucket->objects.at("catalogue").bytes, ec);
     CHECK(catalogue.entries.size() < 100);
     CHECK(catalogue.pending.size() < 300);
     s.bucket->refuses_removals = false;

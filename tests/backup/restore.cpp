@@ -78,11 +78,11 @@ TEST_CASE("backup: damage fails a restore only if it needs the object", "[standb
     auto const all = with_two_snapshots(m);
     CHECK(all.report.damaged.empty());
     auto const parts = names(m.objects_, "log-"), snapshots = names(m.objects_, ".snap");
-    REQUIRE(backup_format::range_of(parts.front())->last < all.report.snapshots.back());
+    REQUIRE(detail::backup_format::range_of(parts.front())->last < all.report.snapshots.back());
 
     for (auto const& name : parts) {
         CAPTURE(incremental, name);
-        auto const last = backup_format::range_of(name)->last;
+        auto const last = detail::backup_format::range_of(name)->last;
         auto const r = restore(with_damage(m.objects_, {name}));
         if (last >= all.report.snapshots.back()) {
             CHECK(r.error == errc::checksum_mismatch);
@@ -108,7 +108,7 @@ TEST_CASE("backup: damage after the wanted point does not fail a restore", "[sta
     machine m(1, 0);
     m.run_for(300ms);
     auto const newest = names(m.objects_, "log-").back();
-    auto const first = backup_format::range_of(newest)->first;
+    auto const first = detail::backup_format::range_of(newest)->first;
     auto const damaged = with_damage(m.objects_, {newest});
     CHECK(restore(damaged, {.last = first - 1}).values.size() == first - 1);
     CHECK(restore(damaged, {.last = first}).error == errc::checksum_mismatch);
@@ -178,8 +178,9 @@ TEST_CASE("backup: parts that were not removed yet stand in for their merged one
     auto const all = restore(m.objects_);
     auto const parts = names(m.objects_, "log-");
     auto const i = GENERATE_COPY(std::size_t{0}, std::size_t{3}, parts.size() - 2);
-    auto const name = backup_format::name_of(
-        {backup_format::range_of(parts[i])->first, backup_format::range_of(parts[i + 1])->last});
+    auto const name =
+        detail::backup_format::name_of({detail::backup_format::range_of(parts[i])->first,
+                                        detail::backup_format::range_of(parts[i + 1])->last});
     m.objects_->objects[name].bytes = std::make_shared<std::vector<std::byte>>(100);
     auto const r = restore(m.objects_);
     CHECK_FALSE(r.error);
@@ -228,7 +229,7 @@ TEST_CASE("backup: a restored log keeps its id if an old snapshot names no log",
     auto const& older = snapshots.at(snapshots.size() - 2);
     std::size_t size = 0;
     error_code ec;
-    auto header = snapshot_format::decode_header(*copy->objects.at(older).bytes, size, ec);
+    auto header = detail::snapshot_format::decode_header(*copy->objects.at(older).bytes, size, ec);
     REQUIRE_FALSE(ec);
     header.log_id = hash128{};
     copy->objects.erase(older);
@@ -236,7 +237,7 @@ TEST_CASE("backup: a restored log keeps its id if an old snapshot names no log",
     memory_backend backend(copy);
     backend.open(ec);
     REQUIRE_FALSE(ec);
-    snapshot_writer<memory_backend::upload> writer(backend.create(older, ec), header);
+    detail::snapshot_writer<memory_backend::upload> writer(backend.create(older, ec), header);
     writer.append(as_bytes(older), ec); // Only the newer one is loaded.
     writer.commit(ec);
     REQUIRE_FALSE(ec);
@@ -254,7 +255,7 @@ TEST_CASE("backup: a snapshot stands in for a damaged one of its position", "[st
     auto const copy = std::make_shared<memory_objects>(*m.objects_);
     auto const snapshots = names(copy, ".snap"), parts = names(copy, "log-");
     // Only the newest snapshot leads to the last record.
-    REQUIRE(backup_format::range_of(parts.front())->last < all.report.snapshots.back());
+    REQUIRE(detail::backup_format::range_of(parts.front())->last < all.report.snapshots.back());
     copy->objects.erase(parts.front());
     for (std::size_t i = 0; i + 1 != snapshots.size(); ++i)
         copy->objects.erase(snapshots[i]);
@@ -343,7 +344,7 @@ TEST_CASE("backup: the manifest proves a lost end on either side of a gap", "[st
         CHECK(loss_without(s.stored, {}).empty());
         if (names(s.stored, "log-").size() > 2 && names(s.stored, ".snap").empty()) {
             had_open_gap = true;
-            CHECK_THAT(loss_without(s.stored, {backup_format::name_of({2, 2})}),
+            CHECK_THAT(loss_without(s.stored, {detail::backup_format::name_of({2, 2})}),
                        Catch::Contains("once had entry 2"));
         }
         REQUIRE_FALSE(s.back_up());
@@ -365,7 +366,7 @@ TEST_CASE("backup: a lost object is listed as a loss, even before a snapshot", "
     s.work(3);
     s.snapshot();
     s.work(1);
-    REQUIRE(s.stored->objects.erase(backup_format::name_of({2, 2})) == 1);
+    REQUIRE(s.stored->objects.erase(detail::backup_format::name_of({2, 2})) == 1);
     CHECK(losses_in(s.stored) == std::vector{false, true});
 }
 
@@ -392,7 +393,7 @@ TEST_CASE("backup: a restore carries the epochs, and does without a damaged mani
     REQUIRE_FALSE(s.open());
     s.execute(1, 1);
     REQUIRE_FALSE(s.back_up());
-    epoch_history epochs;
+    detail::epoch_history epochs;
     epochs.begin({.number = 7, .primary = 2, .life = 3, .first = 2});
     simulation::disk_files files(s.disk());
     error_code ec;
@@ -564,7 +565,7 @@ TEST_CASE("backup: a restore says when records of its time may be missing", "[st
         CHECK(s.report.records.last == 152);
         CHECK(s.report.next_is_undated);
     }
-    REQUIRE(s.stored->objects.erase(backup_format::name_of({2, 2})) == 1);
+    REQUIRE(s.stored->objects.erase(detail::backup_format::name_of({2, 2})) == 1);
     CHECK(s.restore_as("lost", {.unix_ms = early}) == errc::no_snapshot);
 }
 

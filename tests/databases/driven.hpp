@@ -30,7 +30,7 @@ struct driven : temporary_directory, State {
 
     void open(bool is_new)
     {
-        base.open(perdure::any_files(perdure::posix_files<>()), path(), is_new);
+        base.open(perdure::detail::any_files(perdure::posix_files<>()), path(), is_new);
     }
 
     void create_and_begin()

@@ -97,7 +97,8 @@ struct rocksdb_books final : books, perdure::rocksdb_state {
 struct without_sync final : embedded_database {
     explicit without_sync(embedded_database& d) : real(d) {}
 
-    void open(perdure::any_files const& files, std::string const& directory, bool is_new) override
+    void open(perdure::detail::any_files const& files, std::string const& directory,
+              bool is_new) override
     {
         real.open(files, directory, is_new);
     }

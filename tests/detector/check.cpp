@@ -37,6 +37,7 @@
 
 using namespace perdure;
 using namespace std::chrono_literals;
+using perdure::detail::any_world;
 
 namespace {
 

@@ -585,7 +585,7 @@ TEST_CASE("heartbeat_sender: a node that left and was opened again is back", "[d
 namespace {
 
 // A world whose sockets cannot be waited for a few times.
-struct deaf_socket : system_datagram_socket {
+struct deaf_socket : perdure::detail::system_datagram_socket {
     static inline int failures = 0;
     using system_datagram_socket::system_datagram_socket;
 

@@ -25,6 +25,8 @@
 using namespace perdure;
 using namespace std::chrono_literals;
 using asio::ip::udp;
+using perdure::detail::encode_heartbeat;
+using perdure::detail::heartbeat_size_written_max;
 
 namespace {
 

@@ -10,6 +10,10 @@
 #include <vector>
 
 using namespace perdure;
+using perdure::detail::decode_heartbeat;
+using perdure::detail::encode_heartbeat;
+using perdure::detail::heartbeat_size_max;
+using perdure::detail::heartbeat_size_written_max;
 
 namespace {
 

@@ -6,6 +6,7 @@
 
 using namespace perdure;
 using namespace std::chrono_literals;
+using perdure::detail::heartbeat_schedule;
 
 TEST_CASE("heartbeat_schedule: slot i is at start + i * interval", "[detector][core]")
 {

@@ -24,6 +24,8 @@
 using namespace perdure;
 using namespace std::chrono_literals;
 using asio::ip::udp;
+using perdure::detail::decode_heartbeat;
+using perdure::detail::heartbeat_size_max;
 
 namespace {
 

@@ -19,6 +19,8 @@
 
 using namespace perdure;
 using detail::fact_state, detail::observer_kind, detail::observer_message;
+using perdure::detail::decode_heartbeat;
+using perdure::detail::heartbeat_size_max;
 
 namespace {
 

@@ -15,6 +15,8 @@
 
 using namespace perdure;
 using namespace std::chrono_literals;
+using perdure::detail::phi_inverse;
+using perdure::detail::phi_of;
 using Catch::Matchers::WithinAbs;
 using Catch::Matchers::WithinRel;
 

@@ -22,6 +22,8 @@
 
 using namespace perdure;
 using namespace std::chrono_literals;
+using perdure::detail::encode_heartbeat;
+using perdure::detail::heartbeat_size_max;
 
 namespace {
 

@@ -304,26 +304,26 @@ TEST_CASE("durable: a record that is no command fails the opening, which says wh
     }
     SECTION("of another type")
     {
-        CHECK(opened_on(perdure::encode_durable_record({.command = perdure::as_bytes("x")})) ==
+        CHECK(opened_on(perdure::detail::encode_durable_record({.command = perdure::as_bytes("x")})) ==
               errc::cannot_decode);
         CHECK(f.report.detail ==
               "record 1 of the log cannot be read as a command: has its type changed?");
     }
     SECTION("newer")
     {
-        CHECK(opened_on(perdure::encode_durable_record({.version = 2, .command = command})) == errc::unsupported_version);
+        CHECK(opened_on(perdure::detail::encode_durable_record({.version = 2, .command = command})) == errc::unsupported_version);
         CHECK(f.report.detail.starts_with("record 1 of the log is a command of a newer program: "));
     }
     SECTION("a client's, where no sessions are kept")
     {
-        CHECK(opened_on(perdure::encode_durable_record({.from = perdure::client_command{7, 1}, .command = command})) ==
+        CHECK(opened_on(perdure::detail::encode_durable_record({.from = perdure::client_command{7, 1}, .command = command})) ==
               errc::cannot_decode);
         CHECK(f.report.detail == "record 1 of the log came by async_execute_once, for which "
                                  "State::exactly_once has to be true");
     }
     SECTION("while a good one is applied")
     {
-        CHECK(!opened_on(perdure::encode_durable_record({.command = command})));
+        CHECK(!opened_on(perdure::detail::encode_durable_record({.command = command})));
         f.check_entries(1);
     }
 }

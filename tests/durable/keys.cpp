@@ -30,6 +30,10 @@
 // Commands with idempotency keys.
 using namespace perdure;
 using namespace std::chrono_literals;
+using perdure::detail::client_sessions;
+using perdure::detail::command_key;
+using perdure::detail::decode_durable_record;
+using perdure::detail::encode_durable_record;
 
 namespace {
 

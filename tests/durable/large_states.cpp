@@ -146,7 +146,7 @@ TEST_CASE("large states: a pipe keeps the order, holds few chunks, and stops at 
 
 TEST_CASE("large states: keys are saved in slices, as of their beginning", "[durable]")
 {
-    perdure::client_sessions sessions;
+    perdure::detail::client_sessions sessions;
     sessions.applied({7, 1}, 1, "result", {});
     for (int i = 0; i != 10; ++i)
         sessions.keys().add(std::to_string(i), 1, std::string(30'000, 'r'));

@@ -345,7 +345,7 @@ TEST_CASE("opening: damage brings back no commands that were cut off", "[durable
     auto log = o.log;
     log.directory = "d/log";
     error_code ec;
-    REQUIRE(perdure::cut_log(files, log, 2, "", 99, ec).count() == 2);
+    REQUIRE(perdure::detail::cut_log(files, log, 2, "", 99, ec).count() == 2);
     auto const cut = paths_with(d, ".seg").back();
     write(4);
     std::map<perdure::position, std::vector<std::byte>> copy;
@@ -488,7 +488,7 @@ TEST_CASE("opening: skip_commands spares a later command at its position", "[dur
     auto log = o.log;
     log.directory = "d/log";
     error_code ec;
-    REQUIRE(perdure::cut_log(files, log, 2, "", 99, ec).count() == 1);
+    REQUIRE(perdure::detail::cut_log(files, log, 2, "", 99, ec).count() == 1);
     CHECK(entries_after(1) == 3);
     CHECK(entries_after(0) == 3);
 }

@@ -257,7 +257,7 @@ TEST_CASE("snapshot replay: the live state is saved if the log does not lead to 
             auto const command =
                 perdure::archive_command_codec<std::string>::encode(std::string(500, '.'));
             done({}, std::vector(lost.last - lost.first + 1,
-                                 perdure::encode_durable_record({.command = command})));
+                                 perdure::detail::encode_durable_record({.command = command})));
         };
         reason = "lost_ranges";
     }

@@ -155,10 +155,10 @@ struct program {
 TEST_CASE("durable: states and commands of older programs are taken up step by step",
           "[durable][asio]")
 {
-    static_assert(perdure::version_of<bank_v1>() == 1);
-    static_assert(perdure::version_of<bank>() == 3);
-    static_assert(perdure::version_of<pay>() == 2);
-    static_assert(perdure::version_of<std::string>() == 1);
+    static_assert(perdure::detail::version_of<bank_v1>() == 1);
+    static_assert(perdure::detail::version_of<bank>() == 3);
+    static_assert(perdure::detail::version_of<pay>() == 2);
+    static_assert(perdure::detail::version_of<std::string>() == 1);
     temporary_directory const directory;
     {
         program<bank_v1, pay_v1> first(directory / "bank");
@@ -215,21 +215,21 @@ TEST_CASE("durable: a newer command in the log is refused by an older program", 
 TEST_CASE("durable: the record of a command is as its page says, and other bytes are none",
           "[durable][core][format]")
 {
-    auto const bytes = perdure::encode_durable_record(
+    auto const bytes = perdure::detail::encode_durable_record(
         {.version = 2, .from = perdure::client_command{0x0102, 3}, .command = perdure::as_bytes("xy")});
     std::vector<unsigned> const expected{2, 0, 2, 0, 2, 1, 0, 0, 0, 0, 0,  0,
                                          3, 0, 0, 0, 0, 0, 0, 0, 'x', 'y'};
     REQUIRE(bytes.size() == expected.size());
     for (std::size_t i = 0; i != bytes.size(); ++i)
         CHECK(std::to_integer<unsigned>(bytes[i]) == expected[i]);
-    auto const read = perdure::decode_durable_record(bytes);
+    auto const read = perdure::detail::decode_durable_record(bytes);
     REQUIRE(read);
     CHECK(read->from == perdure::client_command{0x0102, 3});
     CHECK(read->version == 2);
     CHECK(perdure::as_text(read->command) == "xy");
     for (std::size_t n = 0; n != 20; ++n)
-        CHECK(!perdure::decode_durable_record(std::span(bytes.data(), n)));
-    auto const bounded = perdure::encode_durable_record(
+        CHECK(!perdure::detail::decode_durable_record(std::span(bytes.data(), n)));
+    auto const bounded = perdure::detail::encode_durable_record(
         {.version = 2, .from = perdure::client_command{0x0102, 3}, .clients = 10'000, .command = perdure::as_bytes("xy")});
     std::vector<unsigned> bounded_expected = expected;
     bounded_expected[0] = 3;
@@ -237,28 +237,28 @@ TEST_CASE("durable: the record of a command is as its page says, and other bytes
     REQUIRE(bounded.size() == bounded_expected.size());
     for (std::size_t i = 0; i != bounded.size(); ++i)
         CHECK(std::to_integer<unsigned>(bounded[i]) == bounded_expected[i]);
-    auto const bounded_read = perdure::decode_durable_record(bounded);
+    auto const bounded_read = perdure::detail::decode_durable_record(bounded);
     REQUIRE(bounded_read);
     CHECK(bounded_read->from == perdure::client_command{0x0102, 3});
     CHECK(bounded_read->clients == 10'000);
     CHECK(perdure::as_text(bounded_read->command) == "xy");
     for (std::size_t n = 0; n != 24; ++n)
-        CHECK(!perdure::decode_durable_record(std::span(bounded.data(), n)));
+        CHECK(!perdure::detail::decode_durable_record(std::span(bounded.data(), n)));
     auto none = bounded;
     std::fill_n(none.begin() + 20, 4, std::byte());
-    CHECK(!perdure::decode_durable_record(none));
-    auto const plain = perdure::encode_durable_record({.command = perdure::as_bytes("z")});
+    CHECK(!perdure::detail::decode_durable_record(none));
+    auto const plain = perdure::detail::encode_durable_record({.command = perdure::as_bytes("z")});
     CHECK(plain.size() == 5);
-    CHECK(perdure::as_text(perdure::decode_durable_record(plain)->command) == "z");
+    CHECK(perdure::as_text(perdure::detail::decode_durable_record(plain)->command) == "z");
     for (std::size_t const at : {0u, 1u, 2u}) {
         auto other = plain;
         other[at] = std::byte(at == 2 ? 0 : 9);
-        CHECK(!perdure::decode_durable_record(other));
+        CHECK(!perdure::detail::decode_durable_record(other));
         CHECK(!perdure::detail::record_decoder()(other));
     }
     perdure::detail::record_decoder decode; // One record must leave nothing in the next.
     for (auto const& record : {plain, bounded, plain})
-        CHECK(perdure::encode_durable_record(*decode(record)) == record);
+        CHECK(perdure::detail::encode_durable_record(*decode(record)) == record);
 }
 
 namespace {
@@ -299,33 +299,33 @@ TEST_CASE("durable: a replay applies each command as the program did that it was
 TEST_CASE("durable: the record of a command says for which `apply` it is, if not for the first one",
           "[durable][core][format]")
 {
-    using perdure::encode_durable_record;
+    using perdure::detail::encode_durable_record;
     auto const command = perdure::as_bytes("xy");
-    auto const plain = encode_durable_record({.version = 2, .command = command, .apply = 7});
+    auto const plain = detail::encode_durable_record({.version = 2, .command = command, .apply = 7});
     CHECK(perdure::as_text(plain) == std::string_view("\4\7\2\0xy", 6));
-    auto const once = encode_durable_record({.from = perdure::client_command{1, 3},
+    auto const once = detail::encode_durable_record({.from = perdure::client_command{1, 3},
                                              .clients = 9,
                                              .command = command,
                                              .apply = 255});
-    auto const named = encode_durable_record({.command = command, .state = "stock"});
+    auto const named = detail::encode_durable_record({.command = command, .state = "stock"});
     CHECK(perdure::as_text(named) == std::string_view("\7\0\1\0\5stockxy", 12));
-    CHECK(perdure::decode_durable_record(named)->state == "stock");
+    CHECK(perdure::detail::decode_durable_record(named)->state == "stock");
     for (std::size_t n = 0; n != 10; ++n)
-        CHECK(!perdure::decode_durable_record(std::span(named).first(n)));
-    auto const all = encode_durable_record({.from = perdure::client_command{1, 3},
+        CHECK(!perdure::detail::decode_durable_record(std::span(named).first(n)));
+    auto const all = detail::encode_durable_record({.from = perdure::client_command{1, 3},
                                             .clients = 9,
                                             .command = command,
                                             .apply = 255,
                                             .state = "stock"});
     for (auto const& bytes : {plain, once, all}) {
-        auto const read = perdure::decode_durable_record(bytes);
+        auto const read = perdure::detail::decode_durable_record(bytes);
         REQUIRE(read);
         CHECK(perdure::as_text(read->command) == "xy");
-        CHECK(encode_durable_record(*read) == bytes);
+        CHECK(detail::encode_durable_record(*read) == bytes);
         for (unsigned const wrong : {0u, 1u}) {
             auto other = bytes;
             other[1] = std::byte(wrong);
-            CHECK(!perdure::decode_durable_record(other));
+            CHECK(!perdure::detail::decode_durable_record(other));
         }
     }
 }

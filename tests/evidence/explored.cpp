@@ -33,6 +33,10 @@
 
 using namespace perdure;
 using namespace std::chrono_literals;
+using perdure::detail::change_outcome;
+using perdure::detail::message;
+using perdure::detail::message_kind;
+using perdure::detail::replicated_log;
 
 namespace {
 

@@ -23,6 +23,24 @@
 namespace test::print {
 
 using namespace perdure;
+using perdure::detail::applied_commands;
+using perdure::detail::command_queue;
+using perdure::detail::command_source;
+using perdure::detail::election;
+using perdure::detail::follower_progress;
+using perdure::detail::following;
+using perdure::detail::leadership;
+using perdure::detail::log_entry;
+using perdure::detail::log_point;
+using perdure::detail::member_report;
+using perdure::detail::message;
+using perdure::detail::outbox;
+using perdure::detail::outgoing_message;
+using perdure::detail::pulse;
+using perdure::detail::read_queue;
+using perdure::detail::replica_effects;
+using perdure::detail::replicated_log;
+using perdure::detail::shared_bytes;
 
 class printer;
 

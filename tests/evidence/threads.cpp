@@ -109,7 +109,7 @@ int count_from_threads(std::function<bool(int)> const& f)
     return right;
 }
 
-perdure::replicated_options lone_member(std::string directory)
+perdure::replicated_options perdure::detail::lone_member(std::string directory)
 {
     return {.directory = std::move(directory), .self = 1, .members = {{1, "127.0.0.1:0"}}};
 }
@@ -220,7 +220,8 @@ TEST_CASE("threads: a group, its client, coordination and workflows", "[asio]")
 {
     temporary_directory const directory;
     perdure::loop_thread loop;
-    perdure::replicated<total, int> member(loop.get_executor(), lone_member(directory / "g"));
+    perdure::replicated<total, int> member(loop.get_executor(),
+                                           perdure::detail::lone_member(directory / "g"));
     perdure::coordination shared(member, "locks");
     perdure::replicated_workflows in_group(member, "flows");
     perdure::workflows alone(loop.get_executor(), {.directory = directory / "w"});
@@ -301,9 +302,10 @@ TEST_CASE("threads: replicated transactions and their participants", "[asio]")
     temporary_directory const directory;
     perdure::loop_thread loop;
     using account = perdure::replicated_transactional<total, int>;
-    account a(loop.get_executor(), lone_member(directory / "a"));
-    account b(loop.get_executor(), lone_member(directory / "b"));
-    perdure::replicated_transactions money(loop.get_executor(), lone_member(directory / "t"));
+    account a(loop.get_executor(), perdure::detail::lone_member(directory / "a"));
+    account b(loop.get_executor(), perdure::detail::lone_member(directory / "b"));
+    perdure::replicated_transactions money(loop.get_executor(),
+                                           perdure::detail::lone_member(directory / "t"));
     move_from_threads(money, a, b);
     loop.join();
     CHECK(a.state().value == -calls);
@@ -343,7 +345,7 @@ TEST_CASE("threads: a work pool and its worker", "[asio]")
     run_on_loop(loop, [&] { does.open(); });
     using codec = perdure::archive_command_codec<int>;
     CHECK(count_from_threads([&](int n) {
-              auto const outcome = finish<perdure::workflow_outcome>(
+              auto const outcome = finish<perdure::detail::workflow_outcome>(
                   pool.async_run(std::to_string(n), "square", codec::encode(n)));
               return codec::decode(outcome.result) == n * n;
           }) == calls);
@@ -492,7 +494,8 @@ TEST_CASE("threads: the end of a loop_thread leaves no caller waiting", "[asio]"
 {
     temporary_directory const directory;
     perdure::loop_thread loop;
-    perdure::replicated<total, int> member(loop.get_executor(), lone_member(directory / "g"));
+    perdure::replicated<total, int> member(loop.get_executor(),
+                                           perdure::detail::lone_member(directory / "g"));
     finish(member.async_open());
     auto never = member.async_changed(1'000'000'000, asio::use_future);
     std::atomic<int> acknowledged = 0;

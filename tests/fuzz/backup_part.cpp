@@ -14,6 +14,9 @@
 #include <vector>
 
 using namespace perdure;
+namespace backup_format = perdure::detail::backup_format;
+using perdure::detail::decode_object_catalogue;
+using perdure::detail::encode_object_catalogue;
 
 namespace {
 

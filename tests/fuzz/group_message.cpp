@@ -22,6 +22,16 @@
 #include <vector>
 
 using namespace perdure;
+using perdure::detail::decode_durable_record;
+using perdure::detail::decode_log_point;
+using perdure::detail::decode_log_record;
+using perdure::detail::decode_message;
+using perdure::detail::encode_durable_record;
+using perdure::detail::encode_log_record;
+using perdure::detail::encode_message;
+using perdure::detail::log_point;
+using perdure::detail::message;
+using perdure::detail::shared_bytes;
 
 namespace {
 

@@ -105,7 +105,7 @@ inline void mend_segment(std::span<std::byte> bytes, bool chain)
 inline void mend_snapshot(std::span<std::byte> file)
 {
     using namespace perdure;
-    using namespace perdure::snapshot_format;
+    using namespace perdure::detail::snapshot_format;
     if (file.size() < header_size + footer_size)
         return;
     std::copy_n(reinterpret_cast<std::byte const*>(header_magic.data()), 8, file.begin());
@@ -127,7 +127,7 @@ inline void mend_snapshot(std::span<std::byte> file)
     auto const id = load_little<std::uint64_t>(&file[16]);
     for (std::uint32_t i = 0; i != count; ++i) {
         auto* const e = &index[i * index_entry_size];
-        snapshot_chunk c;
+        detail::snapshot_chunk c;
         c.offset = offset;
         c.stored_size = load_little<std::uint32_t>(e + 8) & 0xffff;
         c.raw_size = load_little<std::uint32_t>(e + 12);

@@ -19,6 +19,7 @@
 
 using namespace perdure;
 using namespace std::chrono_literals;
+using perdure::detail::heartbeat_size_max;
 
 namespace {
 

@@ -14,6 +14,7 @@
 #include <vector>
 
 using namespace perdure;
+namespace repair_format = perdure::detail::repair_format;
 
 namespace {
 

@@ -24,6 +24,11 @@
 #include <memory>
 
 using namespace perdure;
+using perdure::detail::encode_log_record;
+using perdure::detail::encode_message;
+using perdure::detail::snapshot_chunk;
+namespace snapshot_format = perdure::detail::snapshot_format;
+using perdure::detail::snapshot_header;
 
 namespace {
 

@@ -19,6 +19,8 @@
 #include <vector>
 
 using namespace perdure;
+using perdure::detail::memory_object;
+using perdure::detail::read_snapshot;
 
 PERDURE_FUZZER(std::uint8_t const* data, std::size_t size)
 {

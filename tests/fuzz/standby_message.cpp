@@ -13,7 +13,7 @@
 #include <vector>
 
 using namespace perdure;
-using namespace perdure::standby_format;
+using namespace perdure::detail::standby_format;
 
 namespace {
 

@@ -67,11 +67,11 @@ PERDURE_FUZZER(std::uint8_t const* data, std::size_t size)
     auto const in = fuzz::bytes(data, size);
     perdure::detail::record_decoder fast;
     auto const* const same = fast(in);
-    auto const record = perdure::decode_durable_record(in);
+    auto const record = perdure::detail::decode_durable_record(in);
     fuzz::require(record.has_value() == (same != nullptr), "both decoders accept the same records");
     if (record && same)
         for (auto const& r : {*record, *same})
-            fuzz::require(std::ranges::equal(perdure::encode_durable_record(r), in),
+            fuzz::require(std::ranges::equal(perdure::detail::encode_durable_record(r), in),
                           "a record has one encoding");
 
     namespace manifest_format = perdure::detail::manifest_format;
@@ -84,7 +84,7 @@ PERDURE_FUZZER(std::uint8_t const* data, std::size_t size)
         fuzz::require(manifest_format::decode(manifest_format::encode(m), ec) == m && !ec,
                       "a manifest can be stored again");
 
-    namespace epochs = perdure::standby_format;
+    namespace epochs = perdure::detail::standby_format;
     if (auto const h = epochs::decode_file(file, ec); !ec)
         fuzz::require(epochs::decode_file(epochs::encode_file(h), ec) == h && !ec,
                       "epochs can be stored again");

@@ -14,6 +14,9 @@
 #include <vector>
 
 using namespace perdure;
+using perdure::detail::for_each_record;
+using perdure::detail::segment_scanner;
+using perdure::detail::wreck_scanner;
 
 namespace {
 

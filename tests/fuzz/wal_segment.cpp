@@ -18,6 +18,7 @@
 #include <vector>
 
 using namespace perdure;
+using perdure::detail::for_each_record;
 
 namespace {
 

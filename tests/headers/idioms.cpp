@@ -5,14 +5,12 @@
 // That script also checks that each public `async_` function appears below the comment that names its header.
 
 #include <perdure/detector/check.hpp>
-#include <perdure/detector/detail/heartbeat_listener.hpp>
 #include <perdure/detector/process_end.hpp>
 #include <perdure/replicated/client.hpp>
 #include <perdure/replicated/coordination.hpp>
 #include <perdure/replicated/etcd.hpp>
 #include <perdure/replicated/found_group.hpp>
 #include <perdure/simulation/disk_world.hpp>
-#include <perdure/wal/detail/repair/answer_repair.hpp>
 #include <perdure/workflow/work_pool.hpp>
 #include <perdure/workflow/worker.hpp>
 #include <perdure/world/detail/any_datagrams.hpp>
@@ -49,6 +47,13 @@ namespace idioms {
 namespace asio = boost::asio;
 using namespace perdure;
 using namespace std::chrono_literals;
+using perdure::detail::any_acceptor;
+using perdure::detail::any_datagram_socket;
+using perdure::detail::any_stream;
+using perdure::detail::any_world;
+using perdure::detail::system_acceptor;
+using perdure::detail::system_datagram_socket;
+using perdure::detail::system_stream;
 
 struct callback {
     void operator()(auto&&...) const {}
@@ -146,11 +151,10 @@ void shutdown_operations(asio::io_context& io)
     TRY(async_shutdown(io, shutdown_steps(), 1s, token));
 }
 
-// Tries detector/detector.hpp detector/detail/heartbeat_listener.hpp detector/check.hpp detector/process_end.hpp
-void detector_operations(asio::io_context& io, detector& peers, heartbeat_listener& listener)
+// Tries detector/detector.hpp detector/check.hpp detector/process_end.hpp
+void detector_operations(asio::io_context& io, detector& peers)
 {
     TRY(peers.async_wait_event(token));
-    TRY(listener.async_wait(token));
     TRY(async_check(io, "tcp://127.0.0.1:1", {}, token));
     TRY(async_process_end(io.get_executor(), 1, token));
 }
@@ -162,7 +166,7 @@ void retry_operations(retry& calls, wal& log)
     TRY(calls.async_call(attempt)(token));
 }
 
-// Tries wal/basic_wal.hpp wal/log_follower.hpp wal/log_tailer.hpp wal/log_scrubber.hpp wal/detail/repair/answer_repair.hpp
+// Tries wal/basic_wal.hpp wal/log_follower.hpp wal/log_tailer.hpp wal/log_scrubber.hpp
 void log_operations(wal& log, log_follower& follower, log_tailer& tailer, log_scrubber& scrubber)
 {
     std::span<std::span<std::byte const> const> const records;
@@ -178,7 +182,6 @@ void log_operations(wal& log, log_follower& follower, log_tailer& tailer, log_sc
     TRY(follower.async_next(token));
     TRY(tailer.async_next(token));
     TRY(scrubber.async_pass(token));
-    TRY(async_answer_repair(log, {}, token));
 }
 
 // Tries snapshot/store.hpp

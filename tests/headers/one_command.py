@@ -20,11 +20,11 @@ turns_target = 4
 layers = {
     "waiting": ("durable/commands", "world/detail/waiter", "world/detail/completion_route", "world/detail/operation_memory",
                 "world/detail/intrusive_list", "world/detail/run_on", "world/waiter_queue", "world/attachment"),
-    "encoding": ("snapshot/", "bytes/codec", "durable/record", "durable/archive_command_codec", "durable/detail/command_record"),
-    "format": ("wal/format", "wal/group_builder", "bytes/"),
+    "encoding": ("snapshot/", "bytes/codec", "durable/detail/commands/record", "durable/archive_command_codec", "durable/detail/command_record"),
+    "format": ("wal/detail/format/layout", "wal/detail/format/group_builder", "bytes/"),
     "file thread": ("world/detail/flusher", "world/detail/file_job", "world/system_world"),
-    "any World": ("world/any_", "world/detail/world_adapter"),
-    "writing": ("world/", "wal/detail/group_job", "wal/detail/log_files"),
+    "any World": ("world/detail/any_", "world/detail/world_adapter"),
+    "writing": ("world/", "wal/detail/write/group_job", "wal/detail/write/log_files"),
     "state": ("durable/",),
     "log": ("",),
 }

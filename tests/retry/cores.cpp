@@ -19,6 +19,8 @@
 
 using namespace perdure;
 using namespace std::chrono_literals;
+using perdure::detail::latency;
+using perdure::detail::rate_limit;
 
 namespace {
 

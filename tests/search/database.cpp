@@ -334,8 +334,9 @@ private:
         has_begun_ = true;
         has_backup_ = run_.has("backup", 3);
         if (!is_group_ && run_.has("existing_database", 2)) {
-            database_model::create(perdure::any_files(simulation::disk_files(machines_[0]->disk())),
-                                   "disk1/database", ++last_row_);
+            database_model::create(
+                perdure::detail::any_files(simulation::disk_files(machines_[0]->disk())),
+                "disk1/database", ++last_row_);
             model_.acknowledged(last_row_, 1);
         }
         for (auto* const m : machines_)

@@ -878,7 +878,7 @@ private:
             auto rise = last - lowest;
             note("  the heap has risen by ", rise);
             // A timer can begin a snapshot of each state, which holds a chunk while the disk stalls.
-            constexpr std::size_t chunk = perdure::snapshot_format::chunk_size;
+            constexpr std::size_t chunk = perdure::detail::snapshot_format::chunk_size;
             if (fault_ == lasting_fault::stalled)
                 rise -= std::min(rise, std::min<std::size_t>((rise + allowed) / chunk, 2) * chunk);
             if (rise <= allowed)

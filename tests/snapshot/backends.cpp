@@ -148,7 +148,7 @@ TEST_CASE("snapshots: with any back end, whichever call fails, what was acknowle
                 auto const objects = std::make_shared<memory_objects>();
                 auto const faults = std::make_shared<backend_faults>();
                 auto const make = [&] {
-                    return perdure::snapshot_catalogue<faulty_backend<memory_backend>>(
+                    return perdure::detail::snapshot_catalogue<faulty_backend<memory_backend>>(
                         {memory_backend(objects), faults}, {});
                 };
                 auto const save = [](auto& c, std::uint64_t n) {
@@ -177,7 +177,7 @@ TEST_CASE("snapshots: with any back end, whichever call fails, what was acknowle
                 error_code ec;
                 auto const found = c.load_newest(
                     1, [](std::uint32_t) { return true; },
-                    [](perdure::snapshot_content const&, error_code&) {}, report, ec);
+                    [](perdure::detail::snapshot_content const&, error_code&) {}, report, ec);
                 if (acknowledged != 0)
                     CHECK(!ec);
                 CHECK(found.position >= acknowledged);
@@ -215,12 +215,12 @@ TEST_CASE("directory_backend: a store that opened without its lock saves above a
     bool is_read_only = true;
     remounted_files files;
     files.is_read_only = &is_read_only;
-    perdure::snapshot_catalogue late(perdure::directory_backend(files, place.path()), {});
+    perdure::detail::snapshot_catalogue late(perdure::directory_backend(files, place.path()), {});
     error_code ec;
     late.open(ec);
     REQUIRE(!ec);
     {
-        perdure::snapshot_catalogue other(perdure::directory_backend(perdure::posix_files<>(), place.path()), {});
+        perdure::detail::snapshot_catalogue other(perdure::directory_backend(perdure::posix_files<>(), place.path()), {});
         for (std::uint64_t id = 1; id <= 5; ++id)
             REQUIRE(save(other) == id);
     }

@@ -115,8 +115,8 @@ TEST_CASE("snapshot compression: lack of memory is not damage", "[snapshot][core
         return perdure::detail::zstd_gave(result, out.size());
     };
     auto const file = test::read_file(directory / "s");
-    perdure::memory_object object(file);
+    perdure::detail::memory_object object(file);
     error_code ec;
-    perdure::read_snapshot(object, std::span<perdure::compressor const>(&how, 1), ec);
+    perdure::detail::read_snapshot(object, std::span<perdure::compressor const>(&how, 1), ec);
     CHECK(ec == boost::system::errc::not_enough_memory);
 }

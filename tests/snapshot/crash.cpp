@@ -55,7 +55,7 @@ public:
 };
 
 template <class Files>
-using catalogue = perdure::snapshot_catalogue<perdure::directory_backend<Files>>;
+using catalogue = perdure::detail::snapshot_catalogue<perdure::directory_backend<Files>>;
 
 // Saves the number n under position n. True once it is acknowledged.
 template <class Files>
@@ -85,7 +85,7 @@ found load(catalogue<Files>& c)
     found f;
     auto const info = c.load_newest(
         1, [](std::uint32_t v) { return v == 1; },
-        [&](perdure::snapshot_content const& content, error_code& ec) {
+        [&](perdure::detail::snapshot_content const& content, error_code& ec) {
             perdure::detail::translate_decode(
                 [&] {
                     perdure::segmented_source source(content.bytes());
@@ -229,7 +229,7 @@ TEST_CASE("snapshots: loads that end in a power cut put a good snapshot aside on
         try {
             c.load_newest(
                 1, [](std::uint32_t) { return true; },
-                [&](perdure::snapshot_content const& content, error_code&) {
+                [&](perdure::detail::snapshot_content const& content, error_code&) {
                     seen = content.info().id;
                     throw power_cut();
                 },

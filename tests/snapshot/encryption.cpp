@@ -25,8 +25,8 @@ namespace {
 using perdure::aes_gcm_encryption;
 using perdure::errc;
 using perdure::error_code;
-using catalogue = perdure::snapshot_catalogue<perdure::memory_backend>;
-namespace format = perdure::snapshot_format;
+using catalogue = perdure::detail::snapshot_catalogue<perdure::memory_backend>;
+namespace format = perdure::detail::snapshot_format;
 
 std::shared_ptr<aes_gcm_encryption> keys_with(std::uint32_t id, unsigned char key)
 {
@@ -83,7 +83,7 @@ struct vault {
         error_code ec;
         open(with).load_newest(
             3, [](std::uint32_t) { return true; },
-            [&](perdure::snapshot_content const& content, error_code&) {
+            [&](perdure::detail::snapshot_content const& content, error_code&) {
                 for (auto const part : content.bytes())
                     text += perdure::as_text(part);
             },
@@ -154,9 +154,9 @@ TEST_CASE("encrypted snapshots: damage shows without the key, and forgery with i
     auto const good = *v.objects->objects.at(catalogue::name_of(1)).bytes;
     auto const keys = encrypting(v.keys).keys;
     auto const read = [](std::vector<std::byte> const& file, perdure::snapshot_keys const* with) {
-        perdure::memory_object object(file);
+        perdure::detail::memory_object object(file);
         error_code ec;
-        perdure::read_snapshot(object, {}, perdure::detail::no_packs{}, with, ec);
+        perdure::detail::read_snapshot(object, {}, perdure::detail::no_packs{}, with, ec);
         return ec;
     };
     CHECK(!read(good, keys.get()));
@@ -170,7 +170,7 @@ TEST_CASE("encrypted snapshots: damage shows without the key, and forgery with i
     }
 
     // A forger makes all checksums fit again.
-    perdure::memory_object object(good);
+    perdure::detail::memory_object object(good);
     error_code ec;
     auto frame = perdure::detail::read_frame(object, good.size(), ec);
     auto file = good;

@@ -18,7 +18,7 @@ namespace {
 using perdure::errc;
 using perdure::error_code;
 using files = perdure::posix_files<perdure::faulty_calls>;
-using catalogue = perdure::snapshot_catalogue<perdure::directory_backend<files>>;
+using catalogue = perdure::detail::snapshot_catalogue<perdure::directory_backend<files>>;
 
 struct disk {
     temporary_directory directory;
@@ -47,7 +47,7 @@ int load(catalogue& c, error_code& ec, perdure::snapshot_report& report)
     int value = 0;
     c.load_newest(
         1, [](std::uint32_t v) { return v == 1; },
-        [&](perdure::snapshot_content const& content, error_code& e) {
+        [&](perdure::detail::snapshot_content const& content, error_code& e) {
             perdure::detail::translate_decode(
                 [&] {
                     perdure::segmented_source source(content.bytes());
@@ -224,7 +224,7 @@ TEST_CASE("snapshots: the device begins with a large one while it is written, an
     using calls = perdure::intercepted_calls<perdure::detail::count_hooks, perdure::faulty_calls>;
     using counting_files = perdure::posix_files<calls>;
     disk const d;
-    auto const counts = std::make_shared<perdure::call_counts>();
+    auto const counts = std::make_shared<perdure::detail::call_counts>();
     auto const counted = [&] {
         return counting_files(
             calls(perdure::detail::count_hooks{counts}, perdure::faulty_calls({d.faults})));
@@ -292,10 +292,10 @@ TEST_CASE("snapshots: after two interrupted loads, the newest stays unless an ol
     auto const load_one = [&] {
         perdure::snapshot_report report;
         return c.load_newest_of(
-            [&](perdure::snapshot_header const& h) {
+            [&](perdure::detail::snapshot_header const& h) {
                 return h.id == 1 ? header_of_older : error_code();
             },
-            [&](perdure::snapshot_content const& content, error_code& e) {
+            [&](perdure::detail::snapshot_content const& content, error_code& e) {
                 e = content.info().id == 1 ? bytes_of_older : bytes_of_newer;
             },
             report, ec);

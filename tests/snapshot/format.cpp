@@ -28,9 +28,9 @@ struct memory_upload {
     void commit(error_code& ec) { ec = {}; }
 };
 
-perdure::snapshot_header sample_header()
+perdure::detail::snapshot_header sample_header()
 {
-    perdure::snapshot_header h;
+    perdure::detail::snapshot_header h;
     h.id = 7;
     h.position = 42;
     h.type = "accounts";
@@ -45,7 +45,7 @@ perdure::snapshot_header sample_header()
 bytes make(std::vector<bytes> const& chunks, perdure::snapshot_info* info = nullptr)
 {
     bytes file;
-    perdure::snapshot_writer<memory_upload> writer(memory_upload{&file}, sample_header());
+    perdure::detail::snapshot_writer<memory_upload> writer(memory_upload{&file}, sample_header());
     error_code ec;
     for (auto const& c : chunks)
         writer.append(c, ec);
@@ -63,10 +63,10 @@ bytes text(std::string const& s)
 }
 
 std::vector<bytes> read(bytes const& file, error_code& ec,
-                        perdure::snapshot_content* content = nullptr)
+                        perdure::detail::snapshot_content* content = nullptr)
 {
-    perdure::memory_object object(file);
-    auto c = perdure::read_snapshot(object, {}, ec);
+    perdure::detail::memory_object object(file);
+    auto c = perdure::detail::read_snapshot(object, {}, ec);
     std::vector<bytes> chunks;
     for (auto const& b : c.bytes())
         chunks.emplace_back(b.begin(), b.end());
@@ -80,17 +80,17 @@ std::vector<bytes> read(bytes const& file, error_code& ec,
 TEST_CASE("snapshot format: what was written is read", "[snapshot][core][format]")
 {
     std::vector<bytes> const chunks{
-        text("first"), bytes(perdure::snapshot_format::chunk_size, std::byte{7}), text("x")};
+        text("first"), bytes(perdure::detail::snapshot_format::chunk_size, std::byte{7}), text("x")};
     perdure::snapshot_info info;
     auto const file = make(chunks, &info);
     error_code ec;
-    perdure::snapshot_content content;
+    perdure::detail::snapshot_content content;
     CHECK(read(file, ec, &content) == chunks);
     CHECK(!ec);
     CHECK(content.header() == sample_header());
     CHECK(content.info() == info);
     CHECK(info.size == file.size());
-    CHECK(info.raw_size == 6 + perdure::snapshot_format::chunk_size);
+    CHECK(info.raw_size == 6 + perdure::detail::snapshot_format::chunk_size);
     CHECK(info.chunks == 3);
 }
 
@@ -98,7 +98,7 @@ TEST_CASE("snapshot format: a snapshot without chunks is one", "[snapshot][core]
 {
     auto const file = make({});
     CHECK(file.size() ==
-          perdure::snapshot_format::header_size + perdure::snapshot_format::footer_size);
+          perdure::detail::snapshot_format::header_size + perdure::detail::snapshot_format::footer_size);
     error_code ec;
     CHECK(read(file, ec).empty());
     CHECK(!ec);
@@ -194,7 +194,7 @@ TEST_CASE("snapshot format: every changed byte is an error", "[snapshot][core][f
 TEST_CASE("snapshot format: chunks of another place or another snapshot are refused",
           "[snapshot][core][format]")
 {
-    namespace format = perdure::snapshot_format;
+    namespace format = perdure::detail::snapshot_format;
     auto const file = make({text("aaaa"), text("bbbb")});
     error_code ec;
     {
@@ -209,7 +209,7 @@ TEST_CASE("snapshot format: chunks of another place or another snapshot are refu
         auto h = sample_header();
         h.id = 8;
         bytes other;
-        perdure::snapshot_writer<memory_upload> writer(memory_upload{&other}, h);
+        perdure::detail::snapshot_writer<memory_upload> writer(memory_upload{&other}, h);
         writer.append(text("aaaa"), ec);
         writer.append(text("bbbb"), ec);
         writer.commit(ec);
@@ -223,7 +223,7 @@ TEST_CASE("snapshot format: chunks of another place or another snapshot are refu
 TEST_CASE("snapshot format: a newer minor version with a longer header is read",
           "[snapshot][core][format]")
 {
-    namespace format = perdure::snapshot_format;
+    namespace format = perdure::detail::snapshot_format;
     auto const plain = format::encode_header(sample_header());
     bytes longer(plain.begin(), plain.end());
     longer.resize(300);
@@ -241,7 +241,7 @@ TEST_CASE("snapshot format: a newer minor version with a longer header is read",
 TEST_CASE("snapshot format: a newer major version and unknown required flags are refused as such",
           "[snapshot][core][format]")
 {
-    namespace format = perdure::snapshot_format;
+    namespace format = perdure::detail::snapshot_format;
     for (std::size_t const at : {std::size_t{8}, std::size_t{44}}) {
         auto header = format::encode_header(sample_header());
         perdure::store_little<std::uint16_t>(header.data() + at, 2);
@@ -263,7 +263,7 @@ TEST_CASE("snapshot format: an unknown compression is a newer version, not damag
         return std::size_t{1};
     };
     bytes file;
-    perdure::snapshot_writer<memory_upload> writer(memory_upload{&file}, sample_header(), newer);
+    perdure::detail::snapshot_writer<memory_upload> writer(memory_upload{&file}, sample_header(), newer);
     error_code ec;
     writer.append(bytes(1000, std::byte{7}), ec);
     writer.commit(ec);
@@ -289,7 +289,7 @@ TEST_CASE("snapshot format: lengths that lie are refused before memory is reserv
 TEST_CASE("snapshot format: a 32-bit machine refuses an index that it cannot hold",
           "[snapshot][core][format]")
 {
-    namespace format = perdure::snapshot_format;
+    namespace format = perdure::detail::snapshot_format;
     // The header and the footer of a file with an index of more than 4 GiB.
     struct huge_object {
         bytes file = make({});

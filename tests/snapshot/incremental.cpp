@@ -80,7 +80,7 @@ found load(Catalogue& c)
     found f;
     f.position = c.load_newest(
                       3, [](std::uint32_t) { return true; },
-                      [&](perdure::snapshot_content const& content, error_code&) {
+                      [&](perdure::detail::snapshot_content const& content, error_code&) {
                           f.state.clear();
                           for (auto const part : content.bytes())
                               f.state.insert(f.state.end(), part.begin(), part.end());
@@ -187,7 +187,7 @@ TEST_CASE("incremental snapshots: what did not change is not written again", "[s
 {
     for (auto const how : {chunking::fixed, chunking::content_defined}) {
         auto const objects = std::make_shared<perdure::memory_objects>();
-        perdure::snapshot_catalogue<perdure::memory_backend> c(perdure::memory_backend(objects),
+        perdure::detail::snapshot_catalogue<perdure::memory_backend> c(perdure::memory_backend(objects),
                                                                options(how));
         random_bytes random{std::mt19937_64(2)};
         auto state = random(2'000'000);
@@ -217,7 +217,7 @@ TEST_CASE("incremental snapshots: old packs go when no snapshot needs them, and 
     random_bytes random{std::mt19937_64(seed)};
     auto state = random(400'000);
     std::uint64_t most = 0;
-    std::optional<perdure::snapshot_catalogue<perdure::memory_backend>> c;
+    std::optional<perdure::detail::snapshot_catalogue<perdure::memory_backend>> c;
     for (std::uint64_t n = 1; n <= 150; ++n) {
         if (n % 10 == 1) { // Another process.
             c.reset();
@@ -249,7 +249,7 @@ TEST_CASE("incremental snapshots: a state that only grows needs few packs, which
           "[snapshot][core]")
 {
     auto const objects = std::make_shared<perdure::memory_objects>();
-    perdure::snapshot_catalogue c(perdure::memory_backend{objects}, options(chunking::fixed));
+    perdure::detail::snapshot_catalogue c(perdure::memory_backend{objects}, options(chunking::fixed));
     random_bytes random{std::mt19937_64(seed_of_this_run())};
     auto state = random(200'000);
     std::size_t most = 0;
@@ -281,7 +281,7 @@ TEST_CASE("incremental snapshots: a changed byte anywhere is found, and the olde
     auto const fresh = random(9'000);
     std::copy(fresh.begin(), fresh.end(), newer.begin() + 10'000);
     {
-        perdure::snapshot_catalogue<perdure::memory_backend> c(perdure::memory_backend(objects),
+        perdure::detail::snapshot_catalogue<perdure::memory_backend> c(perdure::memory_backend(objects),
                                                                options());
         REQUIRE(save(c, older, 1));
         REQUIRE(save(c, newer, 2));
@@ -297,7 +297,7 @@ TEST_CASE("incremental snapshots: a changed byte anywhere is found, and the olde
             for (auto const& [n, o] : objects->objects)
                 copy->objects[n] = {std::make_shared<bytes>(*o.bytes), false};
             (*copy->objects[name].bytes)[at] ^= std::byte{1};
-            perdure::snapshot_catalogue<perdure::memory_backend> c(perdure::memory_backend(copy),
+            perdure::detail::snapshot_catalogue<perdure::memory_backend> c(perdure::memory_backend(copy),
                                                                    options());
             auto const f = load(c);
             CAPTURE(name, at);
@@ -335,7 +335,7 @@ TEST_CASE("snapshots: one odd answer changes nothing, and an outage puts nothing
             auto const objects = std::make_shared<perdure::memory_objects>();
             lying_backend::lies told;
             auto const open = [&] {
-                return perdure::snapshot_catalogue(lying_backend(objects, told), options());
+                return perdure::detail::snapshot_catalogue(lying_backend(objects, told), options());
             };
             for (std::size_t const i : {0U, 1U}) {
                 auto c = open();
@@ -369,7 +369,7 @@ TEST_CASE("incremental snapshots: a pack of a newer version is not damage", "[sn
     // The major version, the minor version, and bytes that a minor version may use.
     for (std::size_t const at : {std::size_t{8}, std::size_t{10}, std::size_t{24}}) {
         CAPTURE(at);
-        using catalogue = perdure::snapshot_catalogue<perdure::memory_backend>;
+        using catalogue = perdure::detail::snapshot_catalogue<perdure::memory_backend>;
         auto const objects = std::make_shared<perdure::memory_objects>();
         catalogue c(perdure::memory_backend{objects}, options());
         bytes const state(1000, std::byte{7});
@@ -389,7 +389,7 @@ TEST_CASE("incremental snapshots: every so many ids one stands for itself", "[sn
     auto const objects = std::make_shared<perdure::memory_objects>();
     auto o = options();
     o.incremental.full_every = 3;
-    perdure::snapshot_catalogue<perdure::memory_backend> c(perdure::memory_backend(objects), o);
+    perdure::detail::snapshot_catalogue<perdure::memory_backend> c(perdure::memory_backend(objects), o);
     random_bytes random{std::mt19937_64(4)};
     auto const state = random(100'000);
     std::vector<std::uint64_t> written;
@@ -410,7 +410,7 @@ TEST_CASE("incremental snapshots: a trial load finds a shared chunk that rots, a
     auto const objects = std::make_shared<perdure::memory_objects>();
     auto o = options();
     o.trial_load = perdure::trial_load_of<bytes>(perdure::bytes_codec());
-    perdure::snapshot_catalogue<perdure::memory_backend> c(perdure::memory_backend(objects), o);
+    perdure::detail::snapshot_catalogue<perdure::memory_backend> c(perdure::memory_backend(objects), o);
     random_bytes random{std::mt19937_64(1)};
     auto state = random(100'000);
     REQUIRE(save(c, state));
@@ -427,14 +427,14 @@ TEST_CASE("incremental snapshots: saves that overlap do not lose each other's ch
           "[snapshot][core]")
 {
     auto const objects = std::make_shared<perdure::memory_objects>();
-    perdure::snapshot_catalogue<perdure::memory_backend> c(perdure::memory_backend(objects),
+    perdure::detail::snapshot_catalogue<perdure::memory_backend> c(perdure::memory_backend(objects),
                                                            options());
     random_bytes random{std::mt19937_64(5)};
     auto const old_state = random(50'000);
     REQUIRE(save(c, old_state, 1));
     error_code ec;
     auto const other = random(50'000);
-    std::vector<std::optional<perdure::snapshot_catalogue<perdure::memory_backend>::writer>> quick;
+    std::vector<std::optional<perdure::detail::snapshot_catalogue<perdure::memory_backend>::writer>> quick;
     for (std::uint64_t n = 2; n <= 4; ++n)
         quick.push_back(c.begin(n, 3, 1, ec));
     auto slow = c.begin(5, 3, 1, ec); // Shares with 1 ...
@@ -467,7 +467,7 @@ TEST_CASE("incremental snapshots: those of every release are read, and packs hav
     for (std::size_t i = 0; i != state.size(); ++i)
         state[i] = static_cast<std::byte>(i / 40);
     {
-        perdure::snapshot_catalogue<perdure::memory_backend> c(perdure::memory_backend(objects),
+        perdure::detail::snapshot_catalogue<perdure::memory_backend> c(perdure::memory_backend(objects),
                                                                options(chunking::fixed));
         REQUIRE(save(c, state, 1));
         state[5000] = std::byte{1};
@@ -486,7 +486,7 @@ TEST_CASE("incremental snapshots: those of every release are read, and packs hav
         released->objects[name].bytes = std::make_shared<bytes>(golden);
     }
     CHECK(released->objects.size() == 4);
-    perdure::snapshot_catalogue<perdure::memory_backend> c(perdure::memory_backend(released),
+    perdure::detail::snapshot_catalogue<perdure::memory_backend> c(perdure::memory_backend(released),
                                                            options());
     auto const f = load(c);
     CHECK(!f.report.fell_back());
@@ -523,8 +523,8 @@ public:
 template <class Files>
 std::string search_power_cuts(std::size_t& states)
 {
-    using catalogue = perdure::snapshot_catalogue<perdure::directory_backend<Files>>;
-    using plain = perdure::snapshot_catalogue<perdure::directory_backend<disk_files>>;
+    using catalogue = perdure::detail::snapshot_catalogue<perdure::directory_backend<Files>>;
+    using plain = perdure::detail::snapshot_catalogue<perdure::directory_backend<disk_files>>;
     simulation::disk d;
     random_bytes random{std::mt19937_64(6)};
     std::vector<bytes> history(1);
@@ -601,10 +601,10 @@ TEST_CASE("incremental snapshots: a new one needs no earlier compression", "[sna
         before.compression.compress = [](std::span<std::byte const>, std::span<std::byte>, int) {
             return std::size_t{1};
         };
-        perdure::snapshot_catalogue c(perdure::memory_backend{objects}, before);
+        perdure::detail::snapshot_catalogue c(perdure::memory_backend{objects}, before);
         REQUIRE(save(c, zeros));
     }
-    perdure::snapshot_catalogue c(perdure::memory_backend{objects}, options());
+    perdure::detail::snapshot_catalogue c(perdure::memory_backend{objects}, options());
     REQUIRE(save(c, zeros));
     auto const loaded = load(c);
     REQUIRE(loaded.ec == error_code());
@@ -614,7 +614,7 @@ TEST_CASE("incremental snapshots: a new one needs no earlier compression", "[sna
 TEST_CASE("incremental snapshots: a full disk frees the pack of a failed save, unless a snapshot is unproven",
           "[snapshot][core]")
 {
-    using catalogue = perdure::snapshot_catalogue<perdure::memory_backend>;
+    using catalogue = perdure::detail::snapshot_catalogue<perdure::memory_backend>;
     auto const objects = std::make_shared<perdure::memory_objects>();
     auto const state = random_bytes{std::mt19937_64(1)}(50'000);
     catalogue c(perdure::memory_backend(objects), options());

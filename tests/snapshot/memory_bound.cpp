@@ -81,6 +81,11 @@ void operator delete(void* p, std::size_t) noexcept
 namespace {
 
 using namespace perdure;
+using perdure::detail::memory_object;
+using perdure::detail::read_snapshot;
+using perdure::detail::snapshot_chunk;
+namespace snapshot_format = perdure::detail::snapshot_format;
+using perdure::detail::snapshot_header;
 
 /// The most bytes that were allocated at once while `f` ran.
 template <class F>

@@ -22,7 +22,7 @@ using test::local_client;
 using test::object_store;
 
 using backend = perdure::object_backend<local_client>;
-using catalogue = perdure::snapshot_catalogue<backend>;
+using catalogue = perdure::detail::snapshot_catalogue<backend>;
 
 std::string text(perdure::conformance_report const& r)
 {
@@ -50,7 +50,7 @@ std::uint64_t load(auto& c, error_code& ec, std::size_t* bad = nullptr)
     perdure::snapshot_report report;
     auto const info = c.load_newest(
         1, [](std::uint32_t) { return true; },
-        [](perdure::snapshot_content const&, error_code&) {}, report, ec);
+        [](perdure::detail::snapshot_content const&, error_code&) {}, report, ec);
     if (bad != nullptr)
         *bad = report.passed.size();
     return info.position;
@@ -70,8 +70,8 @@ TEST_CASE("object back end: conforms with conditional puts alone, over HTTP and 
 
     test::http_object_server server;
     auto const remote = perdure::check_snapshot_backend([&] {
-        return perdure::object_backend<perdure::http_object_client>(
-            perdure::http_object_client({.host = "127.0.0.1", .port = server.port(), .path = "/b/"}),
+        return perdure::object_backend<perdure::detail::http_object_client>(
+            perdure::detail::http_object_client({.host = "127.0.0.1", .port = server.port(), .path = "/b/"}),
             {.prefix = "s/", .part_bytes = 1 << 20});
     });
     CHECK(text(remote) == std::to_string(local.checks) + " checks");
@@ -251,7 +251,7 @@ TEST_CASE("object back end: other bytes under the key of a part are replaced", "
     b.open(ec);
     auto upload = b.create("a", ec);
     auto const id =
-        perdure::decode_object_catalogue(store->objects.at("catalogue").bytes, ec).pending.at(0).id;
+        perdure::detail::decode_object_catalogue(store->objects.at("catalogue").bytes, ec).pending.at(0).id;
     auto& part = store->objects["part-" + std::to_string(id) + "-0"];
     part.bytes.resize(10);
     std::vector<std::byte> const content(10, std::byte{1});
@@ -311,7 +311,7 @@ TEST_CASE("object back end: a late removal spares the part that replaces a trunc
         }
     };
     auto const store = std::make_shared<object_store>();
-    perdure::snapshot_catalogue<perdure::object_backend<truncating_client>> c(
+    perdure::detail::snapshot_catalogue<perdure::object_backend<truncating_client>> c(
         {truncating_client(store)}, {});
     REQUIRE(save(c, 1));
     store->repeat_removals();
@@ -372,8 +372,8 @@ TEST_CASE("object back end: a lost answer of the server is found out about", "[s
 {
     test::http_object_server server;
     auto const make = [&](bool take_over) {
-        return perdure::snapshot_catalogue<perdure::object_backend<perdure::http_object_client>>(
-            {perdure::http_object_client({.host = "127.0.0.1", .port = server.port()}),
+        return perdure::detail::snapshot_catalogue<perdure::object_backend<perdure::detail::http_object_client>>(
+            {perdure::detail::http_object_client({.host = "127.0.0.1", .port = server.port()}),
              {.take_over = take_over}},
             {});
     };
@@ -392,7 +392,7 @@ TEST_CASE("object back end: a lost answer of the server is found out about", "[s
         perdure::snapshot_report report;
         auto const info = c.load_newest(
             1, [](std::uint32_t) { return true; },
-            [](perdure::snapshot_content const&, error_code&) {}, report, ec);
+            [](perdure::detail::snapshot_content const&, error_code&) {}, report, ec);
         if (saved)
             CHECK(info.position == n);
     }
@@ -403,13 +403,13 @@ TEST_CASE("object back end: a server that does not say the tags of what it store
 {
     test::http_object_server server;
     server.hide_tags();
-    using http_backend = perdure::object_backend<perdure::http_object_client>;
+    using http_backend = perdure::object_backend<perdure::detail::http_object_client>;
     auto const make = [&] {
-        return http_backend(perdure::http_object_client({.host = "127.0.0.1", .port = server.port()}));
+        return http_backend(perdure::detail::http_object_client({.host = "127.0.0.1", .port = server.port()}));
     };
     error_code ec;
     {
-        perdure::snapshot_catalogue<http_backend> c(make(), {});
+        perdure::detail::snapshot_catalogue<http_backend> c(make(), {});
         for (std::uint64_t n = 1; n <= 3; ++n) {
             auto writer = c.begin(n, 1, 1, ec);
             REQUIRE(!ec);
@@ -419,42 +419,42 @@ TEST_CASE("object back end: a server that does not say the tags of what it store
             REQUIRE(!ec);
         }
     }
-    perdure::snapshot_catalogue<http_backend> again(make(), {});
+    perdure::detail::snapshot_catalogue<http_backend> again(make(), {});
     CHECK(again.ids(ec) == std::vector<std::uint64_t>{2, 3});
     CHECK(!ec);
 }
 
 TEST_CASE("object catalogue: any changed byte and any cut is refused", "[snapshot][core][format]")
 {
-    perdure::object_catalogue c;
+    perdure::detail::object_catalogue c;
     c.revision = 5;
     c.owner = 7;
     c.next_id = 12;
     c.add({"snapshot-2", 9, 1000, 100, false});
     c.add({"snapshot-1", 8, 10, 100, true});
     c.pending.push_back({10, 3});
-    auto const bytes = perdure::encode_object_catalogue(c);
+    auto const bytes = perdure::detail::encode_object_catalogue(c);
     error_code ec;
-    CHECK(perdure::decode_object_catalogue(bytes, ec) == c);
+    CHECK(perdure::detail::decode_object_catalogue(bytes, ec) == c);
     CHECK(!ec);
     CHECK(c.find("snapshot-1")->parts() == 1);
     auto leased = c;
     leased.lease_seconds = 90;
-    auto const newer = perdure::encode_object_catalogue(leased);
-    CHECK(perdure::decode_object_catalogue(newer, ec) == leased);
+    auto const newer = perdure::detail::encode_object_catalogue(leased);
+    CHECK(perdure::detail::decode_object_catalogue(newer, ec) == leased);
     CHECK(perdure::load_little<std::uint64_t>(bytes.data() + 8) == 1); // Version 1.0.
     CHECK(perdure::load_little<std::uint64_t>(newer.data() + 8) == 0x5a'0001'0001);
     CHECK(c.find("snapshot-2")->parts() == 10);
     for (std::size_t n = 0; n != bytes.size(); ++n) {
-        perdure::decode_object_catalogue(std::span(bytes.data(), n), ec);
+        perdure::detail::decode_object_catalogue(std::span(bytes.data(), n), ec);
         CHECK(ec);
         auto other = bytes;
         other[n] ^= std::byte{0x10};
-        perdure::decode_object_catalogue(other, ec);
+        perdure::detail::decode_object_catalogue(other, ec);
         CHECK(ec == perdure::condition::corruption);
         // With a right checksum too no field makes it read out of bounds.
         perdure::store_little(other.data() + other.size() - 4,
                               perdure::crc32c(std::span<std::byte const>(other).first(other.size() - 4)));
-        perdure::decode_object_catalogue(other, ec);
+        perdure::detail::decode_object_catalogue(other, ec);
     }
 }

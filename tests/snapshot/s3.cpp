@@ -48,7 +48,7 @@ struct small_client : s3_client {
     static constexpr std::size_t pieces_max = 3;
 };
 using backend = perdure::object_backend<small_client>;
-using catalogue = perdure::snapshot_catalogue<backend>;
+using catalogue = perdure::detail::snapshot_catalogue<backend>;
 
 s3_options options_for(test::http_object_server const& server)
 {
@@ -84,8 +84,8 @@ std::uint64_t load(catalogue& c)
     perdure::snapshot_report report;
     error_code ec;
     auto const info = c.load_newest(
-        1, [](std::uint32_t) { return true; }, [](perdure::snapshot_content const&, error_code&) {},
-        report, ec);
+        1, [](std::uint32_t) { return true; },
+        [](perdure::detail::snapshot_content const&, error_code&) {}, report, ec);
     return ec || !report.passed.empty() ? 0 : info.position;
 }
 
@@ -461,7 +461,7 @@ TEST_CASE("S3: another object under the key of an upload fails that save alone",
         s3_client other(options_for(server));
         std::string tag;
         auto const bytes = other.get("of one/catalogue", tag, ec);
-        auto const id = perdure::decode_object_catalogue(bytes, ec).pending.at(0).id;
+        auto const id = perdure::detail::decode_object_catalogue(bytes, ec).pending.at(0).id;
         REQUIRE(other.put_new("of one/part-" + std::to_string(id) + "-0", bytes, ec).stored);
         writer->append(std::vector<std::byte>(8000), ec);
         if (!ec)

@@ -10,6 +10,8 @@
 #include <string_view>
 
 using namespace perdure;
+using perdure::detail::copy_log_end;
+using perdure::detail::write_log;
 
 namespace {
 

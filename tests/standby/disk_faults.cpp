@@ -271,7 +271,7 @@ TEST_CASE("standby: a damaged log that parts from the primary's is mended up to 
         aside.async_replay(
             401,
             [&](position at, std::span<std::byte const> bytes) {
-                auto const record = decode_durable_record(bytes);
+                auto const record = detail::decode_durable_record(bytes);
                 REQUIRE(record);
                 CHECK(*archive_command_codec<std::uint64_t>::decode(record->command) == at + 1000);
                 ++records;

@@ -13,6 +13,8 @@
 #include <vector>
 
 using namespace perdure;
+using perdure::detail::epoch_history;
+namespace standby_format = perdure::detail::standby_format;
 
 namespace {
 

@@ -151,7 +151,7 @@ TEST_CASE("history: the manifest takes over the epochs of a released version", "
     m.close_standby();
     auto& disk = m.cluster.disk("b");
     error_code ec;
-    auto epochs = standby_format::decode_file(disk.contents("state/epochs"), ec);
+    auto epochs = detail::standby_format::decode_file(disk.contents("state/epochs"), ec);
     REQUIRE(!ec);
     epochs.begin({7, 1, 5, 2});
     // A released version reads only the file, which must count wherever the process is killed.
@@ -161,12 +161,13 @@ TEST_CASE("history: the manifest takes over the epochs of a released version", "
         auto left = storing;
         simulation::disk_files files(left);
         error_code ignored;
-        auto const released = standby_format::decode_file(left.contents("state/epochs"), ignored);
+        auto const released =
+            detail::standby_format::decode_file(left.contents("state/epochs"), ignored);
         CHECK((in.read_epochs(files, ignored) == released));
     });
     in.store_epochs(killed, epochs, ec);
     REQUIRE(!ec);
-    disk.put("state/epochs", standby_format::encode_file(epochs));
+    disk.put("state/epochs", detail::standby_format::encode_file(epochs));
     bool const was_interrupted = GENERATE(false, true);
     if (was_interrupted) { // An opening has written the copy, but not its manifest.
         simulation::disk_files files(disk);
@@ -404,9 +405,9 @@ TEST_CASE("history: a standby of another log deposes no primary", "[standby][sim
     two_copies m;
     m.close_standby();
     m.cluster.kill("b");
-    epoch_history promoted;
+    detail::epoch_history promoted;
     promoted.begin({7, 2, 5, 1});
-    m.cluster.disk("b").put("state/epochs", standby_format::encode_file(promoted));
+    m.cluster.disk("b").put("state/epochs", detail::standby_format::encode_file(promoted));
     m.cluster.crash("a");
     m.cluster.wipe("a");
     m.leading.wait_for = standbys::none;

@@ -13,7 +13,8 @@
 #include <vector>
 
 using namespace perdure;
-using namespace perdure::standby_format;
+using namespace perdure::detail::standby_format;
+using perdure::detail::epoch_history;
 
 namespace {
 

@@ -131,7 +131,7 @@ TEST_CASE("standby: a deposed primary puts aside what the new one does not have,
                 aside.async_replay(
                     31,
                     [&](position at, std::span<std::byte const> bytes) {
-                        auto const record = decode_durable_record(bytes);
+                        auto const record = detail::decode_durable_record(bytes);
                         REQUIRE(record);
                         if (at == 31)
                             first = *archive_command_codec<std::uint64_t>::decode(record->command);

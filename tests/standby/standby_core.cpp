@@ -14,6 +14,8 @@
 
 using namespace perdure;
 using namespace std::chrono_literals;
+using perdure::detail::epoch_history;
+namespace standby_format = perdure::detail::standby_format;
 
 namespace {
 

@@ -33,7 +33,7 @@ public:
 
     bool is_idle() const { return file_.is_open() && !in_transaction_; }
 
-    void open(perdure::any_files const& world_files, std::string const& directory,
+    void open(perdure::detail::any_files const& world_files, std::string const& directory,
               bool is_new) override
     {
         BOOST_ASSERT(!file_.is_open());
@@ -166,7 +166,7 @@ private:
         }
     }
 
-    perdure::any_files::file file_;
+    perdure::detail::any_files::file file_;
     perdure::error_code ec_;
     std::vector<std::byte> stored_, changes_;
     std::map<std::uint64_t, std::string> notes_;
@@ -176,7 +176,8 @@ private:
 };
 
 /// Makes a database of one row, as a service has it before it uses perdure.
-inline void create(perdure::any_files files, std::string const& directory, std::uint64_t row)
+inline void create(perdure::detail::any_files files, std::string const& directory,
+                   std::uint64_t row)
 {
     perdure::error_code ec;
     files.create_directories(directory, ec);

@@ -1,13 +1,15 @@
 # Copyright (c) 2026 The perdure authors
 # SPDX-License-Identifier: BSL-1.0
-"""Compares the two tables of dependencies in docs/architecture.md with the includes, in both directions."""
+"""Compares the tables of dependencies in docs/architecture.md with the includes, in both directions."""
 
 import re
+from collections import defaultdict
 from collections.abc import Iterator
 from pathlib import Path
 from typing import NamedTuple
 
 PAGE = "docs/architecture.md"
+SORTED_PARTS = ("wal", "snapshot", "replicated")  # Each private file of these is in a folder.
 
 
 class Include(NamedTuple):
@@ -58,24 +60,40 @@ def check_parts(listed: dict[str, list[str]], parts: set[str], includes: list[In
                 yield f"{PAGE}:1: the parts {part} and {other} include each other"
 
 
-def check_folders(listed: dict[str, list[str]], folders: set[str], includes: list[Include]) -> Iterator[str]:
-    yield from missing_rows(set(listed), folders)
-    for folder, others in listed.items():
-        inner = [(place, used.removeprefix("replicated/")) for place, user, used in includes
-                 if user.startswith(f"replicated/{folder}") and part_of(used) == "replicated"]
+def private_includes(part: str, includes: list[Include]) -> Iterator[Include]:
+    """The includes among a part's private files, even through its public headers. Their paths are relative to detail/."""
+    private = f"{part}/detail/"
+    used_by = defaultdict(list)
+    for _, user, used in includes:
+        used_by[user].append(used)
+    for place, user, first in includes:
+        reached = [first] if user.startswith(private) else []
+        for used in reached:
+            if used.startswith(private):
+                yield Include(place, user.removeprefix(private), used.removeprefix(private))
+            elif part_of(used) == part:
+                reached += [further for further in used_by[used] if further not in reached]
+
+
+def check_folders(listed: dict[str, list[str]], entries: set[str], includes: list[Include]) -> Iterator[str]:
+    yield from missing_rows(set(listed), entries)
+    for row, (folder, others) in enumerate(listed.items()):
+        inner = [(place, used) for place, user, used in includes if user.startswith(folder)]
         for place, used in inner:
             if not used.startswith((folder, *others)):
                 yield f"{place}: by {PAGE}, {folder} does not include {used}"
         for other in others:
             if not any(used.startswith(other) for _, used in inner):
                 yield f"{PAGE}:1: {folder} includes nothing of {other}"
+            elif other in list(listed)[row:]:
+                yield f"{PAGE}:1: {folder} includes {other}, which is not above it"
 
 
 def breaches(root: Path) -> Iterator[str]:
-    def folders_in(path: str) -> set[str]:
-        return {folder.name for folder in (root / path).iterdir() if folder.is_dir()} - {"detail"}
-
+    headers = root / "include/perdure"
     page, includes = (root / PAGE).read_text(), list(includes_in(root))
-    yield from check_parts(table(page, "| part | includes |"), folders_in("include/perdure"), includes)
-    yield from check_folders(table(page, "| folder | job | includes |"),
-                             {f"{name}/" for name in folders_in("include/perdure/replicated")}, includes)
+    parts = {folder.name for folder in headers.iterdir() if folder.is_dir()} - {"detail"}
+    yield from check_parts(table(page, "| part | includes |"), parts, includes)
+    for part in SORTED_PARTS:
+        entries = {entry.name + "/" * entry.is_dir() for entry in (headers / part / "detail").iterdir()}
+        yield from check_folders(table(page, f"| `{part}/detail/` | job | includes |"), entries, list(private_includes(part, includes)))

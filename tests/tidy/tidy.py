@@ -69,9 +69,13 @@ def check_includes(path, text):
             # replicated states, which are durable ones on several machines, standbys and backups, which have copies of them, workflows, whose journals
             # are either, and transactions, whose participants are durable states. Durable and replicated states call the engines of snapshots, and of logs, themselves.
             runs = {"durable": ["snapshot", "wal"], "replicated": ["durable", "snapshot"], "backup": ["durable"], "standby": ["durable"], "transaction": ["durable"], "workflow": ["durable", "replicated"]}
-            if other[1] != "world" and relative != "perdure/src.hpp" and other[1] not in runs.get(part, []):
+            # Parts that copy the files of logs and snapshots know their formats, and a standby uses the connections of groups.
+            copying = ("wal/detail/format/", "wal/detail/repair/", "snapshot/detail/store/layout", "snapshot/detail/store/reader")
+            folders = {"replicated": ("wal/detail/format/",), "backup": copying, "standby": (*copying, "replicated/detail/link/")}
+            if (other[1] != "world" and relative != "perdure/src.hpp" and other[1] not in runs.get(part, [])
+                    and not what.removeprefix("perdure/").startswith(folders.get(part, ()))):
                 breach(path, number, f"{what} is private to the part {other[1]}")
-        if part == "standby" and re.match(r"perdure/replicated/(?!link/|consensus/ballot|coordination/coordination_lease)", what):
+        if part == "standby" and re.match(r"perdure/replicated/(?!detail/link/|peer_link|ballot|coordination_lease)", what):
             breach(path, number, "a standby includes only links, member ids and leases of replicated/")
         if part in pure_parts and re.match(r"boost/(asio|beast)|perdure/(world|error)", what):
             breach(path, number, f"the part {part} includes no {what}")
@@ -88,6 +92,23 @@ def check_forward(path, text):
         return
     for found in re.finditer(r"^template <[^;{]*?= [^;{]*?>\n(?:    requires [^;{]*?\n)?class (basic_\w+)", text, re.M):
         breach(path, text[: found.start()].count("\n") + 1, f"{found[1]} has its default arguments here; declare it in fwd.hpp")
+
+
+def check_one_path(path: pathlib.Path, text: str) -> None:
+    """A public name has one header, and that header is public."""
+    relative = path.relative_to(root / "include")
+    if "detail" not in relative.parts:
+        if len(relative.parts) > 2 and not re.search(r"^namespace ", text, re.M):
+            breach(path, 1, "only forwards to other headers; give each name one include path")
+        return
+    spaces: list[str] = []
+    for number, line in enumerate(text.split("\n"), 1):
+        if opened := re.fullmatch(r"namespace ([\w:]+) \{", line):
+            spaces.append(opened[1])
+        elif line.startswith("} // namespace"):
+            spaces.pop()
+        elif re.match(r"(class|struct|enum class) (?!iovec)\w+ [:{]", line) and re.fullmatch(r"perdure(::(availability|simulation))?", "::".join(spaces)):
+            breach(path, number, "a private header defines a public type; move it to a public header, or into the namespace detail")
 
 
 def check_decisions(path, text):
@@ -198,6 +219,7 @@ for path in tracked("include/*.hpp", "tests/*.hpp", "tests/*.cpp", "examples/*.h
         check_includes(path, text)
         check_decisions(path, text)
         check_forward(path, text)
+        check_one_path(path, text)
         for number, obstacle in visual_cpp.obstacles(path, text):
             breach(path, number, obstacle)
         check_using_directives(path, text)

@@ -272,7 +272,7 @@ void states()
     namespace standby = perdure::detail::standby_disk;
     perdure::posix_files<> files;
     perdure::error_code unwritten;
-    perdure::epoch_history epochs;
+    perdure::detail::epoch_history epochs;
     epochs.begin({.number = 7, .primary = 2, .life = 3, .first = 1});
     standby::write_epochs(files, (root / "named").string(), epochs, unwritten);
     fs::create_directories(root / "volume/lost+found");

@@ -265,16 +265,16 @@ void successive_leaders()
     perdure::ballot ballot;
     for (perdure::member_id const id : {1U, 2U}) {
         ballot = ballot.next(id);
-        perdure::replicated_log entries;
+        perdure::detail::replicated_log entries;
         entries.begin(id);
         entries.promise(ballot);
-        entries.adopt(ballot, 1, std::vector<perdure::log_entry>());
+        entries.adopt(ballot, 1, std::vector<perdure::detail::log_entry>());
         perdure::configuration const members{
             .group = 7, .index = 1, .sizes = {}, .members = {{.id = id, .disk = id}}};
         entries.append({.proposed = ballot,
-                        .kind = perdure::entry_kind::configuration,
+                        .kind = perdure::detail::entry_kind::configuration,
                         .from = {},
-                        .bytes = perdure::shared_bytes(encode(members))});
+                        .bytes = perdure::detail::shared_bytes(encode(members))});
         std::vector<std::vector<std::byte>> records;
         entries.take_records(4096, records);
 

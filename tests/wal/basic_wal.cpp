@@ -21,6 +21,8 @@
 
 namespace asio = boost::asio;
 using namespace perdure;
+using perdure::detail::call_counts;
+using perdure::detail::counting_calls;
 
 namespace {
 

@@ -18,6 +18,8 @@
 #include <vector>
 
 using namespace perdure;
+using perdure::detail::cut_log;
+using perdure::detail::write_log;
 
 namespace {
 

@@ -21,6 +21,8 @@
 #include <vector>
 
 using namespace perdure;
+using perdure::detail::cut_log;
+using perdure::detail::write_log;
 
 namespace {
 

@@ -37,6 +37,7 @@
 #include <vector>
 
 using namespace perdure;
+using perdure::detail::write_opening;
 namespace asio = boost::asio;
 
 namespace {

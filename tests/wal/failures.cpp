@@ -21,6 +21,7 @@
 
 using namespace perdure;
 using namespace std::chrono_literals;
+using perdure::detail::async_answer_repair;
 using fixture = faulty_log;
 
 namespace {

@@ -14,6 +14,8 @@
 #include <string>
 
 using namespace perdure;
+using perdure::detail::group_builder;
+using perdure::detail::segment_scanner;
 
 namespace {
 

@@ -28,6 +28,7 @@
 
 namespace asio = boost::asio;
 using namespace perdure;
+using perdure::detail::chain_segment;
 
 namespace {
 

@@ -18,6 +18,8 @@
 using namespace perdure;
 using namespace std::chrono_literals;
 using detail::log_core;
+using perdure::detail::group_builder;
+using perdure::detail::log_holds;
 using outcome = log_core::outcome;
 using status = log_core::status;
 using task = log_core::task;

@@ -17,6 +17,8 @@
 #include <vector>
 
 using namespace perdure;
+using perdure::detail::stored_segment;
+using perdure::detail::surveyed_segment;
 
 namespace {
 

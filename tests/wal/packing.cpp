@@ -17,6 +17,10 @@
 #include <tuple>
 
 using namespace perdure;
+using perdure::detail::cut_log;
+using perdure::detail::for_each_unpacked;
+using perdure::detail::group_builder;
+using perdure::detail::log_reader;
 
 namespace {
 

@@ -58,7 +58,7 @@ public:
     /// Writes the records as one group, and syncs it.
     void append(std::vector<std::string> const& records, bool sync = true)
     {
-        perdure::group_builder group;
+        perdure::detail::group_builder group;
         group.begin(chain.back().header, next());
         for (auto const& r : records)
             group.add_record(perdure::as_bytes(r));
@@ -74,7 +74,7 @@ public:
     }
 
     /// Forgets the last group, as after a write for which there was no space.
-    void take_back(std::vector<perdure::chain_segment> before)
+    void take_back(std::vector<perdure::detail::chain_segment> before)
     {
         chain = std::move(before);
         digest_ = chain.back().digest;
@@ -109,7 +109,7 @@ public:
     std::vector<record> read(perdure::error_code& ec)
     {
         std::vector<record> out;
-        perdure::log_reader reader(chain, front, options_.packing);
+        perdure::detail::log_reader reader(chain, front, options_.packing);
         perdure::detail::directory_source<Files> source(files_, options_.directory);
         while (reader.advance(source, ec))
             reader.visit([&](perdure::position p, std::span<std::byte const> b) {
@@ -121,7 +121,7 @@ public:
     perdure::position next() const { return chain.back().positions.last + 1; }
 
     perdure::error_code error;
-    std::vector<perdure::chain_segment> chain;
+    std::vector<perdure::detail::chain_segment> chain;
     perdure::position front = 1;
     perdure::position durable = 0;
 
@@ -143,7 +143,7 @@ private:
         disk_.prepare(files_, next_header_, error);
     }
 
-    void write(perdure::group_builder& group, bool sync)
+    void write(perdure::detail::group_builder& group, bool sync)
     {
         using namespace perdure;
         auto* active = &chain.back();
@@ -158,7 +158,7 @@ private:
             durable = link.last;
             chain.push_back({next_header_, link, {link.last + 1, link.last}, 4096, digest_});
             active = &chain.back();
-            group_builder first;
+            detail::group_builder first;
             first.begin(active->header, link.last + 1);
             first.add_link(link);
             group.rebind(active->header);
@@ -172,7 +172,7 @@ private:
         }
     }
 
-    void put(perdure::group_builder& plain)
+    void put(perdure::detail::group_builder& plain)
     {
         auto& active = chain.back();
         auto& group = plain.records() != 0 ? disk_.pack(plain, active.header, error) : plain;

@@ -14,6 +14,8 @@
 #include <vector>
 
 using namespace perdure;
+using perdure::detail::backward_reader;
+using perdure::detail::log_reader;
 
 namespace {
 

@@ -7,6 +7,10 @@
 #include <perdure/wal/detail/recover/recovery.hpp>
 
 using namespace perdure;
+using perdure::detail::chain_segment;
+using perdure::detail::log_reader;
+using perdure::detail::log_recovery;
+using perdure::detail::position_set;
 
 namespace {
 

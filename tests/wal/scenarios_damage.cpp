@@ -13,6 +13,7 @@
 
 using namespace perdure;
 using namespace scenario;
+using perdure::detail::segment_scanner;
 using enum recovery_mode;
 
 namespace {

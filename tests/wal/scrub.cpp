@@ -22,6 +22,7 @@
 
 namespace asio = boost::asio;
 using namespace perdure;
+using perdure::detail::scrub_pass;
 
 namespace {
 

@@ -344,7 +344,7 @@ TEST_CASE("tailer: notices that a closed log was cut, and its positions were reu
     REQUIRE(t.read() == from_to(1, 8));
     simulation::disk_files files(t.disk);
     error_code ec;
-    perdure::cut_log(files, t.options, 5, "", 99, ec);
+    perdure::detail::cut_log(files, t.options, 5, "", 99, ec);
     REQUIRE(!ec);
     t.open();
     t.append_singly(6);

@@ -22,6 +22,7 @@
 #include <vector>
 
 using namespace perdure;
+using perdure::detail::group_builder;
 
 namespace {
 

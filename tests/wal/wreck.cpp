@@ -10,6 +10,11 @@
 #include <vector>
 
 using namespace perdure;
+using perdure::detail::group_builder;
+using perdure::detail::search_wreck;
+using perdure::detail::segment_source;
+using perdure::detail::stored_segment;
+using perdure::detail::wreck_findings;
 
 namespace {
 

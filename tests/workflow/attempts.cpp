@@ -638,12 +638,13 @@ TEST_CASE("workflow: cancelled waits for a result do not pile up", "[workflow][s
 TEST_CASE("workflow: a backlog of signals keeps its numbers and keys in the next round",
           "[workflow]")
 {
-    using kind = workflow_command::kind;
-    workflow_journals journals;
+    using kind = detail::workflow_command::kind;
+    detail::workflow_journals journals;
     journals.apply({.what = kind::begin, .id = "1", .format = 2});
     auto const send = [&](std::uint32_t key) {
-        workflow_entry const e{
-            .what = workflow_entry::kind::signal, .name = "item", .error = std::to_string(key)};
+        detail::workflow_entry const e{.what = detail::workflow_entry::kind::signal,
+                                       .name = "item",
+                                       .error = std::to_string(key)};
         return journals.apply({.id = "1", .entry = e}).place;
     };
     for (std::uint32_t key = 1; key <= 100; ++key)

@@ -15,6 +15,10 @@
 #include <vector>
 
 using namespace perdure;
+using perdure::detail::workflow_command;
+using perdure::detail::workflow_entry;
+using perdure::detail::workflow_journal;
+using perdure::detail::workflow_journals;
 
 namespace {
 

@@ -118,12 +118,12 @@ void add(sim_workflows& f)
 }
 
 /// Commands of every kind, as members of a group of any version apply them.
-std::vector<workflow_command> commands()
+std::vector<detail::workflow_command> commands()
 {
-    using kind = workflow_command::kind;
-    using entry = workflow_entry::kind;
-    std::vector<workflow_command> all;
-    auto const add = [&](kind what, std::string const& id) -> workflow_command& {
+    using kind = detail::workflow_command::kind;
+    using entry = detail::workflow_entry::kind;
+    std::vector<detail::workflow_command> all;
+    auto const add = [&](kind what, std::string const& id) -> detail::workflow_command& {
         all.push_back({.what = what, .id = id});
         all.back().epoch = 1;
         all.back().kept = 2;
@@ -162,11 +162,11 @@ std::vector<workflow_command> commands()
 /// What they answer and leave.
 std::string state_after_commands()
 {
-    workflow_journals state;
+    detail::workflow_journals state;
     std::string text;
     for (auto const& c : commands())
         text += std::to_string(state.apply(c).taken);
-    for (auto const b : archive_command_codec<workflow_journals>::encode(state))
+    for (auto const b : archive_command_codec<detail::workflow_journals>::encode(state))
         text += static_cast<char>(b);
     return text;
 }
@@ -246,12 +246,12 @@ void write()
 fs::path const golden_2 = fs::path(test_data) / "workflow" / "waiting-2.0";
 
 /// The same commands in format 2, followed by those that only it has.
-std::vector<workflow_command> commands_2()
+std::vector<detail::workflow_command> commands_2()
 {
-    using kind = workflow_command::kind;
+    using kind = detail::workflow_command::kind;
     auto all = commands();
     auto const add = [&](kind what, std::string const& id, std::uint64_t epoch) -> auto& {
-        return all.emplace_back(workflow_command{.what = what, .id = id, .epoch = epoch});
+        return all.emplace_back(detail::workflow_command{.what = what, .id = id, .epoch = epoch});
     };
     add(kind::take_over, "", 2).time = 2000;
     add(kind::probe, "", 3);
@@ -276,7 +276,7 @@ std::vector<workflow_command> commands_2()
 }
 
 struct journals_2 {
-    workflow_journals all;
+    detail::workflow_journals all;
     void serialize(auto& archive, unsigned)
     {
         archive& all;
@@ -339,22 +339,22 @@ TEST_CASE("workflow: commands have the same effect in all versions", "[workflow]
 
 TEST_CASE("workflow: releases read a probe of format 1 as a rest that has no effect", "[workflow]")
 {
-    using kind = workflow_command::kind;
-    using codec = archive_command_codec<workflow_command>;
+    using kind = detail::workflow_command::kind;
+    using codec = archive_command_codec<detail::workflow_command>;
     auto const what = GENERATE(kind::probe, kind::present);
-    workflow_command const rest{
+    detail::workflow_command const rest{
         .what = kind::rest, .epoch = ~std::uint64_t{1}, .round = what == kind::probe ? 11U : 12U};
     auto const bytes = codec::encode({.what = what, .epoch = 1});
     CHECK(bytes == codec::encode(rest));
     auto const probe = codec::decode(bytes).value_or(rest);
     CHECK(probe.what == what);
 
-    workflow_journals journals;
+    detail::workflow_journals journals;
     journals.apply({.what = kind::lead});
-    auto const stored = archive_command_codec<workflow_journals>::encode(journals);
+    auto const stored = archive_command_codec<detail::workflow_journals>::encode(journals);
     CHECK(journals.apply(rest).taken == 0);
     CHECK(journals.apply(probe).taken == 1);
-    CHECK(archive_command_codec<workflow_journals>::encode(journals) == stored);
+    CHECK(archive_command_codec<detail::workflow_journals>::encode(journals) == stored);
 }
 
 TEST_CASE("workflow: journals of releases go on", "[workflow][sim]")

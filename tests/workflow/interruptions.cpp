@@ -370,7 +370,7 @@ TEST_CASE("workflow: metrics count workflows without replaying them", "[workflow
 
 TEST_CASE("workflow: a note of queued tasks holds for its round and epoch", "[workflow]")
 {
-    workflow_entry e;
+    detail::workflow_entry e;
     e.result = detail::to_archive(detail::task_note{9, 3, "rent", 1, 4});
     detail::task_notes notes;
     notes.read(e, 8);

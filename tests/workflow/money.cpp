@@ -401,8 +401,8 @@ TEST_CASE("workflow: a new leader first resumes the workflows that changed last"
 
 TEST_CASE("workflow: an epoch that rests late has killed nobody", "[workflow]")
 {
-    using kind = workflow_command::kind;
-    workflow_journals all;
+    using kind = detail::workflow_command::kind;
+    detail::workflow_journals all;
     all.apply({.what = kind::lead, .format = 2});
     all.apply({.what = kind::begin, .id = "1"});
     all.apply({.what = kind::alone, .id = "1", .epoch = 1});
@@ -606,8 +606,8 @@ TEST_CASE("workflow: it resumes if its process dies while the leader has closed 
 TEST_CASE("workflow: members do not probe under a leader whose release cannot answer", "[workflow]")
 {
     using election = detail::runner_election;
-    workflow_journals journals;
-    journals.apply({.what = workflow_command::kind::lead});
+    detail::workflow_journals journals;
+    journals.apply({.what = detail::workflow_command::kind::lead});
     replicated_status const group{.self = 2, .leader = 1};
     election e;
     auto const at = [&](std::chrono::seconds time, bool is_recent) {

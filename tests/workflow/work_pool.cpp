@@ -29,6 +29,7 @@
 
 using namespace perdure;
 using namespace std::chrono_literals;
+using perdure::detail::workflow_outcome;
 
 namespace {
 

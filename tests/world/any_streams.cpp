@@ -47,15 +47,15 @@ extern "C" int getaddrinfo(char const* node, char const* service, addrinfo const
 namespace asio = boost::asio;
 using namespace std::chrono_literals;
 using asio::ip::tcp;
-using perdure::any_acceptor;
-using perdure::any_stream;
-using perdure::any_world;
 using perdure::error_code;
+using perdure::detail::any_acceptor;
+using perdure::detail::any_stream;
+using perdure::detail::any_world;
 
 namespace {
 
 template <class World, class Source>
-any_world with_streams(Source&& source)
+perdure::detail::any_world with_streams(Source&& source)
 {
     return perdure::detail::erase_source<World>(source).with(
         perdure::detail::streams_of<World>(source));
@@ -77,9 +77,9 @@ std::string const large = [] {
     return text;
 }();
 
-asio::awaitable<void> serve(any_acceptor& acceptor, talk& t)
+asio::awaitable<void> serve(perdure::detail::any_acceptor& acceptor, talk& t)
 {
-    any_stream s = co_await acceptor.async_accept(asio::use_awaitable);
+    perdure::detail::any_stream s = co_await acceptor.async_accept(asio::use_awaitable);
     error_code ec;
     t.caller = s.remote_endpoint(ec);
     t.heard.resize(large.size());
@@ -95,9 +95,9 @@ asio::awaitable<void> serve(any_acceptor& acceptor, talk& t)
         co_await s.async_read_some(asio::buffer(&byte, 1), asio::as_tuple(asio::use_awaitable));
 }
 
-asio::awaitable<void> call(any_world world, tcp::endpoint peer, talk& t)
+asio::awaitable<void> call(perdure::detail::any_world world, tcp::endpoint peer, talk& t)
 {
-    any_stream s(world);
+    perdure::detail::any_stream s(world);
     CHECK_FALSE(s.is_open());
     co_await s.async_connect(peer, asio::use_awaitable);
     CHECK(s.is_open());
@@ -134,18 +134,20 @@ TEST_CASE("any_world: its streams are those of the real World", "[world][asio]")
 {
     asio::io_context io;
     auto const world = with_streams<perdure::system_world>(io);
-    any_acceptor acceptor(world);
+    perdure::detail::any_acceptor acceptor(world);
     error_code ec;
     acceptor.open({asio::ip::address_v4::loopback(), 0}, ec);
     REQUIRE(!ec);
     talk t;
     asio::co_spawn(io, serve(acceptor, t), no_exception);
-    asio::co_spawn(
-        io, call(world, acceptor.local_endpoint(ec), t), [&](std::exception_ptr const& e) {
-            CHECK_FALSE(e);
-            acceptor.async_accept([&t](error_code failed, any_stream) { t.no_accept = failed; });
-            acceptor.close(ec);
-        });
+    asio::co_spawn(io, call(world, acceptor.local_endpoint(ec), t),
+                   [&](std::exception_ptr const& e) {
+                       CHECK_FALSE(e);
+                       acceptor.async_accept([&t](error_code failed, perdure::detail::any_stream) {
+                           t.no_accept = failed;
+                       });
+                       acceptor.close(ec);
+                   });
     io.run();
     CHECK(t.caller.address() == asio::ip::address_v4::loopback());
     check(t);
@@ -170,7 +172,7 @@ TEST_CASE("any_world: a slow name holds up neither other names nor files", "[wor
     look_up("slow.test");
     look_up("slow.test"); // The same answer is for both.
     look_up("127.0.0.1");
-    world.async_file_job([](perdure::any_files&, error_code&) {},
+    world.async_file_job([](perdure::detail::any_files&, error_code&) {},
                          [&](error_code) { look_up("127.0.0.2"); });
     io.run();
     REQUIRE(order.size() == 4);
@@ -186,7 +188,8 @@ TEST_CASE("any_world: its streams are those of a simulated process", "[world][si
     tcp::endpoint const at(cluster.address("server"), 7000);
     talk t;
     cluster.add("server", [&](perdure::simulation::world const& w) {
-        auto acceptor = std::make_unique<any_acceptor>(with_streams<perdure::simulation::world>(w));
+        auto acceptor = std::make_unique<perdure::detail::any_acceptor>(
+            with_streams<perdure::simulation::world>(w));
         error_code ec;
         acceptor->open(at, ec);
         CHECK(!ec);
@@ -196,11 +199,12 @@ TEST_CASE("any_world: its streams are those of a simulated process", "[world][si
     cluster.add("client", [&](perdure::simulation::world const& w) {
         asio::co_spawn(w.get_executor(), call(with_streams<perdure::simulation::world>(w), at, t),
                        no_exception);
-        any_acceptor idle(with_streams<perdure::simulation::world>(w));
+        perdure::detail::any_acceptor idle(with_streams<perdure::simulation::world>(w));
         error_code ec;
         idle.open({tcp::v4(), 7000}, ec);
         CHECK(!ec);
-        idle.async_accept([&t](error_code failed, any_stream) { t.no_accept = failed; });
+        idle.async_accept(
+            [&t](error_code failed, perdure::detail::any_stream) { t.no_accept = failed; });
     });
     cluster.run_for(10s);
     CHECK(t.caller.address() == cluster.address("client"));

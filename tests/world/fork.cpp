@@ -87,7 +87,7 @@ TEST_CASE("fork: long jobs work in the child, although the parent has started th
     auto const world = perdure::detail::erase(system_world(io)).apart();
     auto const runs_a_job = [&] {
         bool has_run = false;
-        world.file_job([](perdure::any_files&, error_code&) {},
+        world.file_job([](perdure::detail::any_files&, error_code&) {},
                        [&](error_code ec) { has_run = !ec; });
         io.restart();
         io.run_for(std::chrono::seconds(30));

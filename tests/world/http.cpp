@@ -19,6 +19,7 @@ namespace {
 
 using namespace perdure;
 using namespace std::chrono_literals;
+using perdure::detail::any_stream;
 
 /// A server that reads nothing and says its pieces, and a client that asks it.
 struct http_scene {

@@ -157,8 +157,8 @@ TEST_CASE("posix_files: create_directories makes what is missing and syncs every
           "[world][core]")
 {
     temporary_directory const dir;
-    auto const counts = std::make_shared<call_counts>();
-    posix_files<counting_calls> files{counting_calls({counts})};
+    auto const counts = std::make_shared<detail::call_counts>();
+    posix_files<detail::counting_calls> files{detail::counting_calls({counts})};
     error_code ec;
     files.create_directories(dir / "a/b/c", ec);
     CHECK(!ec);

@@ -22,7 +22,7 @@ using namespace posix_test;
 namespace posix = boost::system::errc;
 
 static_assert(system_calls<posix_calls>);
-static_assert(system_calls<counting_calls>);
+static_assert(system_calls<detail::counting_calls>);
 static_assert(system_calls<faulty_calls>);
 static_assert(system_calls<intercepted_calls<detail::count_hooks, faulty_calls>>);
 static_assert(!system_calls<int>);
@@ -260,9 +260,9 @@ TEST_CASE("posix_file: a really full device is no_space", "[world][core]")
 TEST_CASE("posix_file: each mode of sync makes its own system call", "[world][core]")
 {
     temporary_directory const dir;
-    auto const counts = std::make_shared<call_counts>();
+    auto const counts = std::make_shared<detail::call_counts>();
     error_code ec;
-    auto f = posix_files<counting_calls>(counting_calls({counts}))
+    auto f = posix_files<detail::counting_calls>(detail::counting_calls({counts}))
                  .open(dir / "file", open_mode::create_new, ec);
     f.write_at(0, bytes("1234567"), ec);
     f.sync(sync_mode::none, ec);

@@ -30,9 +30,9 @@ using asio::ip::udp;
 using perdure::error_code;
 using perdure::incoming_datagram;
 using perdure::outgoing_datagram;
-using perdure::system_acceptor;
-using perdure::system_datagram_socket;
-using perdure::system_stream;
+using perdure::detail::system_acceptor;
+using perdure::detail::system_datagram_socket;
+using perdure::detail::system_stream;
 using perdure::system_world;
 
 namespace {
@@ -65,7 +65,7 @@ private:
     std::vector<incoming_datagram> slots_;
 };
 
-void wait_readable(asio::io_context& io, system_datagram_socket& s)
+void wait_readable(asio::io_context& io, perdure::detail::system_datagram_socket& s)
 {
     std::optional<error_code> result;
     s.async_wait(udp::socket::wait_read, [&](error_code ec) { result = ec; });
@@ -83,8 +83,8 @@ TEST_CASE("system_datagram_socket: batches go and come whole, larger than one sy
     asio::io_context io;
     system_world const world(io);
     error_code ec;
-    system_datagram_socket a(world);
-    system_datagram_socket b(world);
+    perdure::detail::system_datagram_socket a(world);
+    perdure::detail::system_datagram_socket b(world);
     CHECK_FALSE(a.is_open());
     a.open(any_udp, ec);
     b.open(any_udp, ec);
@@ -131,7 +131,7 @@ TEST_CASE("system_datagram_socket: what does not fit its slot is cut and says so
     asio::io_context io;
     system_world const world(io);
     error_code ec;
-    system_datagram_socket s(world);
+    perdure::detail::system_datagram_socket s(world);
     s.open(any_udp, ec);
     auto const self = s.local_endpoint(ec);
     std::string const exact(8, 'e');
@@ -151,7 +151,7 @@ TEST_CASE("system_datagram_socket: an error tells which datagram could not be se
 {
     asio::io_context io;
     error_code ec;
-    system_datagram_socket s{system_world(io)};
+    perdure::detail::system_datagram_socket s{system_world(io)};
     s.open(any_udp, ec);
     auto const self = s.local_endpoint(ec);
     std::string const fits = "fits";
@@ -168,7 +168,7 @@ TEST_CASE("system_datagram_socket: addresses may be of version 6", "[world][asio
 {
     asio::io_context io;
     error_code ec;
-    system_datagram_socket s{system_world(io)};
+    perdure::detail::system_datagram_socket s{system_world(io)};
     s.open({asio::ip::address_v6::loopback(), 0}, ec);
     if (ec)
         SKIP("no IPv6 here");
@@ -188,9 +188,9 @@ TEST_CASE("system_datagram_socket: an address in use is an error and leaves it c
     asio::io_context io;
     system_world const world(io);
     error_code ec;
-    system_datagram_socket first(world);
+    perdure::detail::system_datagram_socket first(world);
     first.open(any_udp, ec);
-    system_datagram_socket second(world);
+    perdure::detail::system_datagram_socket second(world);
     second.open(first.local_endpoint(ec), ec);
     CHECK(ec == asio::error::address_in_use);
     CHECK_FALSE(second.is_open());
@@ -207,7 +207,7 @@ TEST_CASE("system_datagram_socket: cancelling, closing and destroying end its wa
     auto const how = GENERATE(0, 1, 2, 3);
     asio::io_context io;
     error_code ec;
-    auto s = std::make_unique<system_datagram_socket>(system_world(io));
+    auto s = std::make_unique<perdure::detail::system_datagram_socket>(system_world(io));
     s->open(any_udp, ec);
     asio::cancellation_signal signal;
     std::optional<error_code> result;
@@ -239,7 +239,7 @@ TEST_CASE("system_datagram_socket: closed, it reports errors and completes waits
 {
     asio::io_context io;
     error_code ec;
-    system_datagram_socket s{system_world(io)};
+    perdure::detail::system_datagram_socket s{system_world(io)};
     slots in(1, 8);
     CHECK(s.try_receive(in, ec) == 0);
     CHECK(ec == asio::error::bad_descriptor);
@@ -262,19 +262,19 @@ TEST_CASE("system_datagram_socket: closed, it reports errors and completes waits
 namespace {
 
 struct connection {
-    system_stream client;
-    system_stream server;
+    perdure::detail::system_stream client;
+    perdure::detail::system_stream server;
 };
 
 connection connect(asio::io_context& io, system_world const& world)
 {
     error_code ec;
-    system_acceptor acceptor(world);
+    perdure::detail::system_acceptor acceptor(world);
     acceptor.open(any_tcp, ec);
     REQUIRE(!ec);
-    connection c{system_stream(world), system_stream(world)};
+    connection c{perdure::detail::system_stream(world), perdure::detail::system_stream(world)};
     int done = 0;
-    acceptor.async_accept([&](error_code e, system_stream s) {
+    acceptor.async_accept([&](error_code e, perdure::detail::system_stream s) {
         CHECK(!e);
         c.server = std::move(s);
         ++done;
@@ -317,7 +317,7 @@ TEST_CASE("system_stream: bytes go both ways, and the end is an end", "[world][a
         auto const from = cn.client.get_executor();
         asio::co_spawn(
             from,
-            [](system_stream& s, std::string const& t) -> asio::awaitable<void> {
+            [](perdure::detail::system_stream& s, std::string const& t) -> asio::awaitable<void> {
                 co_await asio::async_write(s, asio::buffer(t), asio::use_awaitable);
                 error_code e;
                 s.shutdown(e);
@@ -356,11 +356,11 @@ TEST_CASE("system_stream: nobody there is an error", "[world][asio]")
     asio::io_context io;
     system_world const world(io);
     error_code ec;
-    system_acceptor acceptor(world);
+    perdure::detail::system_acceptor acceptor(world);
     acceptor.open(any_tcp, ec);
     auto const nobody = acceptor.local_endpoint(ec);
     acceptor.close(ec);
-    system_stream s(world);
+    perdure::detail::system_stream s(world);
     error_code result;
     s.async_connect(nobody, [&](error_code e) { result = e; });
     io.run();
@@ -372,7 +372,7 @@ TEST_CASE("system_stream: closing one end ends the other; moving keeps it", "[wo
     asio::io_context io;
     system_world const world(io);
     auto c = connect(io, world);
-    auto moved = std::make_unique<system_stream>(std::move(c.client));
+    auto moved = std::make_unique<perdure::detail::system_stream>(std::move(c.client));
     CHECK_FALSE(c.client.is_open());
     CHECK(moved->is_open());
     error_code ec;
@@ -403,7 +403,7 @@ TEST_CASE("system_stream, system_acceptor: cancellation ends what waits, in ever
     asio::io_context io;
     system_world const world(io);
     auto c = connect(io, world);
-    auto acceptor = std::make_unique<system_acceptor>(world);
+    auto acceptor = std::make_unique<perdure::detail::system_acceptor>(world);
     error_code ec;
     acceptor->open(any_tcp, ec);
     asio::cancellation_signal read_signal;
@@ -415,7 +415,7 @@ TEST_CASE("system_stream, system_acceptor: cancellation ends what waits, in ever
                              asio::bind_cancellation_slot(
                                  read_signal.slot(), [&](error_code e, std::size_t) { read = e; }));
     acceptor->async_accept(
-        asio::bind_cancellation_slot(accept_signal.slot(), [&](error_code e, system_stream s) {
+        asio::bind_cancellation_slot(accept_signal.slot(), [&](error_code e, perdure::detail::system_stream s) {
             accepted = e;
             CHECK_FALSE(s.is_open());
         }));
@@ -431,7 +431,7 @@ TEST_CASE("system_stream, system_acceptor: cancellation ends what waits, in ever
         acceptor->close(ec);
         break;
     case 2:
-        c.server = system_stream(world);
+        c.server = perdure::detail::system_stream(world);
         acceptor.reset();
         break;
     case 3:
@@ -453,12 +453,12 @@ TEST_CASE("system_acceptor: an accepted stream completes on the handler's execut
     system_world const world(io);
     auto const strand = asio::make_strand(io);
     error_code ec;
-    system_acceptor acceptor(world);
+    perdure::detail::system_acceptor acceptor(world);
     acceptor.open(any_tcp, ec);
     bool on_strand = false;
     acceptor.async_accept(asio::bind_executor(
         strand, [&](error_code, system_stream) { on_strand = strand.running_in_this_thread(); }));
-    system_stream s(world);
+    perdure::detail::system_stream s(world);
     s.async_connect(acceptor.local_endpoint(ec), [](error_code) {});
     io.run();
     CHECK(on_strand);
@@ -471,18 +471,18 @@ TEST_CASE("system_acceptor: a port can be taken again at once, and not twice", "
     error_code ec;
     tcp::endpoint at;
     {
-        system_acceptor acceptor(world);
+        perdure::detail::system_acceptor acceptor(world);
         acceptor.open(any_tcp, ec);
         at = acceptor.local_endpoint(ec);
-        system_stream s(world);
+        perdure::detail::system_stream s(world);
         s.async_connect(at, [](error_code) {});
         acceptor.async_accept([](error_code, system_stream) {});
         io.run(); // The server's end closes first and leaves the port in TIME_WAIT.
     }
-    system_acceptor again(world);
+    perdure::detail::system_acceptor again(world);
     again.open(at, ec);
     CHECK(!ec);
-    system_acceptor twice(world);
+    perdure::detail::system_acceptor twice(world);
     twice.open(at, ec);
     CHECK(ec == asio::error::address_in_use);
     CHECK_FALSE(twice.is_open());
@@ -494,9 +494,9 @@ TEST_CASE("system sockets: after their loop they do nothing and can be destroyed
     system_world const world(*io);
     error_code ec;
     auto c = connect(*io, world);
-    system_acceptor acceptor(world);
+    perdure::detail::system_acceptor acceptor(world);
     acceptor.open(any_tcp, ec);
-    system_datagram_socket datagrams(world);
+    perdure::detail::system_datagram_socket datagrams(world);
     datagrams.open(any_udp, ec);
     auto const witness = std::make_shared<int>();
     auto const never = [witness](auto&&...) { FAIL("called"); };

@@ -17,14 +17,14 @@
 namespace asio = boost::asio;
 using namespace std::chrono_literals;
 using perdure::error_code;
-using perdure::system_timer;
+using perdure::detail::system_timer;
 using perdure::system_world;
 
 TEST_CASE("system_timer: it expires at its time, by the World's clock", "[world][asio]")
 {
     asio::io_context io;
     system_world const world(io);
-    system_timer t(world);
+    perdure::detail::system_timer t(world);
     auto const begin = world.now();
     std::optional<error_code> result;
     t.expires_after(20ms);
@@ -50,7 +50,7 @@ TEST_CASE("system_timer: cancelling, setting anew and destroying end its waits",
 {
     auto const how = GENERATE(0, 1, 2, 3);
     asio::io_context io;
-    auto t = std::make_unique<system_timer>(system_world(io));
+    auto t = std::make_unique<perdure::detail::system_timer>(system_world(io));
     asio::cancellation_signal signal;
     std::optional<error_code> result;
     t->expires_after(1h);
@@ -81,11 +81,11 @@ TEST_CASE("system_timer: after its loop it does nothing and can be destroyed", "
 {
     auto io = std::make_unique<asio::io_context>();
     auto const witness = std::make_shared<int>();
-    system_timer t{system_world(*io)};
-    system_timer moved{system_world(*io)};
+    perdure::detail::system_timer t{system_world(*io)};
+    perdure::detail::system_timer moved{system_world(*io)};
     t.expires_after(1h);
     t.async_wait([witness](error_code) { FAIL("called"); });
-    system_timer target(std::move(moved));
+    perdure::detail::system_timer target(std::move(moved));
     target.expires_after(1h);
     target.async_wait([witness](error_code) { FAIL("called"); });
     io.reset();
@@ -104,7 +104,7 @@ TEST_CASE("system_world: time that counts while suspended runs at least as fast"
     system_world const world(io);
     auto const steady = world.now();
     auto const boot = world.now_with_suspend();
-    system_timer t(world);
+    perdure::detail::system_timer t(world);
     t.expires_after(5ms);
     auto done = t.async_wait(asio::use_future);
     io.run();
@@ -127,7 +127,7 @@ TEST_CASE("system_timer: many threads make and destroy timers on one loop", "[wo
     for (int i = 0; i < 4; ++i)
         asio::post(loop, [&] {
             for (int j = 0; j < 200; ++j) {
-                system_timer t{system_world(loop)};
+                perdure::detail::system_timer t{system_world(loop)};
                 t.expires_after(1ms);
                 t.async_wait([](error_code) {});
             }

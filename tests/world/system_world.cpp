@@ -68,7 +68,7 @@ TEST_CASE("system_world: long jobs do not wait for each other, even if Asio's po
     auto const world = perdure::detail::erase(perdure::system_world(io));
     for (unsigned i = 0; i != jobs; ++i)
         world.apart().file_job(
-            [&](perdure::any_files&, perdure::error_code&) {
+            [&](perdure::detail::any_files&, perdure::error_code&) {
                 ++started;
                 while (started != jobs && std::chrono::steady_clock::now() < until)
                     std::this_thread::sleep_for(std::chrono::milliseconds(1));

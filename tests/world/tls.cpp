@@ -23,8 +23,8 @@
 namespace asio = boost::asio;
 namespace ssl = asio::ssl;
 using perdure::error_code;
-using perdure::system_acceptor;
-using perdure::system_stream;
+using perdure::detail::system_acceptor;
+using perdure::detail::system_stream;
 using perdure::system_world;
 
 namespace {
@@ -43,9 +43,9 @@ void make_identity(ssl::context& context)
     REQUIRE(SSL_CTX_use_PrivateKey(context.native_handle(), key.get()) == 1);
 }
 
-asio::awaitable<void> serve(system_acceptor& acceptor, ssl::context& context)
+asio::awaitable<void> serve(perdure::detail::system_acceptor& acceptor, ssl::context& context)
 {
-    ssl::stream<system_stream> s(co_await acceptor.async_accept(asio::use_awaitable), context);
+    ssl::stream<perdure::detail::system_stream> s(co_await acceptor.async_accept(asio::use_awaitable), context);
     co_await s.async_handshake(ssl::stream_base::server, asio::use_awaitable);
     std::string text(5, '\0');
     co_await asio::async_read(s, asio::buffer(text), asio::use_awaitable);
@@ -55,7 +55,7 @@ asio::awaitable<void> serve(system_acceptor& acceptor, ssl::context& context)
 asio::awaitable<void> talk(system_world world, asio::ip::tcp::endpoint peer, ssl::context& context,
                            std::string& answer)
 {
-    ssl::stream<system_stream> s(system_stream(world), context);
+    ssl::stream<perdure::detail::system_stream> s(perdure::detail::system_stream(world), context);
     co_await s.lowest_layer().async_connect(peer, asio::use_awaitable);
     co_await s.async_handshake(ssl::stream_base::client, asio::use_awaitable);
     co_await asio::async_write(s, asio::buffer("hello", 5), asio::use_awaitable);
@@ -73,7 +73,7 @@ TEST_CASE("system_stream: TLS fits on top", "[world][asio]")
     ssl::context client(ssl::context::tls_client);
     make_identity(server);
     error_code ec;
-    system_acceptor acceptor(world);
+    perdure::detail::system_acceptor acceptor(world);
     acceptor.open({asio::ip::address_v4::loopback(), 0}, ec);
     REQUIRE(!ec);
     std::string answer;

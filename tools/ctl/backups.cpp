@@ -204,7 +204,7 @@ private:
         check_step();
         auto const frame = perdure::detail::read_frame(snapshot, f.size, ec_);
         std::map<std::uint64_t, typename Backend::object> packs;
-        auto const file_of = [&](perdure::snapshot_chunk const& c) {
+        auto const file_of = [&](perdure::detail::snapshot_chunk const& c) {
             if (c.pack != 0 && !packs.contains(c.pack))
                 packs.emplace(c.pack, backend_.find(stored_name({c.pack, true}), ec_));
             return c.pack == 0 ? &snapshot : &packs.at(c.pack);
@@ -212,7 +212,7 @@ private:
         perdure::detail::snapshot_files::verify_chunks(frame, file_of, ec_);
         check(ec_, "the copy of the snapshot",
               "check the member's disk and the storage, and repeat the backup");
-        return perdure::snapshot_format::is_encrypted(frame.header.flags);
+        return perdure::detail::snapshot_format::is_encrypted(frame.header.flags);
     }
 
     Backend backend_;

@@ -27,7 +27,7 @@ namespace ctl {
 /// Asks an address which member listens there. It greets member 0, and reads the refusal.
 class probe : public std::enable_shared_from_this<probe> {
 public:
-    probe(perdure::any_world world, std::string at)
+    probe(perdure::detail::any_world world, std::string at)
         : address(std::move(at)), world_(std::move(world)), stream_(world_)
     {
     }
@@ -67,7 +67,7 @@ private:
     {
         if (has_ended || next_place_ == places_.size())
             return end(ec);
-        stream_ = perdure::any_stream(world_);
+        stream_ = perdure::detail::any_stream(world_);
         stream_.async_connect(places_[next_place_++],
                               [p = shared_from_this()](perdure::error_code failed) {
                                   p->was_connected = !failed;
@@ -101,8 +101,8 @@ private:
             });
     }
 
-    perdure::any_world world_;
-    perdure::any_stream stream_;
+    perdure::detail::any_world world_;
+    perdure::detail::any_stream stream_;
     std::vector<endpoint> places_;
     std::size_t next_place_ = 0;
     std::array<std::byte, perdure::detail::peer_format::greeting_bytes_max> out_{}, in_{};

@@ -34,10 +34,11 @@
 
 #if defined(PERDURE_SEPARATE_COMPILATION)
 extern template std::shared_ptr<perdure::detail::peer_engine>
-perdure::detail::make_peer_engine(perdure::any_world, perdure::peer_link_options, peer_listener&);
+perdure::detail::make_peer_engine(perdure::detail::any_world, perdure::peer_link_options,
+                                  peer_listener&);
 extern template std::shared_ptr<perdure::detail::peer_engine>
-perdure::detail::make_link_share(perdure::any_world const&, perdure::replicated_options const&,
-                                 peer_listener&);
+perdure::detail::make_link_share(perdure::detail::any_world const&,
+                                 perdure::replicated_options const&, peer_listener&);
 #endif
 
 namespace ctl {
@@ -409,7 +410,7 @@ private:
     boost::asio::io_context io_{1};
     boost::asio::executor_work_guard<boost::asio::io_context::executor_type> work_{
         io_.get_executor()};
-    perdure::any_world world_;
+    perdure::detail::any_world world_;
     member_id self_;
     std::shared_ptr<perdure::stream_security const> security_;
     std::shared_ptr<perdure::detail::peer_engine> peers_;

@@ -28,7 +28,7 @@ struct copy_range {
 };
 
 struct copied_log {
-    perdure::recovered_log source;
+    perdure::detail::recovered_log source;
     std::vector<perdure::position_range> gaps; ///< Of the source, unless that is a shared log.
     std::uint64_t records = 0;
     perdure::position_range positions;

@@ -31,7 +31,7 @@ inline std::optional<std::vector<std::byte>> lost_tail(places const& at,
     if (at.identity && at.identity->of != manifest::kind::member)
         return std::nullopt;
     auto source = at.open_log();
-    perdure::replicated_log entries;
+    perdure::detail::replicated_log entries;
     auto note = perdure::detail::damaged_tail_note(0, 0);
     error_code foreign;
     bool drops_records = false;

@@ -90,7 +90,7 @@ public:
     log_directory anew() const { return {in_.first, in_.second}; }
 
     // A segment source.
-    std::vector<perdure::stored_segment> const& segments() const { return segments_; }
+    std::vector<perdure::detail::stored_segment> const& segments() const { return segments_; }
     std::size_t read(std::uint64_t sequence, std::uint64_t at, std::span<std::byte> to,
                      error_code& ec)
     {
@@ -113,7 +113,7 @@ private:
     using lock = perdure::detail::log_lock<files>;
 
     struct moment {
-        std::vector<perdure::stored_segment> segments;
+        std::vector<perdure::detail::stored_segment> segments;
         std::map<std::uint64_t, std::uint64_t> written; // Up to where: behind it are zeros.
     };
 
@@ -139,20 +139,20 @@ private:
         }
         return m;
     }
-    std::vector<perdure::stored_segment> list(error_code& ec)
+    std::vector<perdure::detail::stored_segment> list(error_code& ec)
     {
         ec = {};
-        std::vector<perdure::stored_segment> all;
+        std::vector<perdure::detail::stored_segment> all;
         for (auto const& directory : {in_.first, in_.second})
             if (!ec && !directory.empty())
                 for (auto const& entry : files_.list(directory, ec))
                     if (auto const n = perdure::wal_format::segment_sequence(entry.name);
                         n && *n != 0 && !entry.is_directory)
                         all.push_back({*n, entry.size});
-        std::ranges::stable_sort(all, {}, &perdure::stored_segment::sequence);
+        std::ranges::stable_sort(all, {}, &perdure::detail::stored_segment::sequence);
         return all;
     }
-    std::uint64_t written_of(perdure::stored_segment const& s, error_code& ec)
+    std::uint64_t written_of(perdure::detail::stored_segment const& s, error_code& ec)
     {
         auto file = in_.open(files_, s.sequence, perdure::open_mode::read, ec);
         std::vector<std::byte> buffer(64 * 1024);
@@ -172,7 +172,7 @@ private:
     bool loaded_ = false, settled_ = false, in_use_ = false;
     position removed_before_ = 0;
     perdure::detail::end_note end_;
-    std::vector<perdure::stored_segment> segments_;
+    std::vector<perdure::detail::stored_segment> segments_;
     std::map<std::uint64_t, std::uint64_t> written_;
     files::file file_;
     std::uint64_t open_ = 0;
@@ -192,22 +192,22 @@ inline perdure::log_packing packing()
  *  A source that is read again gives the same log, unless an error says that a file of it is gone.
  */
 template <class Record, class Gap>
-perdure::recovered_log read_log(log_directory& source, perdure::recovery_mode mode, Record&& record,
+perdure::detail::recovered_log read_log(log_directory& source, perdure::recovery_mode mode, Record&& record,
                                 Gap&& gap)
 {
     using namespace perdure;
     error_code ec;
     source.load(ec);
-    recovered_log log;
+    detail::recovered_log log;
     if (ec) {
         log.error = ec;
         return log;
     }
-    recovery_options options;
+    detail::recovery_options options;
     options.mode = mode;
     options.verify_everything = true;
     options.packing = packing();
-    std::optional<log_recovery<log_directory>> recovery;
+    std::optional<detail::log_recovery<log_directory>> recovery;
     // Of a log in use the last group may be half written, and a segment half made: a moment later it is whole.
     for (int attempt = 0;; ++attempt) {
         options.removed_before = source.removed_before();
@@ -249,11 +249,11 @@ perdure::recovered_log read_log(log_directory& source, perdure::recovery_mode mo
         record(p, bytes, written);
         next = p + 1;
     };
-    log_reader reader(log.chain, log.front, options.packing);
+    detail::log_reader reader(log.chain, log.front, options.packing);
     while (reader.advance(source, ec))
         for (auto const& group : reader.groups()) {
             written = group.seal.written_ms;
-            for_each_record(group, pass);
+            detail::for_each_record(group, pass);
         }
     if (!ec)
         recovery->for_each_rewritten(
@@ -270,7 +270,7 @@ perdure::recovered_log read_log(log_directory& source, perdure::recovery_mode mo
 
 /// The same without the records. If a trim takes a file away meanwhile, judging begins again.
 /// @param gaps  gets all positions without a record, even those that an earlier opening gave up
-inline perdure::recovered_log judge_log(log_directory& source, perdure::recovery_mode mode,
+inline perdure::detail::recovered_log judge_log(log_directory& source, perdure::recovery_mode mode,
                                         std::vector<perdure::position_range>* gaps = nullptr)
 {
     for (int attempt = 1;; ++attempt) {

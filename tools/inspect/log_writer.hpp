@@ -143,7 +143,7 @@ private:
     std::uint64_t used_ = 0;
     std::uint64_t digest_ = 0;
     perdure::wal_format::segment_header header_;
-    perdure::group_builder group_;
+    perdure::detail::group_builder group_;
     files::file file_;
     std::random_device random_;
 };

@@ -216,7 +216,7 @@ private:
     }
 
     // What a log's judgement means for the caller.
-    int code_of(perdure::recovered_log const& log)
+    int code_of(perdure::detail::recovered_log const& log)
     {
         if (log.error)
             return code_of(log.error);
@@ -232,7 +232,7 @@ private:
     }
 
     // Reports lost newest segments, unless the log has all records up to `wanted`.
-    int check_end(perdure::recovered_log const& log,
+    int check_end(perdure::detail::recovered_log const& log,
                   position wanted = perdure::wal_format::position_limit)
     {
         if (wanted <= log.last || !at_.lacks_end(log))
@@ -245,7 +245,7 @@ private:
     }
 
     // A durable state skips no commands, so a snapshot must lie after the last gap in its log.
-    int check_gaps(perdure::recovered_log const& log, std::vector<position_range> const& gaps)
+    int check_gaps(perdure::detail::recovered_log const& log, std::vector<position_range> const& gaps)
     {
         if (gaps.empty() || !at_.state || !at_.identity || at_.identity->log != log.log ||
             at_.identity->of != manifest::kind::alone)
@@ -264,7 +264,7 @@ private:
         return corruption;
     }
 
-    void print(std::string const& kind, perdure::recovered_log const& log)
+    void print(std::string const& kind, perdure::detail::recovered_log const& log)
     {
         auto const& r = log.report;
         std::string lost;
@@ -350,7 +350,7 @@ private:
     }
 
     // A program may keep a part elsewhere, so its absence proves no loss.
-    int check_parts(perdure::recovered_log const& log)
+    int check_parts(perdure::detail::recovered_log const& log)
     {
         if (!at_.state || !at_.identity || at_.log == args_.paths[0])
             return clean;
@@ -370,7 +370,7 @@ private:
         std::optional<log_extent> entries;
         snapshot_range extent;
         int result = clean;
-        perdure::recovered_log log;
+        perdure::detail::recovered_log log;
         std::vector<position_range> gaps;
         std::vector<found_snapshot> all;
         error_code ec;
@@ -415,7 +415,7 @@ private:
             std::uint64_t bytes = 0;
             for (auto const& s : source.segments()) {
                 bytes += s.size;
-                perdure::chain_segment found;
+                perdure::detail::chain_segment found;
                 for (auto const& c : log.chain)
                     if (c.header.sequence == s.sequence)
                         found = c;
@@ -487,7 +487,7 @@ private:
         std::uint64_t const longest = 1u << 30;
         std::chrono::seconds const time(std::min(args_.number("--seconds", longest), longest));
         std::deque<std::tuple<position, std::string, std::uint64_t>> kept;
-        perdure::recovered_log log;
+        perdure::detail::recovered_log log;
         // A file may be trimmed meanwhile.
         for (int attempt = 0; attempt == 0 || (is_gone(log.error) && attempt != attempts_max);
              ++attempt) {
@@ -552,7 +552,7 @@ private:
                 failures = 0;
             }
             for (auto const& group : tail.groups())
-                for_each_record(group, [&](position p, std::span<std::byte const> b) {
+                perdure::detail::for_each_record(group, [&](position p, std::span<std::byte const> b) {
                     if (p >= tail.first_new())
                         print_record(p, perdure::as_text(b), group.seal.written_ms);
                 });
@@ -869,7 +869,7 @@ private:
         return all.report();
     }
 
-    perdure::recovered_log salvaged() const
+    perdure::detail::recovered_log salvaged() const
     {
         auto source = at_.open_log();
         return judge_log(source, recovery_mode::salvage);
@@ -1036,7 +1036,7 @@ private:
 
     // A cut leaves a gap, which a durable state refuses, and snapshots, which undo the cut.
     // A member skips gaps, and its snapshots have only commands that its group has chosen.
-    bool needs_restore(perdure::recovered_log const& log, position last, bool has_only_commands)
+    bool needs_restore(perdure::detail::recovered_log const& log, position last, bool has_only_commands)
     {
         if (!at_.state)
             return false;
@@ -1069,7 +1069,7 @@ private:
             [&](position p, std::span<std::byte const> record, std::uint64_t) {
                 dropped += p > last;
                 has_only_commands =
-                    has_only_commands && perdure::decode_durable_record(record).has_value();
+                    has_only_commands && perdure::detail::decode_durable_record(record).has_value();
             },
             [](position_range) {});
         if (before.error) {
@@ -1107,14 +1107,14 @@ private:
     }
 
     // What the member's disk has, and where its log ends; ec says why that cannot be read.
-    perdure::lone_member read_member(error_code& ec)
+    perdure::detail::lone_member read_member(error_code& ec)
     {
-        perdure::lone_member m;
+        perdure::detail::lone_member m;
         if (at_.snapshots)
             for (auto const& s : check_snapshots(*at_.snapshots, ec)) // Newest first.
                 if (!s.error) {
                     perdure::byte_reader in(s.front);
-                    auto point = perdure::decode_log_point(in.bytes(in.u32()), ec);
+                    auto point = perdure::detail::decode_log_point(in.bytes(in.u32()), ec);
                     if (!ec)
                         m.restore(std::move(point));
                     break;

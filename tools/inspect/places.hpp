@@ -71,7 +71,7 @@ struct places {
 
     /// Whether the state's manifest proves that the log has lost its newest segments. The manifest
     /// is read first, so this also holds for a log in use.
-    bool lacks_end(perdure::recovered_log const& found) const
+    bool lacks_end(perdure::detail::recovered_log const& found) const
     {
         auto const newest = found.readable.empty() ? 0 : found.readable.back().header.sequence;
         return state && identity && !found.error && identity->log == found.log &&
@@ -132,7 +132,7 @@ inline std::optional<log_extent> entries_of(places const& at, perdure::wal_forma
 {
     if (at.identity && at.identity->log == id && at.identity->of != manifest::kind::member)
         return std::nullopt;
-    perdure::replicated_log entries;
+    perdure::detail::replicated_log entries;
     error_code foreign;
     auto const log = read_log(
         source, mode,
@@ -167,7 +167,8 @@ inline void copy_identity(state_directory const& from, state_directory const& to
     if (auto const name = state_directory::commands_name; !ec && exists(from.path(name)))
         copy_file(from.path(name), to.path(name), ec);
     namespace standby = perdure::detail::standby_disk;
-    auto const epochs = ec ? perdure::epoch_history() : standby::read_epochs(fs, from.root(), ec);
+    auto const epochs =
+        ec ? perdure::detail::epoch_history() : standby::read_epochs(fs, from.root(), ec);
     if (!ec && !epochs.empty())
         standby::write_epochs(fs, to.root(), standby::forked(epochs, next, std::random_device()()),
                               ec);

@@ -111,7 +111,7 @@ inline copied_log copy_stream(places const& from, std::string const& root,
     c.positions = {found.extent.first, found.extent.next - 1};
     log_writer out(to, c.source.log, c.positions.first, {}, c.error);
     position next = c.positions.first;
-    perdure::log_record last;
+    perdure::detail::log_record last;
     while (!found.records.empty())
         found.records.take_oldest([&](position at, std::span<std::byte const> record) {
             if (at < next || c.error)
@@ -119,7 +119,7 @@ inline copied_log copy_stream(places const& from, std::string const& root,
             out.record(at, record, 0, c.error);
             next = at + 1;
             if (error_code ignored; found.records.empty())
-                last = perdure::decode_log_record(record, ignored);
+                last = perdure::detail::decode_log_record(record, ignored);
         });
     if (!c.error && next != found.extent.next)
         out.gap({next, c.positions.last}, c.error);

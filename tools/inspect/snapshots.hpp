@@ -73,7 +73,7 @@ inline found_snapshot check_snapshot(std::string const& directory,
                                      perdure::directory_entry const& entry,
                                      std::string const& source)
 {
-    namespace format = perdure::snapshot_format;
+    namespace format = perdure::detail::snapshot_format;
     struct object {
         files::file file;
         std::uint64_t size(error_code& e) { return file.size(e); }
@@ -107,7 +107,7 @@ inline found_snapshot check_snapshot(std::string const& directory,
         return e ? nullptr : pack.get();
     };
     if (!s.error) {
-        auto const content = perdure::read_snapshot(o, known, find_pack, s.error);
+        auto const content = perdure::detail::read_snapshot(o, known, find_pack, s.error);
         if (s.error == perdure::errc::wrong_key) // It is encrypted, and its checksums are right.
             s.error = {};
         s.info = content.info();
@@ -154,7 +154,7 @@ inline position entry_after(found_snapshot const& s)
 {
     error_code ec;
     perdure::byte_reader in(s.front);
-    auto const point = perdure::decode_log_point(in.bytes(in.u32()), ec);
+    auto const point = perdure::detail::decode_log_point(in.bytes(in.u32()), ec);
     return ec ? 0 : point.index + 1;
 }
 

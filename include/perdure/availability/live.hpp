@@ -207,11 +207,11 @@ public:
     /// The evidence of all runs until now, uncorrected, as text (docs/formats).
     [[nodiscard]] std::string save(time_point now) const
     {
-        std::vector<named_history> all;
+        std::vector<detail::named_history> all;
         for (auto const& p : parts_) {
             all.push_back({p.name, p.before_this_run + p.now.until(now)});
         }
-        return write_evidence(all);
+        return detail::write_evidence(all);
     }
     /** Adds the evidence of earlier runs. Units that it doesn't name keep what they have; names
      *  unknown here are returned, and left out.
@@ -222,7 +222,7 @@ public:
     std::vector<std::string> load(std::string_view text)
     {
         std::vector<std::string> unknown;
-        for (auto const& saved : read_evidence(text)) {
+        for (auto const& saved : detail::read_evidence(text)) {
             if (auto const i = index_of(saved.name)) {
                 parts_[*i].before_this_run += saved.seen;
             } else {

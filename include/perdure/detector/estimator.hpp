@@ -14,6 +14,17 @@
 
 namespace perdure {
 
+/// How phi is computed from the standardised silence z = (silence - mean) / deviation.
+enum class phi_tail : std::uint8_t {
+    /// From the tail of the normal distribution itself.
+    exact,
+    /** From the logistic approximation that Akka and its ports use. It agrees near z = 0 and grows
+     *  too fast beyond: where it says 8, the exact value is 7.06; where it says 16, 12.27.
+     *  Thresholds that were tuned for Akka keep their meaning with it.
+     */
+    logistic,
+};
+
 /// A heartbeat as an estimator sees it: newer than all that the estimator has seen of this boot.
 struct heartbeat_arrival {
     std::uint64_t sequence =

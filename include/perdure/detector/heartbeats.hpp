@@ -311,7 +311,7 @@ private:
     }
 
     template <class Source>
-    static any_world world_with_names(Source& source)
+    static detail::any_world world_with_names(Source& source)
     {
         auto world = detail::erase_source_with_datagrams<World>(source);
         if constexpr (detail::looks_up_names<World>)
@@ -332,7 +332,7 @@ private:
             d.listener.listen = at;
         } else {
             error_code ec;
-            d.listener.listen = {detail::any_address<any_world::datagram_socket>(
+            d.listener.listen = {detail::any_address<detail::any_world::datagram_socket>(
                                      detail::erase_source_with_datagrams<World>(source), ec),
                                  name.port};
             if (ec)

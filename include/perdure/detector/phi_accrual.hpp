@@ -58,7 +58,7 @@ public:
     /// Throws std::invalid_argument, naming the parameter that is out of range.
     explicit phi_accrual(phi_accrual_options options)
         : options_(checked(options)),
-          threshold_z_(phi_inverse(options.threshold, options.tail)),
+          threshold_z_(detail::phi_inverse(options.threshold, options.tail)),
           window_(options.window)
     {
     }
@@ -100,7 +100,7 @@ public:
         bool const has_same_z = options.threshold == options_.threshold && options.tail == options_.tail;
         options_ = checked(options);
         if (!has_same_z) // The inverse is slow, and a monitor calls this for each new peer.
-            threshold_z_ = phi_inverse(options.threshold, options.tail);
+            threshold_z_ = detail::phi_inverse(options.threshold, options.tail);
         window_.set_capacity(options.window);
         if (last_)
             set_deadline();
@@ -116,7 +116,7 @@ public:
         if (!last_ || now <= *last_)
             return 0;
         auto const silence = std::chrono::duration<double, std::micro>(now - *last_).count();
-        return phi_of((silence - mean()) / deviation(), options_.tail);
+        return detail::phi_of((silence - mean()) / deviation(), options_.tail);
     }
     double threshold() const { return options_.threshold; }
     std::size_t samples() const { return window_.size(); }

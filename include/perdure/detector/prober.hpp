@@ -83,9 +83,12 @@ private:
         return o;
     }
 
-    class core : public detail::driver<core, any_world> {
+    class core : public detail::driver<core, detail::any_world> {
     public:
-        core(any_world const& w, prober_options o) : driver(w), options_(std::move(o)), timer_(w) {}
+        core(detail::any_world const& w, prober_options o)
+            : driver(w), options_(std::move(o)), timer_(w)
+        {
+        }
 
         void add(node_id node, detail::check_target t)
         {
@@ -172,7 +175,7 @@ private:
         }
 
         prober_options options_;
-        detail::alarm<any_world> timer_;
+        detail::alarm<detail::any_world> timer_;
         std::map<node_id, peer> peers_;
         std::set<std::pair<time_point, node_id>> due_;
         std::deque<node_id> waiting_;    ///< Silent peers that are due and wait for their turn.

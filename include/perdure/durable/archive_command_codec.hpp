@@ -51,7 +51,7 @@ struct archive_command_codec {
         };
         auto write = [&]<class T>(T const& value) {
             if constexpr (detail::is_variant<T>)
-                if (version_of<T>() == readers.version && value.index() >= readers.alternatives)
+                if (detail::version_of<T>() == readers.version && value.index() >= readers.alternatives)
                     refuse("a member of the group does not know this command");
             auto const encoded = [&readers](T const& v) {
                 memory_sink sink;
@@ -78,7 +78,7 @@ struct archive_command_codec {
     }
 
     /// What encode writes; see has_previous_version.
-    static constexpr std::uint16_t version() noexcept { return version_of<Command>(); }
+    static constexpr std::uint16_t version() noexcept { return detail::version_of<Command>(); }
 
     /// Reads the bytes of this or an older version and takes them up to Command.
     static std::optional<Command> decode(std::span<std::byte const> bytes,

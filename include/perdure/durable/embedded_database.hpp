@@ -17,6 +17,9 @@
 
 namespace perdure {
 
+/// The file operations of a state's World, which the concept `world_file_operations` describes.
+using any_files = detail::any_files;
+
 /** The operations that perdure needs of a database such as SQLite: see database_state.
  *
  *  perdure applies a batch of commands in one transaction. It adds its own *notes*, which have the

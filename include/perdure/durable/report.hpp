@@ -11,9 +11,34 @@
 #include <cstdint>
 #include <ostream>
 #include <string>
+#include <tuple>
 #include <vector>
 
 namespace perdure {
+
+/// One term of a primary. It wrote the records from `first` up to the next epoch.
+struct primary_epoch {
+    /// Rises with each promotion. A member that knows a higher number refuses this epoch.
+    std::uint64_t number = 0;
+    /// The promoted member. Of two epochs with the same number, the higher member wins.
+    std::uint32_t primary = 0;
+    /// The incarnation, drawn at random each time that a state opens and may take commands. A
+    /// restored backup would set a counter back, so two incarnations would get the same value.
+    std::uint32_t life = 0;
+    position first = 1; ///< The position of its first record.
+
+    /// Whether it was promoted later than the other one. A new incarnation is no promotion.
+    bool deposes(primary_epoch const& other) const noexcept
+    {
+        return std::tie(number, primary) > std::tie(other.number, other.primary);
+    }
+    friend bool operator==(primary_epoch const&, primary_epoch const&) = default;
+    friend std::ostream& operator<<(std::ostream& out, primary_epoch const& e)
+    {
+        return out << "epoch " << e.number << " of member " << e.primary << ", from position "
+                   << e.first;
+    }
+};
 
 /// How a durable state came back.
 struct durable_report {

@@ -94,7 +94,7 @@ inline std::vector<std::byte> answer_repair(repair_copy& copy, std::span<std::by
                                             error_code& ec,
                                             std::size_t answer_bytes_max = 16u << 20)
 {
-    using namespace repair_format;
+    using namespace detail::repair_format;
     constexpr std::size_t read_max = 64u << 20;
     auto const q = decode_question(question, ec);
     if (ec)
@@ -205,8 +205,8 @@ public:
         if (stage_-- == 0)
             return std::nullopt;
         auto const& all = wanted_[stage_];
-        asked_ = (std::min)(all.size(), repair_format::ranges_max);
-        auto message = encode(repair_format::question{
+        asked_ = (std::min)(all.size(), detail::repair_format::ranges_max);
+        auto message = encode(detail::repair_format::question{
             kind_of(stage_),
             options_.answer_bytes,
             piece_bytes[stage_],
@@ -222,7 +222,7 @@ public:
      */
     void take(std::span<std::byte const> answer, keeper const& keep, error_code& ec)
     {
-        auto const a = repair_format::decode_answer(answer, ec);
+        auto const a = detail::repair_format::decode_answer(answer, ec);
         if (!ec && asked_ == 0)
             ec = errc::malformed;
         if (ec)
@@ -233,13 +233,13 @@ public:
             ec = errc::malformed;
             return;
         }
-        if (a.has == repair_format::kind::digests)
+        if (a.has == detail::repair_format::kind::digests)
             compare(ranges, a, ec);
         else
             take_items(ranges, a, keep, ec);
         if (ec)
             return;
-        (a.has == repair_format::kind::items ? report_.item_bytes : report_.digest_bytes) +=
+        (a.has == detail::repair_format::kind::items ? report_.item_bytes : report_.digest_bytes) +=
             answer.size();
         moved_ += answer.size();
         asked_ = 0;
@@ -274,9 +274,9 @@ private:
     static constexpr std::array<std::uint32_t, stages> piece_bytes{512u << 10, 16u << 10, 1u << 10,
                                                                    0,          0,         0};
 
-    static repair_format::kind kind_of(std::size_t stage)
+    static detail::repair_format::kind kind_of(std::size_t stage)
     {
-        using repair_format::kind;
+        using detail::repair_format::kind;
         return stage < heads ? kind::digests : stage == heads ? kind::heads : kind::items;
     }
 
@@ -293,7 +293,7 @@ private:
     }
 
     // Finds the pieces that differ here.
-    void compare(std::vector<key_range> const& ranges, repair_format::answer const& a,
+    void compare(std::vector<key_range> const& ranges, detail::repair_format::answer const& a,
                  error_code& ec)
     {
         std::vector<key_range> pieces;
@@ -337,7 +337,7 @@ private:
 
     // Finds the items that are newer there or missing here. From heads it requests them, and from
     // items it keeps them.
-    void take_items(std::vector<key_range> const& ranges, repair_format::answer const& a,
+    void take_items(std::vector<key_range> const& ranges, detail::repair_format::answer const& a,
                     keeper const& keep, error_code& ec)
     {
         auto range = ranges.begin();

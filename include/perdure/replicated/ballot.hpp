@@ -15,6 +15,9 @@ namespace perdure {
 /// given to another machine.
 using member_id = std::uint32_t;
 
+/// The index of an entry of a replicated log, from 1: the same on every member.
+using log_index = std::uint64_t;
+
 /// A Paxos ballot, which is Raft's term together with its leader. The higher of two ballots wins.
 /// A ballot contains its member's id, so no two members make the same one. The default is lower
 /// than all others.

@@ -38,11 +38,12 @@ class message_view {
 public:
     /// Makes a view. The message must outlive it.
     template <class T>
-        requires(std::convertible_to<T const&, std::span<std::byte const>> || record_like<T>)
+        requires(std::convertible_to<T const&, std::span<std::byte const>> ||
+                 detail::record_like<T>)
     message_view(T const& message)
     {
-        if constexpr (record_like<T>)
-            bytes_ = record_bytes(message);
+        if constexpr (detail::record_like<T>)
+            bytes_ = detail::record_bytes(message);
         else
             bytes_ = message;
     }

@@ -44,7 +44,7 @@ class shared_connections {
 public:
     /// Opens no port before its first group opens.
     /// @tparam World  Never given. It keeps the engine out of programs that share no connections.
-    template <class World = any_world>
+    template <class World = detail::any_world>
     shared_connections() noexcept : state_{&detail::make_link_share<World>}
     {
     }

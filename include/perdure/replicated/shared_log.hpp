@@ -46,7 +46,7 @@ public:
      *                  limits of records and waiting bytes.
      *  @throws std::invalid_argument that names field, value and rule.
      */
-    template <class World = any_world>
+    template <class World = detail::any_world>
     explicit shared_log(wal_options options)
         : state_{&detail::make_log_share<World>, std::move(options)}
     {

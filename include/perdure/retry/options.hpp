@@ -10,9 +10,11 @@
 #include <perdure/retry/event.hpp>
 #include <perdure/retry/retry_budget.hpp>
 #include <perdure/retry/verdict.hpp>
+#include <perdure/time.hpp>
 
 #include <chrono>
 #include <cstddef>
+#include <cstdint>
 #include <functional>
 #include <string>
 
@@ -81,6 +83,34 @@ inline void validate(retry_options const& o)
     require(o.per_second >= 0, "per_second", o.per_second, "at least 0");
     not_negative("wait_longest", o.wait_longest);
 }
+
+/// Options for a single call, in addition to those of the retry object.
+struct call_options {
+    /// The call must finish by this time, and within retry_options::deadline. In a nested call,
+    /// pass attempt::deadline.
+    time_point deadline = (time_point::max)();
+    bool idempotent = false; ///< Repeating the call has no further effect.
+};
+
+/// The current activity of a retry object.
+struct retry_status {
+    std::size_t running = 0; ///< Running attempts.
+    std::size_t waiting = 0; ///< Calls that wait for their turn, or pause before a retry.
+    /// Whether calls are made at all.
+    circuit_breaker::state breaker = circuit_breaker::state::closed;
+    double budget = 0; ///< The number of retries that the budget still allows.
+};
+
+/// Counts a retry object's calls and attempts since its construction. Each call that has ended
+/// counts in one of the first four fields.
+struct retry_counters {
+    std::uint64_t succeeded = 0; ///< Calls that succeeded.
+    std::uint64_t failed = 0;    ///< Calls that ended with an error after at least one attempt.
+    std::uint64_t refused = 0;   ///< Calls that the breaker, a limit or the deadline ended first.
+    std::uint64_t cancelled = 0; ///< Calls that were cancelled and did not succeed.
+    std::uint64_t attempts = 0;  ///< Attempts that were started.
+    std::uint64_t retries = 0;   ///< Those that were not the first of their call, hedges included.
+};
 
 } // namespace perdure
 

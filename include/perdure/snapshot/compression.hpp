@@ -4,19 +4,25 @@
 #ifndef PERDURE_SNAPSHOT_COMPRESSION_HPP
 #define PERDURE_SNAPSHOT_COMPRESSION_HPP
 
-#include <perdure/snapshot/detail/store/layout.hpp>
-
 #include <cstddef>
+#include <cstdint>
 #include <span>
 
 namespace perdure {
+
+/// How the stored bytes of a chunk come from its raw bytes.
+enum class chunk_compression : std::uint16_t {
+    none = 0,
+    lz4 = 1,  ///< One LZ4 block.
+    zstd = 2, ///< One Zstandard frame.
+};
 
 /** One way to compress chunks, as a value: perdure's own headers need no compression library.
  *
  *  `lz4_compression()` (snapshot/lz4.hpp) and `zstd_compression()` (snapshot/zstd.hpp) make them.
  */
 struct compressor {
-    /// As recorded with each chunk; see snapshot_format.
+    /// As recorded with each chunk.
     chunk_compression kind = chunk_compression::none;
     int level = 0; ///< In the library's own scale.
 

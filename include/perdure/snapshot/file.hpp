@@ -95,7 +95,7 @@ void save(std::string const& path, T const& value, error_code& ec,
           snapshot_options const& options = {}, Codec const& codec = {}, Files files = {})
 {
     check(options);
-    snapshot_header h;
+    detail::snapshot_header h;
     h.type = options.type;
     h.schema_version = options.schema_version;
     h.log_id = options.log_id;
@@ -110,12 +110,12 @@ void save(std::string const& path, T const& value, error_code& ec,
     detail::replacing_upload<Files> upload(std::move(files), path, ec);
     if (ec)
         return;
-    snapshot_writer<detail::replacing_upload<Files>> writer(std::move(upload), std::move(h),
+    detail::snapshot_writer<detail::replacing_upload<Files>> writer(std::move(upload), std::move(h),
                                                             options.compression, options.keys.get());
     error_code written;
     detail::translate_encode(
         [&] {
-            chunk_sink sink([&](chunk_buffer b) {
+            detail::chunk_sink sink([&](detail::chunk_buffer b) {
                 if (!written)
                     writer.append(b.bytes(), written);
                 return b;

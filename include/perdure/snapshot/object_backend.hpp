@@ -102,7 +102,7 @@ public:
     private:
         friend class object_backend;
         std::shared_ptr<storage> storage_;
-        object_catalogue::entry entry_;
+        detail::object_catalogue::entry entry_;
     };
 
     /// Makes the back end ready and takes its lock.
@@ -123,7 +123,7 @@ public:
         bool const needs_id = id == 0 || storage_->owner == 0;
         if (needs_id)
             storage_->update(
-                [&](object_catalogue& c, error_code&) {
+                [&](detail::object_catalogue& c, error_code&) {
                     id = c.next_id++;
                     c.pending.push_back({id, 0});
                 },
@@ -159,7 +159,7 @@ public:
     void put_aside(std::string const& name, error_code& ec)
     {
         storage_->update(
-            [&](object_catalogue& c, error_code& refused) {
+            [&](detail::object_catalogue& c, error_code& refused) {
                 auto* const e = c.find(name);
                 if (e == nullptr || e->put_aside)
                     refused = make_error_code(boost::system::errc::no_such_file_or_directory);

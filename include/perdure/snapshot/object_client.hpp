@@ -15,6 +15,22 @@
 
 namespace perdure {
 
+/// The key prefix, part size and access mode of snapshots in an object store.
+struct object_backend_options {
+    std::string prefix{}; ///< Before every key, for example "orders/".
+    /// An object is stored in parts of this size, at least 1. With S3 they are the pieces of one object, and hold 16 MiB at least.
+    std::size_t part_bytes = 4u << 20;
+    /** Takes the storage from an owner that may still be alive; that one's next commit is refused.
+     *
+     *  Nothing else frees it when its owner crashed. Only the backup of a durable state needs no
+     *  such help, because its lock expires. With this option, a copy of its directory replaces it.
+     */
+    bool take_over = false;
+    /// Only reads, even if the storage has an owner that may be alive. Changes fail with
+    /// errc::locked.
+    bool read_only = false;
+};
+
 /// The result of a conditional put.
 struct put_outcome {
     bool stored = false; ///< False: the condition did not hold, and nothing was changed.

@@ -95,7 +95,7 @@ inline bool same_log(snapshot_options const& o, snapshot_header const& h) noexce
 inline void check(snapshot_options const& o)
 {
     detail::option_check const require{"snapshot_options."};
-    require(o.type.size() <= snapshot_format::type_size_max, "type",
+    require(o.type.size() <= detail::snapshot_format::type_size_max, "type",
             "'" + o.type + "' with " + std::to_string(o.type.size()) + " bytes",
             "at most 63 are allowed");
     require(o.generations >= 2, "generations", o.generations,

@@ -44,7 +44,7 @@ struct snapshot_info {
 };
 
 /// What a snapshot file of `size` bytes says of itself.
-inline snapshot_info describe(snapshot_header const& header, snapshot_format::footer const& footer,
+inline snapshot_info describe(detail::snapshot_header const& header, detail::snapshot_format::footer const& footer,
                               std::uint64_t size)
 {
     return {

@@ -128,7 +128,7 @@ inline s3_options s3_options_from_environment()
  *
  *  @par Thread safety  Distinct objects: safe. Shared objects: unsafe.
  */
-class s3_client : public basic_http_object_client<detail::s3_protocol> {
+class s3_client : public detail::basic_http_object_client<detail::s3_protocol> {
 public:
     /// The minimum size of each piece but the last. S3 itself accepts 5 MiB, but larger pieces need
     /// fewer requests.
@@ -295,8 +295,8 @@ private:
         return !c.calls_program_;
     }
     // See object_storage::renewer().
-    friend basic_http_object_client<detail::s3_protocol> sibling_of(s3_client& c,
-                                                                    std::type_identity<s3_client>)
+    friend detail::basic_http_object_client<detail::s3_protocol>
+    sibling_of(s3_client& c, std::type_identity<s3_client>)
     {
         return c.sibling();
     }
@@ -404,13 +404,14 @@ private:
         return context;
     }
 
-    static http_object_options http_options_of(s3_options const& o, detail::s3_protocol const& p)
+    static detail::http_object_options http_options_of(s3_options const& o,
+                                                       detail::s3_protocol const& p)
     {
         std::string_view rest(o.endpoint);
         rest.remove_prefix(p.scheme.size() + 3);
         auto const slash = (std::min)(rest.find('/'), rest.size());
         auto host = rest.substr(0, slash);
-        http_object_options result;
+        detail::http_object_options result;
         result.port = p.port;
         if (auto const colon = host.rfind(':'); colon != host.npos && !host.ends_with(']')) {
             result.port = host.substr(colon + 1);

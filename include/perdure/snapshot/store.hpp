@@ -217,7 +217,7 @@ public:
     [[nodiscard]] auto async_save_partitions(std::vector<Generator> parts, std::uint64_t position,
                                              Executor elsewhere, Token&& token = {})
     {
-        BOOST_ASSERT(!parts.empty() && parts.size() <= snapshot_format::partitions_max);
+        BOOST_ASSERT(!parts.empty() && parts.size() <= detail::snapshot_format::partitions_max);
         return asio::async_initiate<Token, void(error_code, snapshot_info)>(
             initiation<start_slices>(engine_, {}), token, std::move(parts), std::uint64_t(position),
             slice_options{},
@@ -319,7 +319,7 @@ public:
     }
 
     /// Reads and verifies one snapshot and changes nothing: for tools and scrubbing. Blocking, as load_newest.
-    [[nodiscard]] snapshot_content read(std::uint64_t id, error_code& ec)
+    [[nodiscard]] detail::snapshot_content read(std::uint64_t id, error_code& ec)
     {
         return engine_->read(id, ec);
     }

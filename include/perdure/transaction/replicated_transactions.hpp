@@ -49,7 +49,7 @@ template <class World>
 class basic_replicated_transactions : public basic_transactions<World>, public group_member {
 public:
     /// The replicated state that holds the decisions.
-    using group_type = basic_replicated<commit_log, commit_command, any_world>;
+    using group_type = basic_replicated<commit_log, commit_command, detail::any_world>;
 
     /// @param options  its directory and storage are not used. @throws std::invalid_argument naming field, value and rule.
     template <world_source<World> Source>
@@ -70,7 +70,7 @@ public:
     }
 
 private:
-    static auto make(any_world const& world, replicated_options group,
+    static auto make(detail::any_world const& world, replicated_options group,
                      transaction_options const& options)
     {
         auto name = std::to_string(group.self);

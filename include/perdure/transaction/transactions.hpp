@@ -241,7 +241,8 @@ protected:
     std::shared_ptr<engine> const& inside() const noexcept { return engine_; }
 
 private:
-    static std::shared_ptr<engine> make(any_world const& world, transaction_options const& options)
+    static std::shared_ptr<engine> make(detail::any_world const& world,
+                                        transaction_options const& options)
     {
         auto storage = options.storage;
         storage.directory = options.directory;

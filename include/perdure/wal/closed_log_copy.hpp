@@ -80,9 +80,10 @@ public:
         if (ec)
             return {};
         found_.load(source_.segments().empty() ? 0 : source_.segments().back().sequence);
-        recovery_.emplace(source_, recovery_options{recovery_mode::salvage, true, notes.log,
-                                                    options_.packing, options_.type, &found_,
-                                                    notes.removed_before, false, notes.end});
+        recovery_.emplace(source_,
+                          detail::recovery_options{recovery_mode::salvage, true, notes.log,
+                                                   options_.packing, options_.type, &found_,
+                                                   notes.removed_before, false, notes.end});
         log_ = recovery_->run();
         second.judge(recovery_mode::salvage, log_);
         ec = source_.shortage() ? source_.shortage() : log_.error;
@@ -213,8 +214,8 @@ private:
     detail::log_lock<Files> lock_;
     detail::found_log<Files> found_;
     detail::directory_source<Files> source_;
-    std::optional<log_recovery<detail::directory_source<Files>>> recovery_;
-    recovered_log log_;
+    std::optional<detail::log_recovery<detail::directory_source<Files>>> recovery_;
+    detail::recovered_log log_;
     detail::log_cursor cursor_;
     position asked_ = ~position{};
 };

@@ -127,7 +127,7 @@ public:
      */
     void resume_at(position p)
     {
-        me_->reader = log_reader({}, p, me_->view.packing());
+        me_->reader = detail::log_reader({}, p, me_->view.packing());
         me_->cuts = me_->view.cuts();
         me_->hold.move_to(p);
         me_->is_holding = me_->is_holding && p >= me_->log->front() && p <= me_->log->next();
@@ -136,8 +136,8 @@ public:
 private:
     struct core {
         std::shared_ptr<detail::log_engine> log;
-        detail::log_view<any_world> view{*log};
-        log_reader reader;
+        detail::log_view<detail::any_world> view{*log};
+        detail::log_reader reader;
         basic_log_hold<World> hold;
         std::string who;
         bool is_holding = false; // The hold has been at the reader's position.
@@ -197,7 +197,7 @@ private:
             auto chain = view.durable_chain(next);
             // With nothing new the reader stays where it is: a fresh one reads its segment from the beginning.
             if (was_cut || (!chain.empty() && !reader.extend(chain)))
-                reader = log_reader(std::move(chain), next, view.packing());
+                reader = detail::log_reader(std::move(chain), next, view.packing());
             return true;
         }
     };
@@ -222,7 +222,7 @@ private:
             auto& world = me->view.world();
             // This step owns the reader, and outlives the job.
             auto job = [reader = &me->reader, directory = me->view.directories()](
-                           any_files& files, error_code& read_ec) {
+                           detail::any_files& files, error_code& read_ec) {
                 detail::directory_source source(files, directory);
                 while (detail::earlier_damage::advance(*reader, source, read_ec))
                     if (reader->has_records())
@@ -238,7 +238,7 @@ private:
             ec = this->unless_stopped(ec);
             // The read waited behind a cut: it may have missed a file, or read what was cut off.
             if (ec != asio::error::operation_aborted && me->cuts != me->view.cuts()) {
-                me->reader = log_reader({}, me->read_from, me->view.packing());
+                me->reader = detail::log_reader({}, me->read_from, me->view.packing());
                 return (*this)(error_code());
             }
             if (!found) // Records win over a cancellation, because the reader has moved past them.

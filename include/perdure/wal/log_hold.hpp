@@ -24,7 +24,7 @@ public:
     /// Holds nothing.
     basic_log_hold() = default;
     /// What basic_wal::hold() makes.
-    basic_log_hold(std::shared_ptr<detail::log_engine> const& log, log_holds::id id)
+    basic_log_hold(std::shared_ptr<detail::log_engine> const& log, detail::log_holds::id id)
         : log_(log), id_(id)
     {
     }
@@ -58,7 +58,7 @@ public:
 
 private:
     std::weak_ptr<detail::log_engine> log_;
-    log_holds::id id_ = 0;
+    detail::log_holds::id id_ = 0;
 };
 
 } // namespace perdure

@@ -89,7 +89,7 @@ public:
                 [](auto handler, std::shared_ptr<core> me) {
                     BOOST_ASSERT(!me->busy && "one pass at a time");
                     me->busy = true;
-                    me->pass = scrub_pass();
+                    me->pass = detail::scrub_pass();
                     auto ex = basic_wal<World>::executor_of(handler, *me->log);
                     auto const pump = me->log->executor();
                     asio::post(pump,
@@ -103,10 +103,10 @@ private:
 
     struct core {
         std::shared_ptr<detail::log_engine> log;
-        detail::log_view<any_world> view{*log};
+        detail::log_view<detail::any_world> view{*log};
         scrub_options options;
-        any_world::timer timer;
-        scrub_pass pass;
+        detail::any_world::timer timer;
+        detail::scrub_pass pass;
         bool busy = false;
         bool stopped = false;
 
@@ -139,7 +139,7 @@ private:
             auto& world = me->view.world();
             // This step owns the pass, and outlives the job.
             auto job = [pass = &me->pass, directory = me->view.directories()](
-                           any_files& files, error_code& read_ec) {
+                           detail::any_files& files, error_code& read_ec) {
                 detail::directory_source source(files, directory);
                 return pass->read(source, chunk, read_ec);
             };

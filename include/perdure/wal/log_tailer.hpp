@@ -139,7 +139,7 @@ public:
     void visit(F&& f) const
     {
         for (auto const& group : me_->tail.groups())
-            for_each_record(group, [&](position p, std::span<std::byte const> record) {
+            detail::for_each_record(group, [&](position p, std::span<std::byte const> record) {
                 if (p < me_->tail.first_new())
                     return;
                 if constexpr (std::invocable<F&, position, std::span<std::byte const>>)
@@ -162,15 +162,15 @@ public:
 
 private:
     struct core {
-        any_world world;
-        any_world::timer timer{world};
+        detail::any_world world;
+        detail::any_world::timer timer{world};
         detail::log_tail tail;
         std::chrono::milliseconds poll_interval;
         time_point next_thorough_look = (time_point::min)();
         bool busy = false;
         bool stopped = false;
 
-        core(any_world w, log_tailer_options o)
+        core(detail::any_world w, log_tailer_options o)
             : world(std::move(w)),
               tail(directories_of(o), std::move(o.packing), std::move(o.type), o.from),
               poll_interval(o.poll_interval)
@@ -206,7 +206,8 @@ private:
             if (is_thorough)
                 c.next_thorough_look = detail::after(c.world.now(), std::chrono::seconds(1));
             // This step owns the tail, and outlives the job.
-            auto job = [tail = &c.tail, is_thorough](any_files& files, error_code& read_ec) {
+            auto job = [tail = &c.tail, is_thorough](detail::any_files& files,
+                                                     error_code& read_ec) {
                 return tail->advance(files, is_thorough, read_ec);
             };
             c.world.async_file_job(std::move(job), std::move(*this));

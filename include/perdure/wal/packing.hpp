@@ -149,7 +149,7 @@ public:
      *
      *  False if the records cannot be encrypted; then the group must not be written.
      */
-    bool pack(group_builder& group, wal_format::segment_header const& segment)
+    bool pack(detail::group_builder& group, wal_format::segment_header const& segment)
     {
         using namespace wal_format;
         bool const encrypted = segment.encryption != encryption_kind::none;
@@ -297,7 +297,7 @@ public:
     }
 
     /// Makes the records of a group that is packed available to for_each_record. False: it cannot.
-    bool unpack(wal_format::segment_header const& segment, group_view& group)
+    bool unpack(wal_format::segment_header const& segment, detail::group_view& group)
     {
         if (group.packed.empty())
             return true;

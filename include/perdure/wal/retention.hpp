@@ -9,8 +9,16 @@
 #include <chrono>
 #include <cstdint>
 #include <span>
+#include <string>
 
 namespace perdure {
+
+/// Who still needs the records of a log, and from where on.
+struct hold_info {
+    std::string who;   ///< For people: "replica 7", "snapshot in progress".
+    position from = 1; ///< This record and all behind it stay.
+    friend bool operator==(hold_info const&, hold_info const&) = default;
+};
 
 /** How much of a log is kept without anybody asking for it. Zero: no limit.
  *
@@ -55,7 +63,7 @@ inline std::uint64_t expiry_ms(chain_segment const& s, chain_segment const& next
  *
  *  Complexity: O(segments). Precondition: the chain is in order and not empty.
  */
-inline position retention_front(std::span<chain_segment const> chain, retention_limits const& limits,
+inline position retention_front(std::span<detail::chain_segment const> chain, retention_limits const& limits,
                                 std::uint64_t now_ms)
 {
     std::uint64_t bytes = 0;

@@ -18,7 +18,7 @@ class workflow_result {
 public:
     workflow_result() = default;
     /// Wraps the outcome that the journals kept.
-    explicit workflow_result(workflow_outcome o) : outcome_(std::move(o)) {}
+    explicit workflow_result(detail::workflow_outcome o) : outcome_(std::move(o)) {}
 
     /// Whether an exception left the workflow. Its steps have then been undone.
     bool failed() const noexcept { return outcome_.failed; }
@@ -34,7 +34,7 @@ public:
     }
 
 private:
-    workflow_outcome outcome_{};
+    detail::workflow_outcome outcome_{};
 };
 
 } // namespace perdure

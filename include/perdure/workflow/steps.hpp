@@ -199,7 +199,7 @@ private:
 class steps {
 public:
     /// For the engine that runs the workflow. The journal must outlive it.
-    steps(std::string id, workflow_journal const& journal,
+    steps(std::string id, detail::workflow_journal const& journal,
           std::shared_ptr<detail::step_home const> home)
         : id_(std::move(id)),
           journal_(&journal),
@@ -264,7 +264,7 @@ public:
     auto apply(Command const& c)
     {
         using result = typename detail::change_result<State, Command>::type;
-        workflow_change change;
+        detail::workflow_change change;
         try {
             change = detail::change_of<State>(*home_, c);
         } catch (detail::workflow_diverged const& e) {
@@ -340,7 +340,7 @@ public:
     step<T> signal(std::string const& name)
     {
         auto waits_as = detail::journal_reader::wait_for(name);
-        auto& s = ask(std::move(waits_as), []([[maybe_unused]] workflow_entry const& e) {
+        auto& s = ask(std::move(waits_as), []([[maybe_unused]] detail::workflow_entry const& e) {
             if constexpr (std::is_void_v<T>)
                 return true;
             else
@@ -460,7 +460,8 @@ private:
         return step<result>(*this, s);
     }
 
-    detail::asked_step& ask(std::string name, bool (*reads)(workflow_entry const&) = nullptr)
+    detail::asked_step& ask(std::string name,
+                            bool (*reads)(detail::workflow_entry const&) = nullptr)
     {
         auto const named = asked_.try_emplace(std::move(name)).first;
         auto const number = static_cast<std::uint32_t>(named->second.size());
@@ -531,7 +532,10 @@ private:
         std::erase(under_way_, &s);
     }
 
-    workflow_entry const& entry(detail::entry_place place) const { return reader_.entry(place); }
+    detail::workflow_entry const& entry(detail::entry_place place) const
+    {
+        return reader_.entry(place);
+    }
 
     detail::asked_step* find(std::string const& name, std::uint32_t number) const
     {
@@ -641,7 +645,7 @@ private:
     static constexpr std::uint32_t throws_max = 10'000;
 
     std::string id_;
-    workflow_journal const* journal_;
+    detail::workflow_journal const* journal_;
     detail::journal_reader reader_;
     detail::entry_place reached_ = 0; ///< The coroutine has received the entries up to here.
     std::shared_ptr<detail::step_home const> home_;

@@ -423,16 +423,16 @@ private:
     static detail::worker_core::function runner(F f)
     {
         using result = typename detail::step_result<Made>::type;
-        return [f](any_world const& world, detail::attempt_ptr const& a,
+        return [f](detail::any_world const& world, detail::attempt_ptr const& a,
                    detail::task_attempt task) {
             if (!detail::types_match(task.result_type, detail::fingerprint_of<result>()))
                 return a->end({.failed = true, .error = detail::other_result_type(task.function)});
             if constexpr (std::same_as<Made, result>) {
                 world.async_file_job(
-                    [f, info = a->info, task = std::move(task)](any_files&, error_code&) {
+                    [f, info = a->info, task = std::move(task)](detail::any_files&, error_code&) {
                         return call<result, Value>(f, info, task);
                     },
-                    [a](error_code, workflow_entry e) { a->end(std::move(e)); });
+                    [a](error_code, detail::workflow_entry e) { a->end(std::move(e)); });
             } else {
                 try {
                     // The attempt owns the argument, because the coroutine may take a reference.
@@ -454,12 +454,12 @@ private:
     }
 
     template <class Result, class Value, class F>
-    static workflow_entry call(F f, step_info const& info, detail::task_attempt const& task)
+    static detail::workflow_entry call(F f, step_info const& info, detail::task_attempt const& task)
     {
         try {
             auto const v = argument_of<Value>(task);
             if constexpr (std::is_void_v<Result>)
-                return detail::call_step(info, f, v), workflow_entry();
+                return detail::call_step(info, f, v), detail::workflow_entry();
             else
                 return {.result = detail::to_archive(detail::call_step(info, f, v))};
         } catch (...) {

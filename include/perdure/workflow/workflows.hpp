@@ -129,7 +129,7 @@ public:
         if constexpr (values)
             engine_->add(
                 {std::move(name), version, reinterpret_cast<void (*)()>(f),
-                 [f](steps& run, workflow_journal const& j) {
+                 [f](steps& run, detail::workflow_journal const& j) {
                      return std::apply(
                          [&](auto&... args) { return f(run, std::move(args)...).release(); },
                          as_lvalue(detail::from_archive<std::tuple<Args...>>(
@@ -363,7 +363,7 @@ public:
     [[nodiscard]] auto async_signal_once(std::string key, std::string id, std::string name,
                                          Value const& value, Token&& token = {})
     {
-        workflow_entry e{.what = workflow_entry::kind::signal};
+        detail::workflow_entry e{.what = detail::workflow_entry::kind::signal};
         e.name = std::move(name);
         e.error = std::move(key);
         e.result = detail::to_archive(value);
@@ -405,7 +405,7 @@ public:
     template <asio::completion_token_for<void(error_code, bool)> Token = asio::deferred_t>
     [[nodiscard]] auto async_cancel(std::string id, Token&& token = {})
     {
-        return tell(std::move(id), {.what = workflow_entry::kind::cancel, .number = 1},
+        return tell(std::move(id), {.what = detail::workflow_entry::kind::cancel, .number = 1},
                     std::forward<Token>(token));
     }
 
@@ -557,7 +557,7 @@ private:
     }
 
     template <class Token>
-    auto tell(std::string id, workflow_entry what, Token&& token)
+    auto tell(std::string id, detail::workflow_entry what, Token&& token)
     {
         return detail::ask<bool>(
             engine_,

@@ -57,10 +57,10 @@ class basic_system_world {
 public:
     using executor_type = asio::any_io_executor;
     using files = posix_files<Calls>;               ///< See has_files.
-    using timer = system_timer;                     ///< See has_time.
-    using datagram_socket = system_datagram_socket; ///< See has_datagrams.
-    using stream = system_stream;                   ///< See has_streams.
-    using acceptor = system_acceptor;               ///< See has_streams.
+    using timer = detail::system_timer;                     ///< See has_time.
+    using datagram_socket = detail::system_datagram_socket; ///< See has_datagrams.
+    using stream = detail::system_stream;                   ///< See has_streams.
+    using acceptor = detail::system_acceptor;               ///< See has_streams.
     static constexpr bool blocks_threads = true;    ///< See the concept.
     /// Lets other threads run.
     static void yield_thread() noexcept { std::this_thread::yield(); }

@@ -16,6 +16,6 @@ int main()
     std::filesystem::remove_all("data");
     std::filesystem::create_directory("data");
     for (auto* const database : {&tables.database(), &keys.database()})
-        database->open(perdure::any_files(perdure::posix_files<>()), "data", true);
+        database->open(perdure::detail::any_files(perdure::posix_files<>()), "data", true);
     return tables.value<int>("SELECT 7") == 7 && !keys.get("missing") ? 0 : 1;
 }

@@ -12,6 +12,12 @@
 #include <vector>
 
 using namespace perdure;
+using perdure::detail::message;
+using perdure::detail::message_kind;
+using perdure::detail::replica;
+using perdure::detail::replicated_log;
+using perdure::detail::with_member;
+using perdure::detail::without_member;
 
 namespace {
 

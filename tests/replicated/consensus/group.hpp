@@ -48,7 +48,7 @@ public:
         log_index applied = 0;
     };
     struct snapshot {
-        log_point point;
+        detail::log_point point;
         state counter;
     };
     struct write {
@@ -76,7 +76,7 @@ public:
         log_index unreadable = 0;
         std::uint64_t name = 0;
         log_index checked = 0;
-        std::map<member_id, message> heard; // for mistakes
+        std::map<member_id, detail::message> heard; // for mistakes
         // who waits
         struct call {
             std::uint64_t id;
@@ -184,9 +184,9 @@ public:
             }
             error_code ec;
             if (o_.mistake == planted::reused_ballot) {
-                auto forgetful = decode_log_record(r, ec);
+                auto forgetful = detail::decode_log_record(r, ec);
                 forgetful.promised = forgetful.accepted;
-                n.core->replay(encode_log_record(forgetful), ec);
+                n.core->replay(detail::encode_log_record(forgetful), ec);
             } else {
                 n.core->replay(r, ec);
             }
@@ -308,7 +308,7 @@ public:
     group_options& options() { return o_; }
 
     /// A message on its way; a test may change it, or drop it by returning false.
-    std::function<bool(member_id to, message&)> on_message;
+    std::function<bool(member_id to, detail::message&)> on_message;
     /// A snapshot is requested from that member; returning false makes the fetch fail.
     std::function<bool(member_id from)> on_fetch;
 
@@ -374,7 +374,7 @@ public:
     configuration members() const
     {
         for (auto e = chosen_.rbegin(); e != chosen_.rend(); ++e)
-            if (e->kind == entry_kind::configuration) {
+            if (e->kind == detail::entry_kind::configuration) {
                 error_code ec;
                 return decode_configuration(e->bytes.view(), ec);
             }
@@ -382,9 +382,9 @@ public:
     }
 
     /// The log that this member would recover if its process ended now.
-    replicated_log kept(member_id id)
+    detail::replicated_log kept(member_id id)
     {
-        replicated_log disk;
+        detail::replicated_log disk;
         error_code ec;
         for (auto const& r : at(id).records)
             if (r.empty())
@@ -396,11 +396,11 @@ public:
     }
 
     /// Up to where this log is known to hold what was chosen.
-    log_index chosen_part(replicated_log const& l) const
+    log_index chosen_part(detail::replicated_log const& l) const
     {
         auto i = std::min<log_index>(l.length(), chosen_.size());
         while (i > l.base() &&
-               (l[i].kind == entry_kind::lost || l.proposed(i) != chosen_[i - 1].proposed))
+               (l[i].kind == detail::entry_kind::lost || l.proposed(i) != chosen_[i - 1].proposed))
             --i;
         return i;
     }
@@ -496,7 +496,7 @@ private:
                          what.c_str());
     }
 
-    static std::string describe(message const& m)
+    static std::string describe(detail::message const& m)
     {
         static char const* const kinds[] = {"",        "ask",     "answer", "prepare",
                                             "promise", "sync",    "accept", "accepted",
@@ -507,12 +507,13 @@ private:
                " + " + std::to_string(m.entries.size()) +
                (m.snapshot ? ", snapshot " + std::to_string(m.snapshot) : "") +
                (m.flag ? ", flag" : "") +
-               (m.kind == message_kind::answer ? ", leader " + to_string(m.leader) + " silent " +
-                                                     std::to_string(m.silence / 1000000)
-                                               : "");
+               (m.kind == detail::message_kind::answer
+                    ? ", leader " + to_string(m.leader) + " silent " +
+                          std::to_string(m.silence / 1000000)
+                    : "");
     }
 
-    static std::string describe(replicated_log const& l)
+    static std::string describe(detail::replicated_log const& l)
     {
         return std::to_string(l.base()) + ".." + std::to_string(l.chosen()) + ".." +
                std::to_string(l.length()) + " at " + to_string(l.accepted()) + ", promised " +
@@ -571,8 +572,9 @@ private:
         bool falls = false;
         for (auto const& m : todo.messages) {
             send(m.to, m.message);
-            falls |= m.message.kind >= message_kind::prepare &&
-                     m.message.kind <= message_kind::accepted && random_.chance(o_.crash_on_send);
+            falls |= m.message.kind >= detail::message_kind::prepare &&
+                     m.message.kind <= detail::message_kind::accepted &&
+                     random_.chance(o_.crash_on_send);
         }
         if (falls)
             at(now_, [this, id = n.id] {
@@ -644,11 +646,11 @@ private:
         });
     }
 
-    void send(member_id to, message const& m)
+    void send(member_id to, detail::message const& m)
     {
         std::vector<std::byte> bytes;
-        encode_message(m, bytes);
-        shared_bytes const sent(std::move(bytes));
+        detail::encode_message(m, bytes);
+        detail::shared_bytes const sent(std::move(bytes));
         for (unsigned copies = 1 + random_.chance(o_.duplication); copies != 0; --copies)
             at(now_ + o_.delay_min +
                    random_.exponential(o_.late > 0 && random_.chance(o_.late) ? nanoseconds(300ms)
@@ -666,13 +668,13 @@ private:
                });
     }
 
-    void deliver(member_id to, shared_bytes const& sent)
+    void deliver(member_id to, detail::shared_bytes const& sent)
     {
         auto& n = at(to);
         if (!n.core)
             return;
         error_code ec;
-        auto m = decode_message(sent, ec);
+        auto m = detail::decode_message(sent, ec);
         require(!ec, to, "a message cannot be decoded");
         if (on_message && !on_message(to, m))
             return;
@@ -680,24 +682,24 @@ private:
             log(to, "gets " + describe(m));
         plant(n, m);
         std::vector<std::byte> bytes;
-        if (m.kind == message_kind::accept) { // A member leaves these entries encoded.
-            encode_message(m, bytes);
+        if (m.kind == detail::message_kind::accept) { // A member leaves these entries encoded.
+            detail::encode_message(m, bytes);
             m = perdure::detail::decode_received(bytes, ec);
         }
         n.core->receive(std::move(m), clock(n));
         wake(n);
     }
 
-    void plant(node& n, message& m)
+    void plant(node& n, detail::message& m)
     {
         auto const attempt = n.core->lead().attempt();
         if (o_.mistake == planted::stale_promise || o_.mistake == planted::old_ballot_counts) {
             // The mistake: an old response is reused under a new ballot.
-            auto const kind = o_.mistake == planted::stale_promise ? message_kind::promise
-                                                                   : message_kind::accepted;
+            auto const kind = o_.mistake == planted::stale_promise ? detail::message_kind::promise
+                                                                   : detail::message_kind::accepted;
             if (m.kind == kind)
                 n.heard[m.from] = m;
-            if (attempt && (kind == message_kind::accepted || n.core->lead().preparing()))
+            if (attempt && (kind == detail::message_kind::accepted || n.core->lead().preparing()))
                 for (auto const& [from, old] : n.heard) {
                     auto again = old;
                     again.attempt = attempt;
@@ -705,7 +707,7 @@ private:
                 }
         }
         if (o_.mistake == planted::majority_less_one &&
-            (m.kind == message_kind::accepted || m.kind == message_kind::promise)) {
+            (m.kind == detail::message_kind::accepted || m.kind == detail::message_kind::promise)) {
             for (auto const& other : n.core->members().members)
                 if (other.id != m.from && other.id != n.id) {
                     auto second = m;
@@ -715,11 +717,11 @@ private:
                     break;
                 }
         }
-        if (o_.mistake == planted::unsettled_read && m.kind == message_kind::answer)
+        if (o_.mistake == planted::unsettled_read && m.kind == detail::message_kind::answer)
             m.flag = nodes_.at(m.from).core && nodes_.at(m.from).core->lead().leading();
-        if (o_.mistake == planted::unconfirmed_read && m.kind == message_kind::answer)
+        if (o_.mistake == planted::unconfirmed_read && m.kind == detail::message_kind::answer)
             m.round = n.core->others().round();
-        if (o_.mistake == planted::new_numbers && m.kind == message_kind::submit &&
+        if (o_.mistake == planted::new_numbers && m.kind == detail::message_kind::submit &&
             random_.chance(0.5))
             for (auto& e : m.entries)
                 e.from = {.disk = e.from.disk, .number = 1, .boot = ++boots_};
@@ -796,7 +798,7 @@ private:
         snapshot const s{n.core->point(), n.counter};
         require(s.point.index >= s.counter.applied, n.id, "the point is behind the state");
         error_code ec;
-        require(decode_log_point(encode(s.point), ec) == s.point && !ec, n.id,
+        require(detail::decode_log_point(encode(s.point), ec) == s.point && !ec, n.id,
                 "a point cannot be read back");
         n.saving.insert(s.point.index);
         at(now_ + o_.disk_min + random_.exponential(10 * o_.disk_tail),
@@ -861,7 +863,7 @@ private:
         require(l.accepted() <= l.promised(), n.id, "it accepted more than it promised");
         for (n.checked = std::max(n.checked, l.base()); n.checked < l.chosen(); ++n.checked) {
             auto const& e = l[n.checked + 1];
-            if (e.kind == entry_kind::lost)
+            if (e.kind == detail::entry_kind::lost)
                 return;
             if (n.checked == chosen_.size())
                 chosen_.push_back(e);
@@ -877,7 +879,7 @@ private:
         }
     }
 
-    void apply(node& n, chosen_command const& c)
+    void apply(node& n, detail::chosen_command const& c)
     {
         require(c.index > n.counter.applied, n.id, "a command is applied out of order");
         auto const id = load_little<std::uint64_t>(c.bytes.data());
@@ -945,7 +947,7 @@ private:
 
     std::uint64_t commands_ = 0;
     std::uint32_t boots_ = 1000;
-    std::vector<log_entry> chosen_;
+    std::vector<detail::log_entry> chosen_;
     std::uint64_t values_ = 0;
     std::vector<std::uint64_t> order_of_;
     std::map<std::uint64_t, log_index> applied_;

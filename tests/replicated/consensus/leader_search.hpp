@@ -38,8 +38,9 @@ public:
         restarts_ = random_.chance(0.7);
         favourite_ = any_event();
         if (restarts_ && random_.chance(0.4))
-            fatal_ = random_.chance(0.6) ? message_kind::learned : message_kind::sync;
-        g.on_message = [this](member_id to, message const& m) { return passes(to, m); };
+            fatal_ =
+                random_.chance(0.6) ? detail::message_kind::learned : detail::message_kind::sync;
+        g.on_message = [this](member_id to, detail::message const& m) { return passes(to, m); };
     }
 
     /// @throws violation
@@ -118,7 +119,7 @@ private:
         auto const last = random_.chance(0.5) ? favourite_ : any_event();
         struck_ = 0;
         if (last == event::learned) // Members catch up before there is a leader.
-            await(message_kind::learned, 1 + random_.below(3));
+            await(detail::message_kind::learned, 1 + random_.below(3));
         member_id leader = 0;
         g.run(500ms, [&] {
             leader = g.leader();
@@ -186,16 +187,16 @@ private:
         }
         case event::hand_over:
             g.run_for(30ms);
-            await(message_kind::hand_over, 1);
+            await(detail::message_kind::hand_over, 1);
             for (int tries = 0; tries != 3; ++tries)
                 if (auto const l = g.leader();
                     l != 0 && g.core(l).hand_over(one_of(side), g.clock(g.at(l))))
                     g.wake(g.at(l));
             break;
         default:
-            await(e == event::sync     ? message_kind::sync
-                  : e == event::accept ? message_kind::accept
-                                       : message_kind::learned,
+            await(e == event::sync     ? detail::message_kind::sync
+                  : e == event::accept ? detail::message_kind::accept
+                                       : detail::message_kind::learned,
                   1 + random_.below(3));
         }
         g.run(60ms, [this] { return struck_ != 0; });
@@ -205,7 +206,7 @@ private:
             g.run_for(5ms);
         }
     }
-    void await(message_kind kind, std::uint64_t count)
+    void await(detail::message_kind kind, std::uint64_t count)
     {
         awaited_ = kind;
         countdown_ = count;
@@ -273,7 +274,7 @@ private:
         g.run_for(30ms);
         auto const wish = [&](auto what) {
             if (!g.up(leader) ||
-                what(g.core(leader), g.clock(g.at(leader))) != change_outcome::begun)
+                what(g.core(leader), g.clock(g.at(leader))) != detail::change_outcome::begun)
                 return false;
             ++changes_;
             g.wake(g.at(leader));
@@ -305,8 +306,9 @@ private:
         require_full_recovery();
         auto const leader = g.leader();
         struck_ = 0;
-        last_words_ = std::array{message_kind::prepare, message_kind::promise, message_kind::sync,
-                                 message_kind::accepted}[random_.below(4)];
+        last_words_ = std::array{detail::message_kind::prepare, detail::message_kind::promise,
+                                 detail::message_kind::sync,
+                                 detail::message_kind::accepted}[random_.below(4)];
         if (random_.chance(0.3))
             g.isolate(leader);
         else if (g.core(leader).hand_over(any(), g.clock(g.at(leader))))
@@ -334,18 +336,19 @@ private:
             throw violation("a voter accepts nothing from the leader once all faults are over");
     }
 
-    bool passes(member_id to, message const& m)
+    bool passes(member_id to, detail::message const& m)
     {
         if (m.kind == last_words_ && (struck_ == 0 || struck_ == m.from)) {
             struck_ = m.from;
             return false;
         }
-        if (over_ || m.kind == message_kind::ask || m.kind == message_kind::answer)
+        if (over_ || m.kind == detail::message_kind::ask || m.kind == detail::message_kind::answer)
             return true;
-        if (m.kind == message_kind::prepare && candidate_ != 0 && m.from != candidate_)
+        if (m.kind == detail::message_kind::prepare && candidate_ != 0 && m.from != candidate_)
             return false;
-        if (deaf_.contains(to) && (m.kind == message_kind::sync || m.kind == message_kind::accept ||
-                                   m.kind == message_kind::learned))
+        if (deaf_.contains(to) &&
+            (m.kind == detail::message_kind::sync || m.kind == detail::message_kind::accept ||
+             m.kind == detail::message_kind::learned))
             return false;
         if (m.kind == awaited_ && countdown_ != 0 && --countdown_ == 0)
             struck_ = to;
@@ -384,17 +387,17 @@ private:
     random_stream random_;
     bool majorities_ = true, changes_members_ = false, loses_disks_ = false, over_ = false;
     bool restarts_ = true;
-    event favourite_ = event::time;          ///< It ends half of the terms.
-    std::optional<message_kind> fatal_;      ///< Members often crash soon after such a message.
-    std::optional<message_kind> last_words_; ///< The first member that sends it crashes.
-    std::set<member_id> apart_;              ///< They reach only each other.
-    std::set<member_id> deaf_;               ///< They get no entries.
-    member_id candidate_ = 0;                ///< Only this one gets promises; 0: anybody.
-    member_id target_ = 0;                   ///< Likely to be cut off next.
-    message_kind awaited_ = message_kind::sync;
+    event favourite_ = event::time;             ///< It ends half of the terms.
+    std::optional<detail::message_kind> fatal_; ///< Members often crash soon after such a message.
+    std::optional<detail::message_kind> last_words_; ///< The first member that sends it crashes.
+    std::set<member_id> apart_;                      ///< They reach only each other.
+    std::set<member_id> deaf_;                       ///< They get no entries.
+    member_id candidate_ = 0;                        ///< Only this one gets promises; 0: anybody.
+    member_id target_ = 0;                           ///< Likely to be cut off next.
+    detail::message_kind awaited_ = detail::message_kind::sync;
     std::uint64_t countdown_ = 0; ///< So many more messages of that kind end the term.
     member_id struck_ = 0;        ///< The last victim.
-    std::map<member_id, std::deque<message>> delivered_;
+    std::map<member_id, std::deque<detail::message>> delivered_;
     std::uint64_t changes_ = 0;
 };
 

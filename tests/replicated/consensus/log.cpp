@@ -23,6 +23,20 @@
 #include <vector>
 
 using namespace perdure;
+using perdure::detail::command_source;
+using perdure::detail::decode_log_point;
+using perdure::detail::decode_log_record;
+using perdure::detail::decode_message;
+using perdure::detail::encode_log_record;
+using perdure::detail::encode_message;
+using perdure::detail::entry_kind;
+using perdure::detail::log_entry;
+using perdure::detail::log_point;
+using perdure::detail::log_record;
+using perdure::detail::message;
+using perdure::detail::message_kind;
+using perdure::detail::replicated_log;
+using perdure::detail::shared_bytes;
 
 namespace {
 

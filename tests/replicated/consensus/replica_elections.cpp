@@ -114,8 +114,8 @@ TEST_CASE("replica: a promise that nobody made use of does not stop the group (B
     // One member stands, is heard by another one, and dies.
     running g(3);
     auto const leader = g.leader(), promiser = g.follower(0), dying = g.follower(1);
-    message m;
-    m.kind = message_kind::prepare;
+    detail::message m;
+    m.kind = detail::message_kind::prepare;
     m.from = dying;
     m.disk = g.core(dying).log().disk();
     m.group = g.core(dying).members().group;
@@ -133,12 +133,12 @@ TEST_CASE("replica: a promise is given once for a ballot, and none for a lower o
     auto const leader = g.leader(), voter = g.follower(0), other = g.follower(1);
     auto const highest = g.core(leader).lead().attempt();
     unsigned promises = 0;
-    g.on_message = [&](member_id, message const& m) {
-        promises += m.kind == message_kind::promise && m.from == voter;
+    g.on_message = [&](member_id, detail::message const& m) {
+        promises += m.kind == detail::message_kind::promise && m.from == voter;
         return true;
     };
-    message m;
-    m.kind = message_kind::prepare;
+    detail::message m;
+    m.kind = detail::message_kind::prepare;
     m.from = other;
     m.disk = g.core(other).log().disk();
     m.attempt = {highest.round - 1, other};
@@ -191,8 +191,8 @@ TEST_CASE("replica: where the first in turn stands still, the next one leads", "
     running g(calling(5));
     auto const old = g.leader();
     auto const first = old == 5 ? 4u : 5u;
-    g.on_message = [&](member_id, message const& m) {
-        if (m.from == first && m.kind == message_kind::ask && m.accepted)
+    g.on_message = [&](member_id, detail::message const& m) {
+        if (m.from == first && m.kind == detail::message_kind::ask && m.accepted)
             g.pause(first, timeout);
         return true;
     };
@@ -258,8 +258,8 @@ TEST_CASE("replica: who does not say whom it misses, as version 0.2, waits for t
         CAPTURE(members);
         running g(calling(members));
         auto const old = g.follower();
-        g.on_message = [&](member_id to, message& m) {
-            if (m.kind <= message_kind::answer && (m.from == old || to == old))
+        g.on_message = [&](member_id to, detail::message& m) {
+            if (m.kind <= detail::message_kind::answer && (m.from == old || to == old))
                 m.accepted = {};
             return true;
         };

@@ -21,8 +21,8 @@ TEST_CASE("replica: an entry is chosen when a quorum has it on disk, the leader'
     auto const leader = g.leader();
     auto const before = g.chosen();
     unsigned acceptances = 0;
-    g.on_message = [&](member_id to, message const& m) {
-        return m.kind != message_kind::accepted || to != leader || m.length <= before ||
+    g.on_message = [&](member_id to, detail::message const& m) {
+        return m.kind != detail::message_kind::accepted || to != leader || m.length <= before ||
                acceptances++ < 1;
     };
     g.execute(leader);
@@ -41,9 +41,9 @@ TEST_CASE("replica: what an earlier ballot left behind counts only when the pres
     auto const before = g.chosen();
     // Its next entry reaches one other member, and no acceptance comes back.
     auto const witness = g.follower();
-    g.on_message = [&](member_id to, message const& m) {
-        return !(m.from == old && m.kind == message_kind::accept && to != witness) &&
-               m.kind != message_kind::accepted;
+    g.on_message = [&](member_id to, detail::message const& m) {
+        return !(m.from == old && m.kind == detail::message_kind::accept && to != witness) &&
+               m.kind != detail::message_kind::accepted;
     };
     g.execute(old);
     g.run_for(5ms);
@@ -81,7 +81,9 @@ TEST_CASE("replica: storage that is slow does not mix up ballots (B32, B33)", "[
     running g(o);
     auto const old = g.leader(), slow = g.follower(0), next = g.follower(1);
     g.options().disk_min = 40ms;
-    g.on_message = [&](member_id to, message const& m) { return !(m.from == old && to == next); };
+    g.on_message = [&](member_id to, detail::message const& m) {
+        return !(m.from == old && to == next);
+    };
     g.execute(old);
     g.run_for(5ms);
     CHECK(g.core(slow).log().length() > g.chosen());
@@ -102,8 +104,8 @@ TEST_CASE("replica: messages to a follower that does not answer are bounded (B30
     auto const leader = g.leader(), deaf = g.follower();
     g.cut(deaf, leader);
     unsigned sent = 0;
-    g.on_message = [&](member_id to, message const& m) {
-        sent += to == deaf && m.kind == message_kind::accept && !m.entries.empty();
+    g.on_message = [&](member_id to, detail::message const& m) {
+        sent += to == deaf && m.kind == detail::message_kind::accept && !m.entries.empty();
         return true;
     };
     for (int i = 0; i != 50; ++i)
@@ -188,8 +190,8 @@ TEST_CASE("replica: leadership is handed over (B29)", "[replicated][core]")
     }
     SECTION("to one whose disk stands still: asking again and again holds nobody up")
     {
-        g.on_message = [&](member_id, message const& m) {
-            return m.kind != message_kind::accepted || m.from != heir;
+        g.on_message = [&](member_id, detail::message const& m) {
+            return m.kind != detail::message_kind::accepted || m.from != heir;
         };
         REQUIRE(g.works(old));
         nanoseconds longest{0};
@@ -244,7 +246,7 @@ struct backlog {
         store_and_step();
         REQUIRE(core.log().length() == count + 1);
     }
-    replica_effects const& store_and_step()
+    detail::replica_effects const& store_and_step()
     {
         core.stored(on_disk(change));
         auto const& todo = core.step(now);
@@ -252,7 +254,7 @@ struct backlog {
         return todo;
     }
 
-    replica core;
+    detail::replica core;
     time_point now{1s};
     std::uint64_t change = 0;
 };
@@ -263,15 +265,15 @@ TEST_CASE("replica: a change of members that is committed and not applied blocks
           "[replicated][core]")
 {
     backlog b(66'000, 0); // More than one step applies.
-    REQUIRE(b.core.add(2, "", b.now, member_role::observer) == change_outcome::begun);
+    REQUIRE(b.core.add(2, "", b.now, member_role::observer) == detail::change_outcome::begun);
     b.change = b.core.step(b.now).change;
     b.store_and_step();
     REQUIRE(b.core.log().chosen() == b.core.log().length());
     REQUIRE_FALSE(b.core.members().find(2));
     // A configuration that started from members() would drop member 2.
-    CHECK(b.core.add(3, "", b.now, member_role::observer) == change_outcome::under_way);
+    CHECK(b.core.add(3, "", b.now, member_role::observer) == detail::change_outcome::under_way);
     b.store_and_step();
-    CHECK(b.core.add(3, "", b.now, member_role::observer) == change_outcome::begun);
+    CHECK(b.core.add(3, "", b.now, member_role::observer) == detail::change_outcome::begun);
     b.store_and_step();
     b.store_and_step();
     CHECK(b.core.members().members.size() == 3);
@@ -292,7 +294,7 @@ TEST_CASE("replica: bytes_kept counts the memory of entries, and each step frees
     CHECK(log.base() < count / 2);
     for (int steps = 1; b.store_and_step().deadline == b.now; ++steps)
         REQUIRE(steps < 10);
-    auto const memory = (log.length() - log.base()) * sizeof(log_entry);
+    auto const memory = (log.length() - log.base()) * sizeof(detail::log_entry);
     CHECK(memory <= limit);
     CHECK(memory >= limit / 4);
 }
@@ -309,8 +311,9 @@ TEST_CASE(
     o.core.bytes_waiting_max = has_room ? 100'000 : 100;
     running g(o);
     auto const leader = g.leader(), late = g.follower();
-    g.on_message = [&](member_id to, message const& m) {
-        return to != late || m.kind == message_kind::ask || m.kind == message_kind::answer;
+    g.on_message = [&](member_id to, detail::message const& m) {
+        return to != late || m.kind == detail::message_kind::ask ||
+               m.kind == detail::message_kind::answer;
     };
     for (int i = 0; i != 100; ++i)
         REQUIRE(g.works(leader));
@@ -371,7 +374,7 @@ TEST_CASE("replica: who lags leads only if nobody else can (F10, J2)", "[replica
         g.heal();
         SECTION("others are up to date" + std::to_string(seed))
         {
-            g.on_message = [&](member_id to, message const& m) {
+            g.on_message = [&](member_id to, detail::message const& m) {
                 return to != late || m.entries.empty();
             };
             g.run_for(timeout);
@@ -440,7 +443,7 @@ TEST_CASE("replica: a hole that the only other voter can fill costs no vote", "[
         records[records.size() - 2 - random.below(3)].clear();
         auto const own = g.kept(damaged), other = g.kept(intact);
         auto hole = own.length(); // The last one.
-        while (hole != 0 && own[hole].kind != entry_kind::lost)
+        while (hole != 0 && own[hole].kind != detail::entry_kind::lost)
             --hole;
         if (hole <= other.chosen() || hole > other.length())
             continue;
@@ -476,7 +479,7 @@ TEST_CASE("replica: an earlier leader's entry fills no hole", "[replicated][core
     g.crash(intact);
     g.heal();
     g.at(damaged).records.at(record).clear();
-    REQUIRE(g.kept(damaged)[g.kept(stale).length()].kind == entry_kind::lost);
+    REQUIRE(g.kept(damaged)[g.kept(stale).length()].kind == detail::entry_kind::lost);
     REQUIRE(g.kept(damaged).tells_all() == knows_commit);
     g.start(damaged);
     g.start(stale);
@@ -501,7 +504,7 @@ TEST_CASE("replica: an entry that fills a hole stays in memory until it is store
     g.run_for(timeout);
     g.crash(id);
     g.at(id).records.at(record).clear();
-    REQUIRE(g.kept(id)[hole].kind == entry_kind::lost);
+    REQUIRE(g.kept(id)[hole].kind == detail::entry_kind::lost);
     g.options().disk_min = timeout;
     g.start(id);
     REQUIRE(g.run(2s, [&] { return g.core(id).log().base() >= hole; }));
@@ -544,8 +547,8 @@ TEST_CASE("replica: commands of a member whose disk is an older copy of itself c
         auto const absent = seed % 4 < 2 ? g.wait_for_leader() : 0;
         if (absent != 0)
             g.crash(absent);
-        g.on_message = [&g, id](member_id to, message const& m) {
-            return to != id || m.kind != message_kind::learned || g.leader() != 0;
+        g.on_message = [&g, id](member_id to, detail::message const& m) {
+            return to != id || m.kind != detail::message_kind::learned || g.leader() != 0;
         };
         g.start(id);
         auto const before = g.value();
@@ -564,8 +567,8 @@ TEST_CASE("replica: a leader whose disk is an older copy of itself does not reus
         g.crash(id);
     auto const copy = g.at(1).records;
     // Only member 1 gets responses, so no other one campaigns.
-    g.on_message = [](member_id to, message const& m) {
-        return to == 1 || m.kind != message_kind::answer;
+    g.on_message = [](member_id to, detail::message const& m) {
+        return to == 1 || m.kind != detail::message_kind::answer;
     };
     auto const ballot_with = [&](member_id other) {
         g.at(1).records = copy;
@@ -587,7 +590,9 @@ TEST_CASE("replica: rounds that a candidate skips do not count as failed electio
     running g(3);
     for (member_id id = 1; id <= 3; ++id)
         g.crash(id);
-    g.on_message = [](member_id, message const& m) { return m.kind != message_kind::promise; };
+    g.on_message = [](member_id, detail::message const& m) {
+        return m.kind != detail::message_kind::promise;
+    };
     g.start(1);
     g.start(2);
     REQUIRE(g.run(1s, [&g] { return g.kept(1).promised() > g.kept(1).accepted(); }));
@@ -630,8 +635,8 @@ TEST_CASE("replica: after a fetch has failed, the next one goes to another membe
 TEST_CASE("replica: the public class gives out encoded records and decoded entries, without delay",
           "[replicated][core]")
 {
-    std::vector<replica> all;
-    std::vector<replicated_log> disks(3);
+    std::vector<detail::replica> all;
+    std::vector<detail::replicated_log> disks(3);
     time_point now{1s};
     for (member_id id = 1; id <= 3; ++id) {
         replica_options const o{.self = id, .members = {{.id = 1}, {.id = 2}, {.id = 3}}};
@@ -644,7 +649,7 @@ TEST_CASE("replica: the public class gives out encoded records and decoded entri
             auto const& todo = all[i].step(now);
             applied += todo.commands.size();
             for (auto const& [to, m] : todo.messages) {
-                sent += m.kind == message_kind::accept ? m.entries.size() : 0;
+                sent += m.kind == detail::message_kind::accept ? m.entries.size() : 0;
                 all[to - 1].receive(m, now);
             }
             for (auto const& record : all[i].take_records())

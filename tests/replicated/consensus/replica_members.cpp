@@ -17,12 +17,13 @@ TEST_CASE("replica: members are added, and vote when they have caught up; others
     auto const leader = g.leader();
     auto& core = g.core(leader);
     auto const time = [&] { return g.clock(g.at(leader)); };
-    CHECK(g.core(g.follower()).add(4, "m4", time()) == change_outcome::not_leading);
-    CHECK(core.add(4, "m4", time(), {}) == change_outcome::refused); // No member could decode it.
-    CHECK(core.add(4, "m4", time()) == change_outcome::begun);
-    CHECK(core.add(5, "m5", time()) == change_outcome::under_way);
+    CHECK(g.core(g.follower()).add(4, "m4", time()) == detail::change_outcome::not_leading);
+    CHECK(core.add(4, "m4", time(), {}) ==
+          detail::change_outcome::refused); // No member could decode it.
+    CHECK(core.add(4, "m4", time()) == detail::change_outcome::begun);
+    CHECK(core.add(5, "m5", time()) == detail::change_outcome::under_way);
     CHECK(g.run(1s, [&] { return g.member(4); }));
-    CHECK(core.add(4, "m4", time()) == change_outcome::refused);
+    CHECK(core.add(4, "m4", time()) == detail::change_outcome::refused);
     CHECK_FALSE(g.voter(4));
     CHECK(g.works(leader)); // It does not count while it is not there.
     g.add_node(4);
@@ -30,10 +31,10 @@ TEST_CASE("replica: members are added, and vote when they have caught up; others
     CHECK(g.works(4));
     CHECK(g.run(1s, [&] { return g.settled(); }));
 
-    CHECK(core.remove(77, time()) == change_outcome::refused);
-    CHECK(core.remove(g.follower(), time()) == change_outcome::begun);
+    CHECK(core.remove(77, time()) == detail::change_outcome::refused);
+    CHECK(core.remove(g.follower(), time()) == detail::change_outcome::begun);
     CHECK(g.run(1s, [&] { return g.members().members.size() == 3; }));
-    CHECK(core.add(6, "watches", time(), member_role::observer) == change_outcome::begun);
+    CHECK(core.add(6, "watches", time(), member_role::observer) == detail::change_outcome::begun);
     g.add_node(6);
     CHECK(g.run(1s, [&] { return g.member(6) && g.core(6).point().index == g.chosen(); }));
     CHECK(g.works(6));
@@ -47,7 +48,7 @@ TEST_CASE("replica: a leader that gave up its vote can have it back", "[replicat
     auto const leader = g.leader();
     for (auto const role : {member_role::observer, member_role::voter}) {
         CHECK(g.core(leader).add(leader, "here", g.clock(g.at(leader)), role) ==
-              change_outcome::begun);
+              detail::change_outcome::begun);
         g.wake(g.at(leader));
         CHECK(g.run(timeout, [&] { return g.members().find(leader)->role == role; }));
         CHECK(g.leader() == leader);
@@ -60,7 +61,7 @@ TEST_CASE(
 {
     running g(3);
     auto const old = g.leader();
-    CHECK(g.core(old).remove(old, g.clock(g.at(old))) == change_outcome::begun);
+    CHECK(g.core(old).remove(old, g.clock(g.at(old))) == detail::change_outcome::begun);
     CHECK(g.run(timeout, [&] { return g.leader() != old && g.leader() != 0; }));
     CHECK(g.works(g.leader()));
     CHECK(g.members().members.size() == 2);
@@ -88,13 +89,14 @@ TEST_CASE(
     auto const time = [&] { return g.clock(g.at(leader)); };
     g.isolate(away);
     REQUIRE(g.works(leader));
-    CHECK(g.core(leader).remove(away, time()) == change_outcome::begun);
+    CHECK(g.core(leader).remove(away, time()) == detail::change_outcome::begun);
     REQUIRE(g.run(1s, [&] { return !g.member(away); }));
-    CHECK(g.core(leader).add(away, "again", time()) == change_outcome::begun);
+    CHECK(g.core(leader).add(away, "again", time()) == detail::change_outcome::begun);
     REQUIRE(g.run(1s, [&] { return g.member(away); }));
     // Its command is in the log before it learns any of that.
-    g.on_message = [&](member_id to, message const& m) {
-        return to != away || m.kind == message_kind::ask || m.kind == message_kind::answer;
+    g.on_message = [&](member_id to, detail::message const& m) {
+        return to != away || m.kind == detail::message_kind::ask ||
+               m.kind == detail::message_kind::answer;
     };
     g.heal();
     REQUIRE(g.run(1s, [&] { return g.members().find(away)->disk != 0; }));
@@ -117,8 +119,8 @@ TEST_CASE("replica: a member that could not get a vote with the group's quorums 
     auto const add = [&](member_role role) {
         return g.core(leader).add(6, "m6", g.clock(g.at(leader)), role);
     };
-    CHECK(add(member_role::voter) == change_outcome::refused);
-    CHECK(add(member_role::observer) == change_outcome::begun);
+    CHECK(add(member_role::voter) == detail::change_outcome::refused);
+    CHECK(add(member_role::observer) == detail::change_outcome::begun);
 }
 
 TEST_CASE("replica: a change that would leave too few who answer is refused (D11)",
@@ -130,8 +132,8 @@ TEST_CASE("replica: a change that would leave too few who answer is refused (D11
     g.crash(dead);
     g.run_for(2 * timeout);
     auto const time = g.clock(g.at(leader));
-    CHECK(g.core(leader).remove(alive, time) == change_outcome::out_of_touch);
-    CHECK(g.core(leader).remove(dead, time) == change_outcome::begun);
+    CHECK(g.core(leader).remove(alive, time) == detail::change_outcome::out_of_touch);
+    CHECK(g.core(leader).remove(dead, time) == detail::change_outcome::begun);
     CHECK(g.works(alive));
     CHECK(g.run(1s, [&] { return g.members().members.size() == 2; }));
 }
@@ -143,7 +145,7 @@ TEST_CASE("replica: two leaders cannot both change the members (D4, D9, D12, D13
     running g(4);
     auto const first = g.leader();
     g.isolate(first);
-    CHECK(g.core(first).add(5, "m5", g.clock(g.at(first))) == change_outcome::begun);
+    CHECK(g.core(first).add(5, "m5", g.clock(g.at(first))) == detail::change_outcome::begun);
     g.execute(first);
     g.run_for(2ms);
     CHECK(g.core(first).log().length() ==
@@ -151,7 +153,7 @@ TEST_CASE("replica: two leaders cannot both change the members (D4, D9, D12, D13
     REQUIRE(g.run(1s, [&] { return g.leader() != first && g.leader() != 0; }));
     auto const second = g.leader();
     REQUIRE(g.works(second));
-    CHECK(g.core(second).remove(first, g.clock(g.at(second))) == change_outcome::begun);
+    CHECK(g.core(second).remove(first, g.clock(g.at(second))) == detail::change_outcome::begun);
     CHECK(g.works(second));
     g.heal();
     g.run_for(5 * timeout);
@@ -205,13 +207,13 @@ TEST_CASE("replica: a group begins when all are there, and no sooner", "[replica
 
 TEST_CASE("replica: a learner that reaches the leader's memory gets its sync at once")
 {
-    log_point point;
+    detail::log_point point;
     point.index = 5;
     point.members = {
         .group = 7,
         .index = 1,
         .members = {{.id = 1, .disk = 7}, {.id = 2, .disk = 9, .role = member_role::joining}}};
-    replica leader({.self = 1, .members = {{.id = 1}}}, 7);
+    detail::replica leader({.self = 1, .members = {{.id = 1}}}, 7);
     time_point const now{std::chrono::hours(1)};
     leader.restore(point);
     leader.start(now);
@@ -220,7 +222,7 @@ TEST_CASE("replica: a learner that reaches the leader's memory gets its sync at 
             leader.stored(on_disk(change));
     REQUIRE(leader.lead().leading());
     for (log_index const has : {4U, 5U}) {
-        leader.receive({.kind = message_kind::learn,
+        leader.receive({.kind = detail::message_kind::learn,
                         .from = 2,
                         .disk = 9,
                         .group = 7,
@@ -239,15 +241,15 @@ TEST_CASE("replica: a learner that cannot get its vote keeps no other one out",
 {
     running g(1);
     // Member 2 takes entries, but the leader soon hears no more heartbeat responses from it.
-    g.on_message = [&g](member_id, message const& m) {
+    g.on_message = [&g](member_id, detail::message const& m) {
         auto const* const known = g.core(1).members().find(2);
         if (m.from != 2 || !known || known->disk == 0)
             return true;
-        return m.kind != message_kind::answer &&
+        return m.kind != detail::message_kind::answer &&
                g.core(1).others().find(2)->asked < g.clock(g.at(1)) - timeout;
     };
     for (member_id const id : {2U, 3U}) {
-        REQUIRE(g.core(1).add(id, "new", g.clock(g.at(1))) == change_outcome::begun);
+        REQUIRE(g.core(1).add(id, "new", g.clock(g.at(1))) == detail::change_outcome::begun);
         g.add_node(id);
         g.run_for(20 * timeout);
         CHECK(g.voter(id) == (id == 3));

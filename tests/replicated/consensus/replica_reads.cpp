@@ -27,8 +27,8 @@ TEST_CASE("replica: a new leader knows what was chosen before it answers (C2)",
     auto const old = g.leader();
     auto const before = g.value(), known = g.chosen();
     // What the old leader chose last, it tells nobody but its client.
-    g.on_message = [&](member_id, message const& m) {
-        return m.from != old || m.chosen <= known || m.kind == message_kind::answer;
+    g.on_message = [&](member_id, detail::message const& m) {
+        return m.from != old || m.chosen <= known || m.kind == detail::message_kind::answer;
     };
     CHECK(g.works(old));
     g.crash(old);
@@ -58,9 +58,9 @@ TEST_CASE("replica: an answer confirms only the questions that were put before i
     running g(3);
     auto const old = g.leader();
     // The old leader's first question is answered; the answers come late, when another member leads.
-    std::vector<std::pair<member_id, message>> late;
-    g.on_message = [&](member_id to, message const& m) {
-        if (to == old && m.kind == message_kind::answer)
+    std::vector<std::pair<member_id, detail::message>> late;
+    g.on_message = [&](member_id to, detail::message const& m) {
+        if (to == old && m.kind == detail::message_kind::answer)
             late.emplace_back(to, m);
         return to != old;
     };
@@ -85,9 +85,9 @@ TEST_CASE("replica: an answer to a question before the disk was lost confirms no
 {
     running g(3);
     auto const id = g.follower();
-    std::vector<message> late;
-    g.on_message = [&](member_id to, message const& m) {
-        if (to == id && m.kind == message_kind::answer)
+    std::vector<detail::message> late;
+    g.on_message = [&](member_id to, detail::message const& m) {
+        if (to == id && m.kind == detail::message_kind::answer)
             late.push_back(m);
         return true;
     };
@@ -142,7 +142,7 @@ TEST_CASE("replica: with a lease the leader answers alone, for a bounded time, a
     wrong.self = 1;
     wrong.members = {{.id = 1, .disk = 0, .role = member_role::voter, .address = {}}};
     wrong.read_lease = 90ms;
-    CHECK_THROWS_AS(replica(wrong, 1), std::invalid_argument);
+    CHECK_THROWS_AS(detail::replica(wrong, 1), std::invalid_argument);
 }
 
 TEST_CASE("replica: a state tells how old it may be", "[replicated][core]")
@@ -190,7 +190,7 @@ TEST_CASE("replica: leadership that was handed over long ago breaks no lease", "
 TEST_CASE("election: a late request of an earlier leader does not replace a lease",
           "[replicated][core]")
 {
-    perdure::election e(timeout, 1);
+    perdure::detail::election e(timeout, 1);
     perdure::time_point const now{1h};
     perdure::ballot const earlier{1, 1}, present{2, 2};
     e.lease(present, now + 80ms);

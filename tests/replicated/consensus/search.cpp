@@ -89,7 +89,7 @@ TEST_CASE("replica: a new member that is interrupted while it knows only former 
     auto const change = [&](auto wish, auto done) {
         auto const leader = g.wait_for_leader();
         REQUIRE(g.works(leader));
-        REQUIRE(wish(g.core(leader), g.clock(g.at(leader))) == change_outcome::begun);
+        REQUIRE(wish(g.core(leader), g.clock(g.at(leader))) == detail::change_outcome::begun);
         g.wake(g.at(leader));
         return g.run(10s, done);
     };
@@ -108,8 +108,8 @@ TEST_CASE("replica: a new member that is interrupted while it knows only former 
 
     // Member 3 learns that 1 is the only member, and the next entry is lost on its way.
     bool lost = false;
-    g.on_message = [&](member_id to, message const& m) {
-        return to != 3 || m.kind != message_kind::learned || m.first != 2 ||
+    g.on_message = [&](member_id to, detail::message const& m) {
+        return to != 3 || m.kind != detail::message_kind::learned || m.first != 2 ||
                std::exchange(lost, true);
     };
     CHECK(add(3));
@@ -125,11 +125,12 @@ TEST_CASE("replica: a member is refused if it and those who wait cannot all get 
     group g(o);
     auto const leader = g.wait_for_leader();
     REQUIRE(g.works(leader));
-    REQUIRE(g.core(leader).add(5, "absent", g.clock(g.at(leader))) == change_outcome::begun);
+    REQUIRE(g.core(leader).add(5, "absent", g.clock(g.at(leader))) ==
+            detail::change_outcome::begun);
     REQUIRE(g.works(leader));
-    CHECK(g.core(leader).add(6, "new", g.clock(g.at(leader))) == change_outcome::refused);
+    CHECK(g.core(leader).add(6, "new", g.clock(g.at(leader))) == detail::change_outcome::refused);
     CHECK(g.core(leader).add(6, "new", g.clock(g.at(leader)), member_role::observer) ==
-          change_outcome::begun);
+          detail::change_outcome::begun);
 }
 
 TEST_CASE("replica: a member that restarts with a promise above the leader's accepts entries again",
@@ -143,8 +144,8 @@ TEST_CASE("replica: a member that restarts with a promise above the leader's acc
 
     // It promises a ballot of which nobody else hears, as a candidate does that is cut off.
     g.isolate(other);
-    message prepare;
-    prepare.kind = message_kind::prepare;
+    detail::message prepare;
+    prepare.kind = detail::message_kind::prepare;
     prepare.from = other % 3 + 1;
     prepare.disk = g.core(prepare.from).log().disk();
     prepare.attempt = {9, prepare.from};
@@ -168,8 +169,8 @@ struct directed : group {
         REQUIRE(wait_for_leader() != 0);
         REQUIRE(works(1));
         REQUIRE(run(1s, [this] { return settled(); }));
-        on_message = [this](member_id to, message const& m) {
-            if (m.kind == message_kind::prepare && m.from != candidate)
+        on_message = [this](member_id to, detail::message const& m) {
+            if (m.kind == detail::message_kind::prepare && m.from != candidate)
                 return false;
             return !drop || !drop(to, m);
         };
@@ -196,7 +197,7 @@ struct directed : group {
 
     member_id candidate = 0, old = 0;
     std::vector<member_id> others;
-    std::function<bool(member_id, message const&)> drop;
+    std::function<bool(member_id, detail::message const&)> drop;
 };
 
 // An entry is chosen by the leader and one other; that one's disk suffers; then it decides with the third, who knows nothing.
@@ -231,15 +232,16 @@ void forget_a_promise(planted mistake, std::uint64_t seed)
     g.run_for(10ms);
     g.cut_both(g.old, next);
     bool deaf = true;
-    g.drop = [&](member_id to, message const& m) {
+    g.drop = [&](member_id to, detail::message const& m) {
         return to == forgetful &&
-               (m.kind == message_kind::accept || m.kind == message_kind::sync) && deaf;
+               (m.kind == detail::message_kind::accept || m.kind == detail::message_kind::sync) &&
+               deaf;
     };
     g.execute(g.old);
     g.run_for(1ms);
     // As if the old leader had asked for it.
-    message m;
-    m.kind = message_kind::hand_over;
+    detail::message m;
+    m.kind = detail::message_kind::hand_over;
     m.from = g.old;
     m.disk = g.core(g.old).log().disk();
     m.attempt = g.core(g.old).lead().attempt();
@@ -251,7 +253,7 @@ void forget_a_promise(planted mistake, std::uint64_t seed)
     g.start(forgetful);
     g.run_for(3ms);
     deaf = false;
-    g.drop = [&](member_id to, message const& x) {
+    g.drop = [&](member_id to, detail::message const& x) {
         return to == forgetful && x.from == next && deaf;
     };
     deaf = true;
@@ -268,8 +270,8 @@ void count_at_two_ballots(planted mistake, std::uint64_t seed)
     directed g(mistake, 5, seed);
     auto const a = g.others[0], b = g.others[1], c = g.others[2], rival = g.others[3];
     g.isolate(rival);
-    g.drop = [&](member_id to, message const& m) {
-        return !m.entries.empty() && to != a && m.kind == message_kind::accept;
+    g.drop = [&](member_id to, detail::message const& m) {
+        return !m.entries.empty() && to != a && m.kind == detail::message_kind::accept;
     };
     g.execute(g.old);
     g.run_for(10ms);
@@ -278,8 +280,9 @@ void count_at_two_ballots(planted mistake, std::uint64_t seed)
     g.heal();
     g.isolate(g.old);
     g.isolate(a);
-    g.drop = [&](member_id, message const& m) {
-        return m.from == rival && (m.kind == message_kind::accept || m.kind == message_kind::sync);
+    g.drop = [&](member_id, detail::message const& m) {
+        return m.from == rival &&
+               (m.kind == detail::message_kind::accept || m.kind == detail::message_kind::sync);
     };
     g.lead(rival);
     g.execute(rival);
@@ -288,9 +291,10 @@ void count_at_two_ballots(planted mistake, std::uint64_t seed)
     // The first one leads again, and reaches one more disk.
     g.heal();
     g.isolate(rival);
-    g.drop = [&](member_id to, message const& m) {
+    g.drop = [&](member_id to, detail::message const& m) {
         return m.from == g.old &&
-               (m.kind == message_kind::accept || m.kind == message_kind::sync) && to != b;
+               (m.kind == detail::message_kind::accept || m.kind == detail::message_kind::sync) &&
+               to != b;
     };
     g.lead(g.old);
     g.run_for(20ms);

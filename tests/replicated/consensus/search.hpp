@@ -280,7 +280,7 @@ private:
     void change_members(replica_core& leader, time_point now)
     {
         auto const n = leader.members().members.size();
-        auto outcome = change_outcome::refused;
+        auto outcome = detail::change_outcome::refused;
         if (random_.chance(0.5) && n < 6) {
             auto const id = static_cast<member_id>(1 + random_.below(g.options().members + 3));
             auto const role = random_.chance(0.2) ? member_role::observer : member_role::voter;
@@ -294,7 +294,7 @@ private:
             auto const id = leader.members().members[random_.below(n)].id;
             if (g.others_vote(id))
                 outcome = leader.remove(id, now);
-            if (outcome == change_outcome::begun && random_.chance(0.5)) {
+            if (outcome == detail::change_outcome::begun && random_.chance(0.5)) {
                 // It is added again before it hears of that.
                 g.isolate(id);
                 g.at(g.now() + 20ms, [this, id] {
@@ -304,7 +304,7 @@ private:
                 g.at(g.now() + 30ms + random_.exponential(30ms), [this] { g.heal(); });
             }
         }
-        changes_ += outcome == change_outcome::begun;
+        changes_ += outcome == detail::change_outcome::begun;
     }
 
     group g;

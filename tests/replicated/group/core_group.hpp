@@ -25,6 +25,10 @@ namespace test::cores {
 using namespace perdure;
 using namespace std::chrono_literals;
 using detail::change_request;
+using perdure::detail::encode_message;
+using perdure::detail::follower_progress;
+using perdure::detail::message;
+using perdure::detail::message_kind;
 
 inline constexpr std::chrono::milliseconds election_timeout{100};
 inline constexpr std::chrono::seconds patience{2};

@@ -312,7 +312,7 @@ TEST_CASE("database: a single state refuses one that does not fit, and changes n
     REQUIRE(!f.open("ahead"));
     REQUIRE(!f.add(6));
     fs::create_directories(f.directory / "missing/database");
-    database_model::create(perdure::any_files(perdure::posix_files<>()),
+    database_model::create(perdure::detail::any_files(perdure::posix_files<>()),
                            f.directory / "unused/database", 1);
 
     for (std::string const name : {"missing", "old", "ahead", "other", "fork", "unused"}) {
@@ -363,8 +363,8 @@ TEST_CASE("database: a member that fails to open leaves its database in place")
 TEST_CASE("database: files that were put aside stay until a copy has replaced them")
 {
     temporary_directory const work;
-    perdure::detail::database_files disk(perdure::any_files(perdure::posix_files<>()), work / "a",
-                                         5);
+    perdure::detail::database_files disk(perdure::detail::any_files(perdure::posix_files<>()),
+                                         work / "a", 5);
     auto const has = [&](char const* name) { return fs::exists(work / "a/database/" + name); };
     auto const add = [&](char const* name) { std::ofstream(work / "a/database/" + name) << 1; };
     auto const put_aside = [&](char const* name) {
@@ -401,8 +401,8 @@ TEST_CASE("database: files that were put aside count as replaced until all of th
 {
     temporary_directory const work;
     std::vector<std::string> calls;
-    perdure::detail::database_files disk(perdure::any_files(noting_files{{}, &calls}), work / "a",
-                                         5);
+    perdure::detail::database_files disk(perdure::detail::any_files(noting_files{{}, &calls}),
+                                         work / "a", 5);
     fs::create_directories(work / "a/database/aside");
     for (auto const* const name : {"new", "aside/.replaced", "aside/old"})
         std::ofstream(work / "a/database/" + name) << 1;
@@ -414,8 +414,8 @@ TEST_CASE("database: files that were put aside count as replaced until all of th
 TEST_CASE("database: a group begins with an existing one, and a stuck member limits its backlog")
 {
     database_fixture f;
-    database_model::create(perdure::any_files(perdure::posix_files<>()), f.directory / "a/database",
-                           7);
+    database_model::create(perdure::detail::any_files(perdure::posix_files<>()),
+                           f.directory / "a/database", 7);
     REQUIRE(!f.open());
     perdure::replicated_options o{.directory = f.directory / "1",
                                   .self = 1,
@@ -576,8 +576,9 @@ TEST_CASE("database: one with other commands than the leader's log commits nothi
     using perdure::detail::database_header;
     database_ahead g;
     database_model::journal data;
-    data.open(perdure::any_files(perdure::simulation::disk_files(g.machines.disk(g.name(1)))),
-              "state/database", false);
+    data.open(
+        perdure::detail::any_files(perdure::simulation::disk_files(g.machines.disk(g.name(1)))),
+        "state/database", false);
     auto header = database_header::decode(data.notes().at(database_header::key));
     REQUIRE(header.applied.last == g.last);
     ++header.applied.hash;
@@ -785,7 +786,7 @@ TEST_CASE("database: an offer arrives in any parts, and an opening finishes its 
     database_fixture f;
     auto const loading = std::make_shared<database_loading>();
     auto const restart = [&]() -> database_files& {
-        return loading->files.emplace(perdure::any_files(perdure::posix_files<>()),
+        return loading->files.emplace(perdure::detail::any_files(perdure::posix_files<>()),
                                       f.directory / "a", 5);
     };
     database_model::create(restart().files(), f.directory / "a/database", 1);

@@ -50,7 +50,7 @@ TEST_CASE("group core: the commit index waits for the next command, unless someb
     };
     auto const informed = [&] {
         return std::ranges::count(leader.core.consensus().lead().followers(), log.chosen(),
-                                  &follower_progress::told);
+                                  &detail::follower_progress::told);
     };
     auto const step = [&] { return leader.core.step(g.now, false).consensus; };
 
@@ -120,7 +120,7 @@ TEST_CASE("group core: a spare follower gets batches, unless somebody needs it",
     auto const unsent = [&](member const& m) {
         auto const& all = leader.core.consensus().lead().followers();
         return log.length() + 1 -
-               std::ranges::find(all, m.options.self, &follower_progress::id)->next;
+               std::ranges::find(all, m.options.self, &detail::follower_progress::id)->next;
     };
     auto const submit = [&](std::size_t size = 10) {
         REQUIRE(!g.propose(leader, size));
@@ -180,7 +180,7 @@ TEST_CASE("group core: a spare follower gets batches, unless somebody needs it",
         auto const behind = log.length();
         spare.disk_stalls = false;
         auto const& all = leader.core.consensus().lead().followers();
-        auto const& f = *std::ranges::find(all, spare.options.self, &follower_progress::id);
+        auto const& f = *std::ranges::find(all, spare.options.self, &detail::follower_progress::id);
         for (auto const before = f.through; f.through == before;)
             submit();
         CHECK(f.next > behind);
@@ -210,7 +210,7 @@ TEST_CASE("group core: a spare follower gets batches, unless somebody needs it",
         auto const what = GENERATE(0, 1, 2);
         if (what == 0)
             REQUIRE(leader.core.recovering_replica().add(4, "four:1", g.now) ==
-                    change_outcome::begun);
+                    detail::change_outcome::begun);
         else if (what == 1)
             REQUIRE(leader.core.recovering_replica().hand_over(spare.options.self, g.now));
         else
@@ -288,22 +288,22 @@ TEST_CASE("member sender: a batch arrives as the entries that it holds", "[repli
             got[to].emplace_back(all.begin() + 1, all.end());
             return {};
         }
-        static void on_queued(member_id, message const&, std::uint64_t) {}
-        static void on_dropped(member_id, message const&) { FAIL("the queue has room"); }
-        replicated_log empty;
+        static void on_queued(member_id, detail::message const&, std::uint64_t) {}
+        static void on_dropped(member_id, detail::message const&) { FAIL("the queue has room"); }
+        detail::replicated_log empty;
         detail::tail_exchange tails() const { return {empty, 1, 1}; }
     } network;
-    replicated_log log;
+    detail::replicated_log log;
     for (std::size_t i = 1; i != 200; ++i)
-        log.append({.bytes = shared_bytes(bytes(i, static_cast<std::byte>(i)))});
-    std::vector<outgoing_message> all;
+        log.append({.bytes = detail::shared_bytes(bytes(i, static_cast<std::byte>(i)))});
+    std::vector<detail::outgoing_message> all;
     std::map<member_id, std::vector<bytes>> expected;
     auto const accept = [&](member_id to, log_index first, log_index last) {
-        message m{.kind = message_kind::accept, .first = first};
+        detail::message m{.kind = detail::message_kind::accept, .first = first};
         all.push_back({to, m});
         all.back().message.batch = log.batch(first, last, 1 << 20);
         m.entries = log.entries(first, last);
-        encode_message(m, expected[to].emplace_back());
+        detail::encode_message(m, expected[to].emplace_back());
     };
     accept(2, 1, 150);
     accept(3, 3, 3);
@@ -420,8 +420,8 @@ TEST_CASE("group core: any evidence of a higher ballot ends leadership", "[repli
     auto const higher = leader.log().promised().next(g.follower().options.self % 3 + 1);
     SECTION("a member has promised it")
     {
-        auto const kind =
-            GENERATE(message_kind::ask, message_kind::accepted, message_kind::learned);
+        auto const kind = GENERATE(detail::message_kind::ask, detail::message_kind::accepted,
+                                   detail::message_kind::learned);
         auto m = message_of(g.follower(), kind, 1);
         m.attempt = higher;
         leader.receive(m, g.now);
@@ -430,7 +430,8 @@ TEST_CASE("group core: any evidence of a higher ballot ends leadership", "[repli
     {
         detail::heartbeat_response const response{
             .round = leader.others().round(), .heartbeat_sent_at = g.now, .known_leader = higher};
-        leader.receive(response.into(message_of(g.follower(), message_kind::answer, 1)), g.now);
+        leader.receive(response.into(message_of(g.follower(), detail::message_kind::answer, 1)),
+                       g.now);
     }
     SECTION("a snapshot has entries that the leader has not committed")
     {
@@ -447,21 +448,21 @@ TEST_CASE("group core: a leader limits its pending entries and its queue", "[rep
     detail::append_queue queue;
     queue.set_limits(
         {.bytes_under_way = size, .bytes_waiting_max = 8 * size, .command_bytes_max = 1});
-    replicated_log log;
-    log_point applied;
+    detail::replicated_log log;
+    detail::log_point applied;
     applied.members.members = {{.id = 1, .disk = 7}};
     auto const submit = [&](std::uint64_t last) {
         for (std::uint64_t number = 1; number <= last; ++number) {
-            log_entry e;
+            detail::log_entry e;
             e.from = {.disk = 7, .number = number, .boot = 1};
-            e.bytes = shared_bytes(std::vector<std::byte>(size - detail::entry_overhead));
+            e.bytes = detail::shared_bytes(std::vector<std::byte>(size - detail::entry_overhead));
             queue.push({e});
         }
         queue.filter(applied, log);
     };
     auto const length_after_commit = [&](log_index committed) {
         queue.release(committed);
-        queue.drain(log, [&](log_entry const& e) { log.append(e); });
+        queue.drain(log, [&](detail::log_entry const& e) { log.append(e); });
         return log.length();
     };
     submit(3);

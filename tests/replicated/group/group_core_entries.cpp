@@ -149,15 +149,15 @@ TEST_CASE("group core: a read of the log is repeated after a shortage, but not a
 
 namespace {
 
-void receive(member& to, message const& m, time_point now)
+void receive(member& to, detail::message const& m, time_point now)
 {
     std::vector<std::byte> bytes;
-    encode_message(m, bytes);
+    detail::encode_message(m, bytes);
     to.core.receive(m.from, detail::group_message::kind::consensus, bytes, now);
 }
 
 /// Makes `response` answer the last heartbeat of `to`.
-void respond(member& to, message const& response, time_point now)
+void respond(member& to, detail::message const& response, time_point now)
 {
     detail::heartbeat_response const body{.round = to.core.consensus().others().round(),
                                           .heartbeat_sent_at = now};
@@ -167,7 +167,7 @@ void respond(member& to, message const& response, time_point now)
 /// `to` gets a promise of its ballot, which `from` has made at this commit index.
 void promise(member const& from, member& to, log_index chosen, time_point now)
 {
-    auto m = message_of(from, message_kind::promise, chosen);
+    auto m = message_of(from, detail::message_kind::promise, chosen);
     m.attempt = to.core.consensus().log().promised();
     receive(to, detail::promise_response{.only_requests_sync = true}.into(m), now);
 }
@@ -280,7 +280,7 @@ TEST_CASE("group core: only a leader that has dropped the entries raises a promi
     work();
     REQUIRE(log.base() > 3);
     REQUIRE(log.base() < log.chosen());
-    auto response = message_of(other, message_kind::answer, log.chosen());
+    auto response = message_of(other, detail::message_kind::answer, log.chosen());
     respond(leader, response, g.now);
     CHECK(taken(1) == log.chosen());
     SECTION("it has them")
@@ -289,12 +289,12 @@ TEST_CASE("group core: only a leader that has dropped the entries raises a promi
     }
     SECTION("the heartbeat response is older than the promise")
     {
-        respond(leader, message_of(other, message_kind::answer, 2), g.now);
+        respond(leader, message_of(other, detail::message_kind::answer, 2), g.now);
         CHECK(taken(3) == 3);
     }
     SECTION("the member has learned entries of a later leader")
     {
-        respond(leader, message_of(other, message_kind::answer, log.length() + 5), g.now);
+        respond(leader, message_of(other, detail::message_kind::answer, log.length() + 5), g.now);
         CHECK(taken(1) == log.chosen());
     }
     SECTION("the heartbeat response comes from another disk")
@@ -305,7 +305,7 @@ TEST_CASE("group core: only a leader that has dropped the entries raises a promi
     }
     SECTION("the member has committed other entries since, which a sync would hide")
     {
-        auto heartbeat = message_of(other, message_kind::ask, log.chosen());
+        auto heartbeat = message_of(other, detail::message_kind::ask, log.chosen());
         detail::set_commit_ballot(heartbeat, log.promised().next(other.options.self));
         receive(leader, heartbeat, g.now);
         CHECK(taken(1) == 1);
@@ -341,7 +341,7 @@ TEST_CASE("group core: a member that has less than its heartbeat response said r
     REQUIRE(all.base() > length);
 
     // A restart may take a member back to the commit index on its disk.
-    respond(leader, message_of(behind, message_kind::answer, all.chosen()), g.now);
+    respond(leader, message_of(behind, detail::message_kind::answer, all.chosen()), g.now);
     promise(behind, leader, length, g.now);
     g.step_and_deliver(leader);
     REQUIRE(progress_of(behind, leader).synced);
@@ -360,16 +360,17 @@ TEST_CASE("entry scan: it finds the committed entries in order, in as many passe
           "[replicated][core]")
 {
     auto const entries = [](std::uint64_t round, std::size_t count) {
-        return std::vector<log_entry>(count, {.proposed = {round, 1}});
+        return std::vector<detail::log_entry>(count, {.proposed = {round, 1}});
     };
-    replicated_log log;
+    detail::replicated_log log;
     log.begin(7);
     log.learn(1, entries(1, 2));
     log.learn(3, entries(3, 4));
     detail::entry_scan scan{.disk = 7, .next = 2};
     scan.committed.extend(log, 6);
-    auto const take = [&](log_index first, std::vector<log_entry> some, std::uint64_t disk = 7) {
-        scan.take(encode_log_record(
+    auto const take = [&](log_index first, std::vector<detail::log_entry> some,
+                          std::uint64_t disk = 7) {
+        scan.take(detail::encode_log_record(
             {.disk = disk, .length = 9, .first = first, .entries = std::move(some)}));
         return scan.next;
     };

@@ -19,6 +19,13 @@
 namespace group_examples {
 
 using namespace perdure;
+using perdure::detail::entry_kind;
+using perdure::detail::log_entry;
+using perdure::detail::log_point;
+using perdure::detail::log_record;
+using perdure::detail::message;
+using perdure::detail::message_kind;
+using perdure::detail::shared_bytes;
 
 inline log_entry entry()
 {

@@ -12,6 +12,12 @@
 #include <vector>
 
 using namespace perdure;
+using perdure::detail::decode_log_point;
+using perdure::detail::decode_log_record;
+using perdure::detail::decode_message;
+using perdure::detail::encode_log_record;
+using perdure::detail::encode_message;
+using perdure::detail::shared_bytes;
 namespace group = perdure::detail::group_message;
 
 namespace {

@@ -11,6 +11,8 @@
 #include <vector>
 
 using namespace perdure;
+using perdure::detail::encode_log_record;
+using perdure::detail::log_record;
 
 namespace {
 

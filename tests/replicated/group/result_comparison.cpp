@@ -8,6 +8,8 @@
 #include <random>
 
 using namespace perdure;
+using perdure::detail::result_comparison;
+using perdure::detail::result_digest;
 
 TEST_CASE("result comparison: two members find the first command that came to something else",
           "[replicated][core]")

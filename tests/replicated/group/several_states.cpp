@@ -32,6 +32,8 @@
 // Several states in one group: each does what it does alone, and none is ahead of the others or behind them after a crash.
 using namespace perdure;
 using namespace std::chrono_literals;
+using perdure::detail::decode_object_catalogue;
+using perdure::detail::encode_object_catalogue;
 
 namespace {
 

@@ -31,6 +31,7 @@
 // Several groups on one log: first its streams alone, and then whole groups.
 using namespace perdure;
 using namespace std::chrono_literals;
+using perdure::detail::any_world;
 
 namespace {
 

@@ -30,6 +30,18 @@
 
 using namespace perdure;
 using namespace std::chrono_literals;
+using perdure::detail::election;
+using perdure::detail::encode_message;
+using perdure::detail::following;
+using perdure::detail::leadership;
+using perdure::detail::log_point;
+using perdure::detail::message;
+using perdure::detail::message_kind;
+using perdure::detail::outbox;
+using perdure::detail::outgoing_message;
+using perdure::detail::pulse;
+using perdure::detail::replicated_log;
+using perdure::detail::shared_bytes;
 
 namespace {
 

@@ -23,6 +23,7 @@
 
 using namespace perdure;
 using namespace std::chrono_literals;
+using perdure::detail::any_world;
 namespace group = perdure::detail::group_message;
 
 namespace {

@@ -40,7 +40,7 @@ using verb = wire::snapshot_turn::verb;
 struct one_core {
     snapshot_turns::effects step(perdure::detail::saving_status state)
     {
-        perdure::member_report const other[] = {{.id = 2, .asked = now}};
+        perdure::detail::member_report const other[] = {{.id = 2, .asked = now}};
         return turns.step({state, 100, false, other}, now);
     }
     void receive(verb what, perdure::log_index due_at = 0)

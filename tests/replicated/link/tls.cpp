@@ -285,7 +285,7 @@ TEST_CASE("tls: servers of others may be at TLS 1.2, members not", "[replicated]
         door.async_accept(called.next_layer(), [&](error_code) {
             called.async_handshake(asio::ssl::stream_base::server, [](error_code) {});
         });
-        perdure::any_stream stream(std::move(made));
+        perdure::detail::any_stream stream(std::move(made));
         error_code result = asio::error::in_progress;
         stream.async_connect(door.local_endpoint(), [&](error_code ec) { result = ec; });
         io.restart();
@@ -375,7 +375,7 @@ TEST_CASE("tls: a work pool needs a member's role, and its workers that or a wor
         worker.open();
         std::optional<long> result;
         pool.async_run("key", "double", codec::encode(21),
-                       [&](error_code, perdure::workflow_outcome const& o) {
+                       [&](error_code, perdure::detail::workflow_outcome const& o) {
                            result = codec::decode(o.result);
                        });
         run_until([&] { return result || pool.status().refusal.ends_with("perdure:worker"); });

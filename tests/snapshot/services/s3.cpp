@@ -38,7 +38,7 @@ namespace {
 
 using perdure::error_code;
 using backend = perdure::object_backend<perdure::s3_client>;
-using catalogue = perdure::snapshot_catalogue<backend>;
+using catalogue = perdure::detail::snapshot_catalogue<backend>;
 
 backend open(std::string const& endpoint, std::string const& prefix, bool take_over = false,
              std::size_t part_bytes = 1,
@@ -79,7 +79,7 @@ std::uint64_t load(catalogue& c)
     bool whole = false;
     auto const info = c.load_newest(
         1, [](std::uint32_t) { return true; },
-        [&](perdure::snapshot_content const& content, error_code&) {
+        [&](perdure::detail::snapshot_content const& content, error_code&) {
             std::size_t bytes = 0;
             whole = true;
             for (auto const& piece : content.bytes()) {

@@ -41,7 +41,7 @@ inline std::optional<byte_of_file> cold_record(stored_files const& files, std::s
         if (path.ends_with(".snap")) {
             std::size_t size = 0;
             perdure::error_code ec;
-            auto const header = perdure::snapshot_format::decode_header(bytes, size, ec);
+            auto const header = perdure::detail::snapshot_format::decode_header(bytes, size, ec);
             if (!ec)
                 snapshot = std::max(snapshot, header.position);
         } else if (path.ends_with(".seg")) {

@@ -307,7 +307,7 @@ private:
         stats_.values_restored += found->values.size();
         auto const record = [](store_command what) {
             auto const command = store_command_codec::encode(what);
-            return perdure::encode_durable_record({.command = command});
+            return perdure::detail::encode_durable_record({.command = command});
         };
         lost_records records(static_cast<std::size_t>(lost.count()), record(restore_request{}));
         records.front() = record(std::move(*found));

@@ -16,7 +16,7 @@
 #include <vector>
 
 // Evidence as text that survives restarts: docs/formats/availability_evidence.md.
-namespace perdure::availability {
+namespace perdure::availability::detail {
 
 /// One unit's history under its name, as the evidence format holds it.
 struct named_history {
@@ -24,8 +24,6 @@ struct named_history {
     history seen; ///< its events and times so far
     friend bool operator==(named_history const&, named_history const&) = default;
 };
-
-namespace detail {
 
 inline constexpr std::string_view evidence_title = "perdure availability evidence 1";
 inline constexpr std::size_t evidence_name_max = 255;
@@ -72,8 +70,6 @@ void append_number(std::string& text, Number value, auto... format)
     auto const end = std::to_chars(digits, digits + sizeof digits, value, format...).ptr;
     text.append(digits, end);
 }
-
-} // namespace detail
 
 /// What read_evidence() reads. @throws std::invalid_argument if a name cannot be written, or a time is
 /// negative or not finite; the message says whose
@@ -182,6 +178,6 @@ inline std::vector<named_history> read_evidence(std::string_view text)
     return all;
 }
 
-} // namespace perdure::availability
+} // namespace perdure::availability::detail
 
 #endif

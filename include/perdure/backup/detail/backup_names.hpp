@@ -5,7 +5,7 @@
 #define PERDURE_BACKUP_DETAIL_BACKUP_NAMES_HPP
 
 #include <perdure/snapshot/backend.hpp>
-#include <perdure/wal/detail/format/layout.hpp>
+#include <perdure/wal/format.hpp>
 
 #include <algorithm>
 #include <charconv>

@@ -28,7 +28,7 @@
 
 // Records of a log as one object of a backup: docs/formats/backup.md.
 
-namespace perdure::backup_format {
+namespace perdure::detail::backup_format {
 
 inline constexpr std::string_view magic = "PERDBAK\n";
 inline constexpr std::uint16_t major_version = 1;
@@ -310,6 +310,6 @@ inline std::vector<std::byte> merged(std::vector<std::vector<std::byte>> const& 
     return all;
 }
 
-} // namespace perdure::backup_format
+} // namespace perdure::detail::backup_format
 
 #endif

@@ -20,7 +20,7 @@
 #include <span>
 #include <string_view>
 
-namespace perdure {
+namespace perdure::detail {
 
 /* Version 1.0 of the message, little-endian (docs/protocols/heartbeat.md):
  *
@@ -33,7 +33,7 @@ namespace perdure {
  *   16  8  node                     ..  4  CRC-32C over all that stands before it
  *   24  8  boot
  */
-namespace detail::heartbeat_format {
+namespace heartbeat_format {
 inline constexpr std::uint32_t magic = 0x62686470; // "pdhb"
 inline constexpr std::uint8_t major = 1;
 inline constexpr std::uint8_t minor = 0;
@@ -43,15 +43,13 @@ inline constexpr std::uint16_t field_progress = 1;
 inline constexpr std::uint16_t field_description = 2;
 inline constexpr std::size_t header_size = 48;
 inline constexpr std::size_t checksum_size = 4;
-} // namespace detail::heartbeat_format
+} // namespace heartbeat_format
 
 /// The longest message that is read; a longer one is refused unread. It fits an Ethernet frame.
 inline constexpr std::size_t heartbeat_size_max = 1200;
 
 /// The longest message that encode_heartbeat writes.
 inline constexpr std::size_t heartbeat_size_written_max = 48 + 20 + tag_size_max + 4;
-
-namespace detail {
 
 /// Appends the tag and the checksum, which end each datagram of a detector.
 inline std::span<std::byte const> seal_datagram(span_writer& out, authentication const& keys)
@@ -179,8 +177,6 @@ inline heartbeat decode_heartbeat(std::span<std::byte const> from, authenticatio
     return h;
 }
 
-} // namespace detail
-
 /** Writes a heartbeat, signed with the first key.
  *
  *  @param to  room for the message; heartbeat_size_written_max bytes always suffice.
@@ -210,6 +206,6 @@ inline heartbeat decode_heartbeat(std::span<std::byte const> from, authenticatio
     return detail::decode_heartbeat(from, keys, description, ec);
 }
 
-} // namespace perdure
+} // namespace perdure::detail
 
 #endif

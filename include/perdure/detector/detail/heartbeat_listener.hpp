@@ -15,7 +15,6 @@
 #include <perdure/detector/heartbeat.hpp>
 #include <perdure/detector/heartbeat_options.hpp>
 #include <perdure/error.hpp>
-#include <perdure/fwd.hpp>
 #include <perdure/world/concepts.hpp>
 #include <perdure/world/detail/any_datagrams.hpp>
 #include <perdure/world/system_world.hpp>
@@ -29,17 +28,15 @@
 #include <string_view>
 #include <utility>
 
-namespace perdure {
+namespace perdure::detail {
 
-namespace detail {
 template <class World>
 class detector_state;
-}
 
 /** Receives heartbeats over UDP in batches, and lets through what is intact, authentic and of the
  *  cluster.
  *
- *  A detector has one inside. It stands alone for those who feed a monitor of their own.
+ *  A detector has one inside.
  *
  *  @par Thread safety  Distinct objects: safe. Shared objects: unsafe.
  */
@@ -183,7 +180,7 @@ private:
     heartbeat_listener_counters counters_;
 };
 
-} // namespace perdure
+} // namespace perdure::detail
 
 #include <perdure/detail/restore_qt_macros.hpp>
 

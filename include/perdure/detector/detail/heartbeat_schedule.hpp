@@ -11,7 +11,7 @@
 #include <cstdint>
 #include <optional>
 
-namespace perdure {
+namespace perdure::detail {
 
 /** When a sender's heartbeats are due, and their sequence numbers.
  *
@@ -75,6 +75,6 @@ private:
     std::uint64_t skipped_ = 0;
 };
 
-} // namespace perdure
+} // namespace perdure::detail
 
 #endif

@@ -4,22 +4,13 @@
 #ifndef PERDURE_DETECTOR_DETAIL_PHI_HPP
 #define PERDURE_DETECTOR_DETAIL_PHI_HPP
 
+#include <perdure/detector/estimator.hpp>
+
 #include <cmath>
 #include <cstdint>
 #include <numbers>
 
-namespace perdure {
-
-/// How phi is computed from the standardised silence z = (silence - mean) / deviation.
-enum class phi_tail : std::uint8_t {
-    /// From the tail of the normal distribution itself.
-    exact,
-    /** From the logistic approximation that Akka and its ports use. It agrees near z = 0 and grows
-     *  too fast beyond: where it says 8, the exact value is 7.06; where it says 16, 12.27.
-     *  Thresholds that were tuned for Akka keep their meaning with it.
-     */
-    logistic,
-};
+namespace perdure::detail {
 
 /** Phi of the standardised silence: -log10 of the probability that a heartbeat comes even later.
  *
@@ -68,6 +59,6 @@ inline double phi_inverse(double phi, phi_tail tail = phi_tail::exact)
     }
 }
 
-} // namespace perdure
+} // namespace perdure::detail
 
 #endif

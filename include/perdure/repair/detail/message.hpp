@@ -16,7 +16,7 @@
 #include <vector>
 
 /// The request and response messages of repair; see docs/formats/repair.md.
-namespace perdure::repair_format {
+namespace perdure::detail::repair_format {
 
 /// The kind of data that a question requests.
 enum class kind : std::uint8_t {
@@ -222,6 +222,6 @@ inline answer decode_answer(std::span<std::byte const> message, error_code& ec)
     return a;
 }
 
-} // namespace perdure::repair_format
+} // namespace perdure::detail::repair_format
 
 #endif

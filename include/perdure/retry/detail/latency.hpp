@@ -9,7 +9,7 @@
 #include <chrono>
 #include <cstddef>
 
-namespace perdure {
+namespace perdure::detail {
 
 /** How long the last calls took, as a quantile.
  *
@@ -51,6 +51,6 @@ private:
     std::chrono::nanoseconds value_{};
 };
 
-} // namespace perdure
+} // namespace perdure::detail
 
 #endif

@@ -11,7 +11,7 @@
 #include <cmath>
 #include <cstdint>
 
-namespace perdure {
+namespace perdure::detail {
 
 /** A rate limiter: it allows an average number of calls per second, and short bursts.
  *
@@ -50,6 +50,6 @@ private:
     time_point next_{}; ///< When the next one is due at an even pace.
 };
 
-} // namespace perdure
+} // namespace perdure::detail
 
 #endif

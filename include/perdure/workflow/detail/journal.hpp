@@ -28,14 +28,12 @@
 #include <utility>
 #include <vector>
 
-namespace perdure {
+namespace perdure::detail {
 
-namespace detail {
 class workflow_state;
 
 /// In format 1, the signals of this journal hold the hashes of ids whose results are forgotten.
 inline constexpr std::string_view ended_ids_journal{"\0ended", 6};
-} // namespace detail
 
 /// One event in a workflow's history. Entries are in the order in which the workflow received them.
 struct workflow_entry {
@@ -753,6 +751,6 @@ private:
     detail::recent_hashes signal_keys_; ///< Of signals that earlier rounds have taken.
 };
 
-} // namespace perdure
+} // namespace perdure::detail
 
 #endif

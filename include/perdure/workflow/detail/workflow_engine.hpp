@@ -61,7 +61,7 @@ public:
     /// As that of state_engine.
     virtual void when_current(std::function<void(error_code)>) = 0;
     using changed_handler = std::function<void(error_code, std::vector<std::byte> result)>;
-    virtual void change(workflow_change, changed_handler) = 0;
+    virtual void change(detail::workflow_change, changed_handler) = 0;
     virtual step_home const& home() const noexcept = 0;
     /// The engine that keeps the journals; null once it is closed.
     virtual state_engine const* journals() const noexcept = 0;
@@ -70,7 +70,7 @@ public:
     virtual void open(waiting<workflow_report>) = 0;
     virtual void start(std::string id, next_round const&, waiting<bool>) = 0;
     /// `what` is a signal or a cancel.
-    virtual void tell(std::string id, workflow_entry what, waiting<bool>) = 0;
+    virtual void tell(std::string id, detail::workflow_entry what, waiting<bool>) = 0;
     virtual void terminate(std::string id, std::string const& reason, waiting<bool>) = 0;
     virtual void give_up(std::string id, std::string const& step, waiting<bool>) = 0;
     virtual void result(std::string id, waiting<workflow_result>) = 0;

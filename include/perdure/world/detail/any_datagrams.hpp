@@ -24,9 +24,7 @@
 #include <span>
 #include <utility>
 
-namespace perdure {
-
-namespace detail {
+namespace perdure::detail {
 
 /// The optional functions of a datagram socket, for sockets with or without them.
 template <class Socket>
@@ -128,8 +126,6 @@ struct datagrams_adapter final : datagrams_inside {
     World world;
 };
 
-} // namespace detail
-
 /** A type-erased datagram socket, so that code that uses datagrams is compiled once for all Worlds.
  *
  *  See has_datagrams for the expressions. A wait takes its memory from the heap.
@@ -192,7 +188,7 @@ private:
     std::unique_ptr<detail::datagram_socket_inside> inside_;
 };
 
-} // namespace perdure
+} // namespace perdure::detail
 
 #include <perdure/detail/restore_qt_macros.hpp>
 

@@ -22,9 +22,7 @@
 #include <utility>
 #include <vector>
 
-namespace perdure {
-
-namespace detail {
+namespace perdure::detail {
 
 /// An open file of some World; see world_file.
 struct file_inside {
@@ -183,8 +181,6 @@ struct files_adapter final : files_inside {
     Files files;
 };
 
-} // namespace detail
-
 /** Type-erased file operations, so that code that uses files is compiled once for all Worlds.
  *
  *  Models world_file_operations. Optional operations that a World lacks do nothing.
@@ -340,6 +336,6 @@ private:
     std::unique_ptr<detail::files_inside> inside_;
 };
 
-} // namespace perdure
+} // namespace perdure::detail
 
 #endif

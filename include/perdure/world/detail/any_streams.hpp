@@ -31,11 +31,9 @@
 #include <utility>
 #include <vector>
 
-namespace perdure {
+namespace perdure::detail {
 
 class system_stream;
-
-namespace detail {
 
 /// A read or write that some World has under way. It keeps the list of buffers, which the World views.
 template <class Buffer>
@@ -299,8 +297,6 @@ std::shared_ptr<streams_inside const> erase_streams(World const& world)
     return new_shared<streams_adapter<World>>(world);
 }
 
-} // namespace detail
-
 /** A type-erased byte stream, so that code that uses streams is compiled once for all Worlds.
  *
  *  It meets the requirements of has_streams; a read or write takes its memory from the heap, and
@@ -434,7 +430,7 @@ private:
     std::unique_ptr<detail::acceptor_inside> inside_;
 };
 
-} // namespace perdure
+} // namespace perdure::detail
 
 #include <perdure/detail/restore_qt_macros.hpp>
 

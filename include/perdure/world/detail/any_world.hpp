@@ -27,13 +27,11 @@
 #include <type_traits>
 #include <utility>
 
-namespace perdure {
+namespace perdure::detail {
 
 class any_datagram_socket;
 class any_stream;
 class any_acceptor;
-
-namespace detail {
 
 struct datagrams_inside;
 struct streams_inside;
@@ -161,8 +159,6 @@ template <>
 struct job_signature<void> {
     using type = void(error_code);
 };
-
-} // namespace detail
 
 /** A type-erased World with time, entropy and files. Drivers run on it, so they are compiled once
  *  for all Worlds.
@@ -320,7 +316,7 @@ private:
     std::shared_ptr<detail::datagrams_inside const> datagrams_;
 };
 
-} // namespace perdure
+} // namespace perdure::detail
 
 #include <perdure/detail/restore_qt_macros.hpp>
 

@@ -12,7 +12,7 @@
 #include <memory>
 #include <utility>
 
-namespace perdure {
+namespace perdure::detail {
 
 /** Counts the file calls of a World. Read from any thread, at any time. */
 class call_counts {
@@ -53,8 +53,6 @@ private:
     std::atomic<std::uint64_t> read_{0};
 };
 
-namespace detail {
-
 struct count_hooks {
     std::shared_ptr<call_counts> counts;
 
@@ -66,8 +64,6 @@ struct count_hooks {
     }
 };
 
-} // namespace detail
-
 /** System calls that are counted:
  *
  *      auto counts = std::make_shared<call_counts>();
@@ -75,6 +71,6 @@ struct count_hooks {
  */
 using counting_calls = intercepted_calls<detail::count_hooks>;
 
-} // namespace perdure
+} // namespace perdure::detail
 
 #endif

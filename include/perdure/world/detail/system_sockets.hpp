@@ -25,9 +25,7 @@
 #include <span>
 #include <utility>
 
-namespace perdure {
-
-namespace detail {
+namespace perdure::detail {
 
 struct stream_access;
 
@@ -114,8 +112,6 @@ private:
     std::unique_ptr<attached<Socket>> socket_;
     executor_type executor_;
 };
-
-} // namespace detail
 
 /** Datagrams over UDP, on Linux in batches of recvmmsg and sendmmsg. See has_datagrams for the expressions.
  *
@@ -322,8 +318,6 @@ private:
     }
 };
 
-namespace detail {
-
 // Turns the accepted socket into a stream.
 template <class Handler>
 struct accept_handler {
@@ -334,8 +328,6 @@ struct accept_handler {
         std::move(handler)(ec, system_stream(std::move(socket)));
     }
 };
-
-} // namespace detail
 
 /** Accepts byte streams over TCP. See has_streams for the expressions.
  *
@@ -372,7 +364,7 @@ public:
     }
 };
 
-} // namespace perdure
+} // namespace perdure::detail
 
 template <template <class, class> class Associator, class Handler, class Default>
 struct boost::asio::associator<Associator, perdure::detail::accept_handler<Handler>, Default>

@@ -19,7 +19,7 @@
 #include <chrono>
 #include <memory>
 
-namespace perdure {
+namespace perdure::detail {
 
 /** An asio::steady_timer that may be destroyed before or after its execution context.
  *
@@ -91,7 +91,7 @@ private:
     executor_type executor_;
 };
 
-} // namespace perdure
+} // namespace perdure::detail
 
 #include <perdure/detail/restore_qt_macros.hpp>
 

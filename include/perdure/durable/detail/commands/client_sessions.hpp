@@ -8,6 +8,7 @@
 #include <perdure/durable/detail/commands/record.hpp>
 #include <perdure/durable/detail/commands/refused_clients.hpp>
 #include <perdure/durable/detail/commands/remembered_keys.hpp>
+#include <perdure/durable/sessions.hpp>
 #include <perdure/error.hpp>
 
 #include <chrono>
@@ -18,25 +19,7 @@
 #include <string>
 #include <utility>
 
-namespace perdure {
-
-/// How many clients' commands are told apart, and for how long.
-struct session_options {
-    /// Clients that are remembered, at least 1. Beyond it, the one whose last command lies furthest back in the log is
-    /// forgotten. It may be changed between openings: records say what held for them.
-    std::uint32_t clients = 10'000;
-    /// Results that are kept for each client: as many commands as it has under way at once.
-    std::uint32_t results = 8;
-    /// For so long, at least, an idempotency key and its result are remembered. At least 1 ms.
-    std::chrono::milliseconds keys_for = std::chrono::hours(24);
-    /// How many keys may be remembered, at least 1. While so many are, commands with new keys fail with errc::overloaded. Each takes about 100 bytes
-    /// of memory, and those of the key and the result.
-    std::uint32_t keys = 10'000'000;
-    /// Whether to remember, for `keys_for`, the keys of commands whose `apply` threw, and the ids of the last `keys` clients that were forgotten.
-    /// A late copy of such a command, or of such a client's first one, then has no effect. perdure 0.4 and older cannot read these records, so
-    /// turn it off as long as you may go back to them. A group or a primary writes them while all its members or standbys have it on.
-    bool tombstones = true;
-};
+namespace perdure::detail {
 
 /** Which commands of which clients were applied, and their results: part of a durable state.
  *
@@ -193,6 +176,6 @@ private:
     detail::refused_clients refused_;
 };
 
-} // namespace perdure
+} // namespace perdure::detail
 
 #endif

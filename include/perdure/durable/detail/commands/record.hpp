@@ -6,6 +6,7 @@
 
 #include <perdure/bytes/codec.hpp>
 #include <perdure/durable/detail/commands/command_stamp.hpp>
+#include <perdure/durable/sessions.hpp>
 
 #include <cstddef>
 #include <cstdint>
@@ -16,18 +17,7 @@
 
 // A command in the log, as docs/formats/durable.md defines it.
 
-namespace perdure {
-
-/// Who gave a command, so that giving it again has no second effect.
-struct client_command {
-    /// Chosen by the client, never used by another one.
-    std::uint64_t client = 0;
-    std::uint64_t sequence = 0; ///< 1 for the client's first command, then one more each.
-    friend bool operator==(client_command const&, client_command const&) = default;
-};
-
-/// The longest idempotency key, in bytes.
-inline constexpr std::size_t command_key_bytes_max = 255;
+namespace perdure::detail {
 
 /// A command's idempotency key, with the limits that held when it was given, so that a replay remembers the same keys.
 struct command_key {
@@ -62,8 +52,6 @@ struct durable_record {
 
 /// The most bytes of a record before its command, or before its fingerprint, its key, the limits of its tombstones and the name of its state.
 inline constexpr std::size_t durable_record_header_max = 24;
-
-namespace detail {
 
 /// In a record's first byte; see command_key::leaves_tombstones.
 inline constexpr int tombstones_flag = 32;
@@ -126,8 +114,6 @@ inline void assign_record_header(std::vector<std::byte>& bytes, durable_record c
     }
     bytes.resize(w.size());
 }
-
-} // namespace detail
 
 /// The record's bytes.
 inline std::vector<std::byte> encode_durable_record(durable_record const& r)
@@ -198,8 +184,6 @@ inline std::optional<durable_record> decode_durable_record(std::span<std::byte c
     return result;
 }
 
-namespace detail {
-
 /// Whether a very late copy of this record would take effect again, because its key or its client's
 /// tombstone has expired by then.
 inline bool identity_expires(std::span<std::byte const> record)
@@ -232,8 +216,6 @@ private:
     std::optional<durable_record> other_;
 };
 
-} // namespace detail
-
-} // namespace perdure
+} // namespace perdure::detail
 
 #endif

@@ -14,13 +14,11 @@
 #include <typeinfo>
 #include <utility>
 
-namespace perdure {
+namespace perdure::detail {
 
-namespace detail {
 template <class T>
 concept upgrades_in_place =
     requires(T& value, typename T::previous_version&& old) { value.upgrade_from(std::move(old)); };
-} // namespace detail
 
 /** A type that came after another one: it names the version before it and is made from it.
  *
@@ -52,8 +50,6 @@ constexpr std::uint16_t version_of() noexcept
     else
         return 1;
 }
-
-namespace detail {
 
 /// Throws errc::unsupported_version, for a version that T's chain lacks.
 template <class T>
@@ -111,8 +107,6 @@ void write_version(T const& value, std::uint16_t version, Write& write)
                                       "the type does not convert to the version that is wanted");
 }
 
-} // namespace detail
-
-} // namespace perdure
+} // namespace perdure::detail
 
 #endif

@@ -7,6 +7,7 @@
 #include <perdure/bytes/codec.hpp>
 #include <perdure/bytes/crc32c.hpp>
 #include <perdure/detail/invariant.hpp>
+#include <perdure/durable/report.hpp>
 #include <perdure/error.hpp>
 #include <perdure/wal/position.hpp>
 
@@ -21,33 +22,8 @@
 #include <vector>
 
 // The history of a log's primaries. docs/formats/standby.md defines the bytes.
-// Programs get these names from <perdure/durable/detail/directory/epochs.hpp>.
 
-namespace perdure {
-
-/// One term of a primary. It wrote the records from `first` up to the next epoch.
-struct primary_epoch {
-    /// Rises with each promotion. A member that knows a higher number refuses this epoch.
-    std::uint64_t number = 0;
-    /// The promoted member. Of two epochs with the same number, the higher member wins.
-    std::uint32_t primary = 0;
-    /// The incarnation, drawn at random each time that a state opens and may take commands. A
-    /// restored backup would set a counter back, so two incarnations would get the same value.
-    std::uint32_t life = 0;
-    position first = 1; ///< The position of its first record.
-
-    /// Whether it was promoted later than the other one. A new incarnation is no promotion.
-    bool deposes(primary_epoch const& other) const noexcept
-    {
-        return std::tie(number, primary) > std::tie(other.number, other.primary);
-    }
-    friend bool operator==(primary_epoch const&, primary_epoch const&) = default;
-    friend std::ostream& operator<<(std::ostream& out, primary_epoch const& e)
-    {
-        return out << "epoch " << e.number << " of member " << e.primary << ", from position "
-                   << e.first;
-    }
-};
+namespace perdure::detail {
 
 /** The primaries of a log, oldest first. Two copies of the log use it to find where they diverge.
  *
@@ -192,6 +168,6 @@ inline epoch_history decode_file(std::span<std::byte const> file, error_code& ec
 
 } // namespace standby_format
 
-} // namespace perdure
+} // namespace perdure::detail
 
 #endif

@@ -16,7 +16,7 @@
 #include <utility>
 #include <vector>
 
-namespace perdure {
+namespace perdure::detail {
 
 /** Pending proposals: the commands that were submitted to one member, until they are applied.
  *
@@ -184,6 +184,6 @@ private:
     std::uint64_t expired_ = 0; // the ticket of the last command that has expired
 };
 
-} // namespace perdure
+} // namespace perdure::detail
 
 #endif

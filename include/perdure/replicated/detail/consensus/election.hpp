@@ -12,12 +12,10 @@
 #include <cstddef>
 #include <cstdint>
 
-namespace perdure {
+namespace perdure::detail {
 
-namespace detail {
 class replica_elections;
 struct replica_state;
-} // namespace detail
 
 /** The election timer: decides when a member may campaign.
  *
@@ -146,6 +144,6 @@ private:
     time_point leased_until_ = (time_point::min)();
 };
 
-} // namespace perdure
+} // namespace perdure::detail
 
 #endif

@@ -19,14 +19,9 @@
 #include <utility>
 #include <vector>
 
-namespace perdure {
+namespace perdure::detail {
 
-/// The index of an entry of a replicated log, from 1: the same on every member.
-using log_index = std::uint64_t;
-
-namespace detail {
 struct shared_bytes_access;
-} // namespace detail
 
 /// Immutable bytes with shared ownership.
 /// @par Thread safety  As std::shared_ptr's.
@@ -116,8 +111,6 @@ struct log_entry {
         io(e.kind, e.proposed, e.from.disk, e.from.boot, e.from.number);
     }
 };
-
-namespace detail {
 
 struct shared_bytes_access {
     static shared_bytes own(std::shared_ptr<std::byte const>&& data, std::size_t size) noexcept
@@ -258,8 +251,6 @@ T decode_with_entries(shared_bytes const& whole, error_code& ec)
     return value;
 }
 
-} // namespace detail
-
-} // namespace perdure
+} // namespace perdure::detail
 
 #endif

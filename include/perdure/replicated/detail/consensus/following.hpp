@@ -16,7 +16,7 @@
 #include <cstddef>
 #include <utility>
 
-namespace perdure {
+namespace perdure::detail {
 
 /** The follower's role (Paxos: acceptor and learner). It promises, accepts entries, and catches up.
  *
@@ -162,6 +162,6 @@ private:
     std::size_t next_source_ = 0; // selects the member to catch up from
 };
 
-} // namespace perdure
+} // namespace perdure::detail
 
 #endif

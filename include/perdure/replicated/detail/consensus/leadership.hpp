@@ -29,7 +29,7 @@
 #include <utility>
 #include <vector>
 
-namespace perdure {
+namespace perdure::detail {
 
 /// A leader's record of one follower (etcd: `Progress`).
 struct follower_progress {
@@ -575,6 +575,6 @@ private:
     time_point leased_since_ = (time_point::max)();
 };
 
-} // namespace perdure
+} // namespace perdure::detail
 
 #endif

@@ -23,15 +23,13 @@
 #include <utility>
 #include <vector>
 
-namespace perdure {
+namespace perdure::detail {
 
 class lone_member;
 
-namespace detail {
 class log_retention;
 class planned_records;
 class replica_core;
-} // namespace detail
 
 /** One member's copy of the replicated log, in memory and on its disk (etcd: `raftLog`).
  *
@@ -679,6 +677,6 @@ private:
     bool has_gap_ = false; // records were lost after the last one
 };
 
-} // namespace perdure
+} // namespace perdure::detail
 
 #endif

@@ -17,7 +17,7 @@
 #include <span>
 #include <vector>
 
-namespace perdure {
+namespace perdure::detail {
 
 /// The last applied command of one member, for deduplication; part of every snapshot.
 struct applied_commands {
@@ -113,6 +113,6 @@ inline log_point decode_log_point(std::span<std::byte const> bytes, error_code& 
     return ec ? log_point{} : p;
 }
 
-} // namespace perdure
+} // namespace perdure::detail
 
 #endif

@@ -14,7 +14,7 @@
 #include <span>
 #include <vector>
 
-namespace perdure {
+namespace perdure::detail {
 
 /// The state of a member's log after a change, and the entries that changed. A later record
 /// overrides earlier ones.
@@ -57,8 +57,6 @@ inline std::vector<std::byte> encode_log_record(log_record const& r)
     return bytes;
 }
 
-namespace detail {
-
 inline log_record decode_record(shared_bytes const& bytes, error_code& ec)
 {
     auto r = decode_with_entries<log_record>(bytes, ec);
@@ -71,8 +69,6 @@ inline log_record decode_record(shared_bytes const& bytes, error_code& ec)
     return r;
 }
 
-} // namespace detail
-
 /** Reads a record; its entries share one copy of the bytes.
  *
  *  @param ec  success, unsupported_version or malformed; then the record is empty.
@@ -82,6 +78,6 @@ inline log_record decode_log_record(std::span<std::byte const> bytes, error_code
     return detail::decode_record(shared_bytes::copy(bytes), ec);
 }
 
-} // namespace perdure
+} // namespace perdure::detail
 
 #endif

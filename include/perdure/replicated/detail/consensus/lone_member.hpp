@@ -17,7 +17,7 @@
 #include <utility>
 #include <vector>
 
-namespace perdure {
+namespace perdure::detail {
 
 /** Disaster recovery: turns the disk of a member whose group has lost its majority for good into a
  *  group of one.
@@ -121,6 +121,6 @@ private:
     log_point point_{};
 };
 
-} // namespace perdure
+} // namespace perdure::detail
 
 #endif

@@ -22,7 +22,7 @@
 // Computes a group's next configuration. The caller checks that it may follow the present one, and
 // commits it.
 
-namespace perdure {
+namespace perdure::detail {
 
 /** Bootstraps a group. All first members must be up, and none may ever have belonged to a group.
  *  The member with the lowest id does it.
@@ -80,8 +80,6 @@ inline configuration without_member(configuration c, member_id id)
     return c;
 }
 
-namespace detail {
-
 /// As tended(), but returns each change that is due.
 inline std::vector<configuration> due_promotions(configuration const& c, leadership const& lead,
                                                  log_index chosen, pulse const& others,
@@ -106,8 +104,6 @@ inline std::vector<configuration> due_promotions(configuration const& c, leaders
     return due;
 }
 
-} // namespace detail
-
 /** Promotes learners and admits new disks: returns the next configuration, with one such change.
  *
  *  A member with a new disk replaces its old entry and joins anew, once the old disk has been
@@ -124,6 +120,6 @@ inline configuration tended(configuration const& c, leadership const& lead, log_
     return due.empty() ? c : due.front();
 }
 
-} // namespace perdure
+} // namespace perdure::detail
 
 #endif

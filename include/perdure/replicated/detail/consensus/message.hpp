@@ -13,7 +13,7 @@
 #include <string_view>
 #include <vector>
 
-namespace perdure {
+namespace perdure::detail {
 
 /// The kinds of messages between the members of a replicated log. docs/consensus.md explains when
 /// each is sent, and names its counterpart in Raft.
@@ -89,16 +89,12 @@ struct message {
     }
 };
 
-namespace detail {
-
 /// The number of a message's entries, in either form.
 inline std::size_t entry_count(message const& m) noexcept
 {
     return m.entries.size() + m.batch.count;
 }
 
-} // namespace detail
-
-} // namespace perdure
+} // namespace perdure::detail
 
 #endif

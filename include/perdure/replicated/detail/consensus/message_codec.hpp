@@ -14,17 +14,13 @@
 #include <utility>
 #include <vector>
 
-namespace perdure {
-
-namespace detail {
+namespace perdure::detail {
 
 inline bool is_valid(message const& m) noexcept
 {
     return m.kind >= message_kind::ask && m.kind <= message_kind::hand_over && m.from != 0 &&
            m.disk != 0;
 }
-
-} // namespace detail
 
 /// Appends the message's bytes to `to`.
 inline void encode_message(message const& m, std::vector<std::byte>& to)
@@ -51,8 +47,6 @@ inline message decode_message(shared_bytes const& bytes, error_code& ec)
     return m;
 }
 
-namespace detail {
-
 /// As decode_message(), for a message that a replica receives before `bytes` end. The entries of an
 /// accept go only to the log, which copies them. So they stay in `bytes`, as its batch.
 inline message decode_received(std::span<std::byte const> bytes, error_code& ec)
@@ -69,8 +63,6 @@ inline message decode_received(std::span<std::byte const> bytes, error_code& ec)
     return decode_message(shared_bytes::copy(bytes), ec);
 }
 
-} // namespace detail
-
-} // namespace perdure
+} // namespace perdure::detail
 
 #endif

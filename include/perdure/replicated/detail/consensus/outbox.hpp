@@ -20,11 +20,9 @@
 #include <utility>
 #include <vector>
 
-namespace perdure {
+namespace perdure::detail {
 
-namespace detail {
 class replica_core;
-} // namespace detail
 
 /** Persist, then send: collects a member's outgoing messages and records. A message that reports a
  *  change of the log waits until that change is on disk.
@@ -218,6 +216,6 @@ private:
     replica_effects next_;
 };
 
-} // namespace perdure
+} // namespace perdure::detail
 
 #endif

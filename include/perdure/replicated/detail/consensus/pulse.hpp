@@ -19,11 +19,9 @@
 #include <utility>
 #include <vector>
 
-namespace perdure {
+namespace perdure::detail {
 
-namespace detail {
 class replica_core;
-} // namespace detail
 
 /// Another member's latest heartbeat response.
 struct member_report {
@@ -190,6 +188,6 @@ private:
     std::uint64_t round_ = 0;
 };
 
-} // namespace perdure
+} // namespace perdure::detail
 
 #endif

@@ -16,7 +16,7 @@
 #include <limits>
 #include <vector>
 
-namespace perdure {
+namespace perdure::detail {
 
 /// This member's own heartbeat response, for quorums that include it.
 struct own_report {
@@ -163,6 +163,6 @@ private:
     time_point as_of_ = (time_point::min)();
 };
 
-} // namespace perdure
+} // namespace perdure::detail
 
 #endif

@@ -14,7 +14,7 @@
 #include <utility>
 #include <vector>
 
-namespace perdure {
+namespace perdure::detail {
 
 /** One member of a group that keeps the same log: Multi-Paxos, in the shape of etcd's `RawNode`.
  *
@@ -183,6 +183,6 @@ private:
     replica_effects effects_; // of the last step
 };
 
-} // namespace perdure
+} // namespace perdure::detail
 
 #endif

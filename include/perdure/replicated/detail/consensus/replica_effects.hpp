@@ -15,7 +15,7 @@
 #include <utility>
 #include <vector>
 
-namespace perdure {
+namespace perdure::detail {
 
 /// The outcome of a request to change the members.
 enum class change_outcome : std::uint8_t {
@@ -34,7 +34,7 @@ enum class change_outcome : std::uint8_t {
 struct outgoing_message {
     /// The recipient.
     member_id to = 0;
-    perdure::message message{}; ///< The message to send.
+    detail::message message{}; ///< The message to send.
 };
 
 /// A committed command, which the driver applies to the state.
@@ -95,8 +95,6 @@ struct replica_effects {
     bool begins_anew = false;
 };
 
-namespace detail {
-
 /// The public interfaces give out all entries in message::entries.
 inline void decode_batches(std::vector<outgoing_message>& all)
 {
@@ -105,8 +103,6 @@ inline void decode_batches(std::vector<outgoing_message>& all)
             m.entries = std::exchange(m.batch, {}).decoded();
 }
 
-} // namespace detail
-
-} // namespace perdure
+} // namespace perdure::detail
 
 #endif

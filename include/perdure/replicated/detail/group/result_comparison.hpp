@@ -16,7 +16,7 @@
 #include <optional>
 #include <utility>
 
-namespace perdure {
+namespace perdure::detail {
 
 /// A digest of the results of the commands after `after`, up to and including `up_to`.
 struct result_digest {
@@ -185,6 +185,6 @@ private:
     std::map<member_id, log_index> differing_;
 };
 
-} // namespace perdure
+} // namespace perdure::detail
 
 #endif

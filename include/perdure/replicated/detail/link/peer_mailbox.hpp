@@ -9,6 +9,7 @@
 
 #include <perdure/detail/invariant.hpp>
 #include <perdure/replicated/detail/link/peer_engine.hpp>
+#include <perdure/replicated/peer_link_event.hpp>
 #include <perdure/world/detail/any_world.hpp>
 #include <perdure/world/waiter_queue.hpp>
 
@@ -23,16 +24,7 @@
 #include <utility>
 #include <vector>
 
-namespace perdure {
-
-/// A received message.
-struct peer_message {
-    member_id from = 0;             ///< The sender.
-    std::vector<std::byte> bytes{}; ///< The bytes, as they were sent.
-    friend bool operator==(peer_message const&, peer_message const&) = default;
-};
-
-namespace detail {
+namespace perdure::detail {
 
 /// Connects the peer engine to the callers that wait for a message, for room to send, or for the
 /// close.
@@ -204,9 +196,7 @@ private:
     error_code ended_by_; ///< The error that later receives and closes get.
 };
 
-} // namespace detail
-
-} // namespace perdure
+} // namespace perdure::detail
 
 #include <perdure/detail/restore_qt_macros.hpp>
 

@@ -11,11 +11,11 @@
 
 namespace perdure {
 
-class any_world;
 struct replicated_options;
 
 namespace detail {
 
+class any_world;
 class peer_engine;
 class peer_listener;
 template <class World>

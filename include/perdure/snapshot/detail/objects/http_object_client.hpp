@@ -30,7 +30,7 @@
 #include <utility>
 #include <vector>
 
-namespace perdure {
+namespace perdure::detail {
 
 /// Where the store answers, and what every request carries.
 struct http_object_options {
@@ -51,8 +51,6 @@ struct http_object_options {
      */
     std::function<void(std::string_view)> on_failure{};
 };
-
-namespace detail {
 
 /* What basic_http_object_client leaves to others: how bytes come to the server, and what a request needs beside them. */
 struct plain_http {
@@ -86,8 +84,6 @@ struct plain_http {
     {
     }
 };
-
-} // namespace detail
 
 /** Objects over HTTP/1.1: GET with Range, PUT with If-None-Match and If-Match, DELETE; models `object_client`.
  *
@@ -584,7 +580,7 @@ private:
     }
 };
 
-} // namespace perdure
+} // namespace perdure::detail
 
 #include <perdure/detail/restore_qt_macros.hpp>
 

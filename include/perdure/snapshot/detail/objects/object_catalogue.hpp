@@ -19,7 +19,7 @@
 
 // The one mutable object of a store of objects, as docs/formats/object_store.md defines it.
 
-namespace perdure {
+namespace perdure::detail {
 
 /// What is published, what is under way, and who may change it.
 struct object_catalogue {
@@ -164,6 +164,6 @@ inline object_catalogue decode_object_catalogue(std::span<std::byte const> bytes
     return c;
 }
 
-} // namespace perdure
+} // namespace perdure::detail
 
 #endif

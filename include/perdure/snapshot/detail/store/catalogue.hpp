@@ -29,7 +29,7 @@
 #include <variant> // Released programs may count on it.
 #include <vector>
 
-namespace perdure {
+namespace perdure::detail {
 
 /** The snapshots of one store on any back end: which there are, which is good, which may go.
  *
@@ -340,6 +340,6 @@ private:
     bool share_nothing_ = false; // in the next snapshot
 };
 
-} // namespace perdure
+} // namespace perdure::detail
 
 #endif

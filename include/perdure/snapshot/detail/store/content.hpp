@@ -17,9 +17,7 @@
 #include <span>
 #include <vector>
 
-namespace perdure {
-
-namespace detail {
+namespace perdure::detail {
 
 /// Memory for chunks that live equally long, taken from the system in large pieces.
 class content_memory {
@@ -43,8 +41,6 @@ private:
     fifo<page_array<std::byte>> pieces_;
     std::size_t used_ = 0; // of the last one
 };
-
-} // namespace detail
 
 /// The verified bytes of a snapshot.
 /// @par Thread safety  Distinct objects: safe. Shared objects: unsafe.
@@ -82,6 +78,6 @@ private:
     std::vector<std::vector<std::span<std::byte const>>> views_; // by partition
 };
 
-} // namespace perdure
+} // namespace perdure::detail
 
 #endif

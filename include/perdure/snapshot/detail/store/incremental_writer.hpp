@@ -28,7 +28,7 @@
 #include <utility>
 #include <vector>
 
-namespace perdure {
+namespace perdure::detail {
 
 /// The chunks that the next snapshot may share, and where they are.
 struct shared_chunks {
@@ -263,6 +263,6 @@ private:
     snapshot_counters counters_;
 };
 
-} // namespace perdure
+} // namespace perdure::detail
 
 #endif

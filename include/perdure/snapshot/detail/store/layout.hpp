@@ -8,6 +8,7 @@
 #include <perdure/bytes/crc32c.hpp>
 #include <perdure/bytes/hash128.hpp>
 #include <perdure/error.hpp>
+#include <perdure/snapshot/compression.hpp>
 #if PERDURE_SNAPSHOT_BODIES
 #include <perdure/bytes/hash.hpp>
 #endif
@@ -27,7 +28,7 @@
 // Every byte of the file is covered by exactly one checksum, and no length is believed before the
 // checksum over it was compared.
 
-namespace perdure {
+namespace perdure::detail {
 
 namespace snapshot_format {
 
@@ -86,13 +87,6 @@ inline constexpr std::array<std::uint8_t, 8> footer_magic{'P', 'D', 'S', 'N', 'E
 inline constexpr std::uint32_t frame_magic = 0x4b484350; // "PCHK"
 
 } // namespace snapshot_format
-
-/// How the stored bytes of a chunk come from its raw bytes.
-enum class chunk_compression : std::uint16_t {
-    none = 0,
-    lz4 = 1,  ///< One LZ4 block.
-    zstd = 2, ///< One Zstandard frame.
-};
 
 /// What a snapshot says about itself.
 struct snapshot_header {
@@ -168,8 +162,6 @@ inline std::array<std::byte, header_size> encode_header(snapshot_header const& h
 
 } // namespace snapshot_format
 
-namespace detail {
-
 /// Where a header of version 1.1 has the size of its shapes, and their bytes.
 inline constexpr std::size_t shapes_size_at = 204, shapes_at = snapshot_format::header_size - 4;
 
@@ -198,8 +190,6 @@ inline std::span<std::byte const> shapes_in(std::span<std::byte const> header)
     std::size_t const size = load_little<std::uint16_t>(header.data() + shapes_size_at);
     return header.subspan(shapes_at, shapes_at + size + 4 <= header.size() ? size : 0);
 }
-
-} // namespace detail
 
 namespace snapshot_format {
 
@@ -551,6 +541,6 @@ PERDURE_DECL std::vector<snapshot_chunk> decode_index(std::span<std::byte const>
 
 } // namespace snapshot_format
 
-} // namespace perdure
+} // namespace perdure::detail
 
 #endif

@@ -29,9 +29,7 @@
 #include <utility>
 #include <vector>
 
-namespace perdure {
-
-namespace detail {
+namespace perdure::detail {
 
 /// Whether the device could not return the bytes, as with a bad sector.
 inline bool is_read_error(error_code const& ec) noexcept
@@ -333,8 +331,6 @@ private:
     std::string where_;
 };
 
-} // namespace detail
-
 /** Reads a whole snapshot and believes none of it before it is verified.
  *
  *  Memory stays below the size of the file plus the raw size that verified chunks state plus 16 MiB; no length
@@ -429,6 +425,6 @@ private:
     std::span<std::byte const> bytes_;
 };
 
-} // namespace perdure
+} // namespace perdure::detail
 
 #endif

@@ -27,7 +27,7 @@
 #include <utility>
 #include <vector>
 
-namespace perdure {
+namespace perdure::detail {
 
 /** Writes one snapshot into an upload of a back end: header, chunks, index, footer.
  *
@@ -196,7 +196,7 @@ private:
     std::string where_;
 };
 
-} // namespace perdure
+} // namespace perdure::detail
 
 #include <perdure/detail/restore_qt_macros.hpp>
 

@@ -6,7 +6,7 @@
 
 #include <perdure/wal/detail/format/layout.hpp>
 
-namespace perdure {
+namespace perdure::detail {
 
 /// A segment as part of a log.
 struct chain_segment {
@@ -22,6 +22,6 @@ struct chain_segment {
     friend bool operator==(chain_segment const&, chain_segment const&) = default;
 };
 
-} // namespace perdure
+} // namespace perdure::detail
 
 #endif

@@ -12,7 +12,7 @@
 #include <span>
 #include <vector>
 
-namespace perdure {
+namespace perdure::detail {
 
 /** Records that a log lost and that came back from another copy. A recovery in mode salvage writes
  *  them where it would write gaps, and after the log's end.
@@ -32,6 +32,6 @@ public:
                       error_code& ec) = 0;
 };
 
-} // namespace perdure
+} // namespace perdure::detail
 
 #endif

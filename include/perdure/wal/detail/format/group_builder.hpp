@@ -15,12 +15,10 @@
 #include <memory>
 #include <utility>
 
-namespace perdure {
+namespace perdure::detail {
 
-namespace detail {
 class direct_writer;
 class log_collector;
-} // namespace detail
 
 /** Encodes records into one group of a log, up to its seal.
  *
@@ -321,6 +319,6 @@ private:
     position next_ = 1;
 };
 
-} // namespace perdure
+} // namespace perdure::detail
 
 #endif

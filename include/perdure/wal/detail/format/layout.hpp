@@ -7,6 +7,7 @@
 #include <perdure/bytes/codec.hpp>
 #include <perdure/bytes/crc32c.hpp>
 #include <perdure/config.hpp>
+#include <perdure/wal/format.hpp>
 #if PERDURE_BODIES
 #include <perdure/bytes/hash.hpp>
 #endif
@@ -63,16 +64,6 @@ enum class frame_type : std::uint8_t {
 /// Types from here on may be skipped by a reader that does not know them.
 inline constexpr std::uint8_t ignorable_types = 0x80;
 
-/// How the checksum of payloads is made; headers always use CRC-32C.
-enum class checksum_kind : std::uint8_t { crc32c = 1, xxh3 = 2 };
-
-/// How the records of a packed group are compressed and encrypted.
-enum class compression_kind : std::uint8_t { none = 0, lz4 = 1 };
-/// How the records of a segment are encrypted.
-enum class encryption_kind : std::uint8_t {
-    none = 0,        ///< Not at all.
-    aes_256_gcm = 1, ///< With a key of 256 bits, authenticated.
-};
 inline constexpr std::size_t tag_bytes = 16;           ///< Of an encrypted group.
 inline constexpr std::size_t nonce_bytes = 12;         ///< Likewise.
 inline constexpr std::size_t type_bytes_max = 63; ///< Of the name of what the records are.
@@ -99,13 +90,6 @@ PERDURE_DECL std::uint32_t payload_checksum(checksum_kind kind,
 #endif
 
 // -- segment header --------------------------------------------------------------------------------
-
-/// Names a log; drawn at random when it is created.
-struct log_id {
-    std::uint64_t high = 0; ///< The first eight bytes.
-    std::uint64_t low = 0; ///< The last eight bytes.
-    friend bool operator==(log_id const&, log_id const&) = default;
-};
 
 /// The first page of a segment says what the segment is.
 struct segment_header {

@@ -18,9 +18,7 @@
 #include <string_view>
 #include <type_traits>
 
-namespace perdure {
-
-namespace detail {
+namespace perdure::detail {
 
 // Strings, vectors, arrays and spans of characters or bytes.
 template <class T>
@@ -32,8 +30,6 @@ concept byte_sequence = requires(T const& all) {
         std::size(all)
     } -> std::convertible_to<std::size_t>;
 };
-
-} // namespace detail
 
 /** The types that a log accepts as records besides a span of std::byte: strings and string literals
  *  (without the terminating zero), string views, contiguous ranges of characters or bytes, and
@@ -64,7 +60,7 @@ std::span<std::byte const> record_bytes(T const& record) noexcept
     }
 }
 
-} // namespace perdure
+} // namespace perdure::detail
 
 #include <perdure/detail/restore_qt_macros.hpp>
 

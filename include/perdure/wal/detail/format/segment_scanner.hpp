@@ -12,7 +12,7 @@
 #include <algorithm>
 #include <utility>
 
-namespace perdure {
+namespace perdure::detail {
 
 /// Whether `bytes` are all zero.
 inline bool all_zero(std::span<std::byte const> bytes) noexcept
@@ -421,6 +421,6 @@ private:
     std::span<std::byte const> payload_;
 };
 
-} // namespace perdure
+} // namespace perdure::detail
 
 #endif

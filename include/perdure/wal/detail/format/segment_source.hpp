@@ -16,7 +16,7 @@
 #include <utility>
 #include <vector>
 
-namespace perdure {
+namespace perdure::detail {
 
 /// A segment file as a directory shows it.
 struct stored_segment {
@@ -114,6 +114,6 @@ private:
     bool complete_ = false;
 };
 
-} // namespace perdure
+} // namespace perdure::detail
 
 #endif

@@ -13,7 +13,7 @@
 #include <optional>
 #include <vector>
 
-namespace perdure {
+namespace perdure::detail {
 
 /// What one segment file is, as far as its header and first group tell.
 struct surveyed_segment {
@@ -307,6 +307,6 @@ private:
     error_code io_error_;
 };
 
-} // namespace perdure
+} // namespace perdure::detail
 
 #endif

@@ -15,11 +15,9 @@
 #include <utility>
 #include <vector>
 
-namespace perdure {
+namespace perdure::detail {
 
-namespace detail {
 class unproven_end;
-} // namespace detail
 
 /** Reads a log backward from a position: the newest record first.
  *
@@ -246,6 +244,6 @@ private:
     wal_damage damage_ = wal_damage::none;
 };
 
-} // namespace perdure
+} // namespace perdure::detail
 
 #endif

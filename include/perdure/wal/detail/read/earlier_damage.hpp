@@ -7,7 +7,7 @@
 #include <perdure/error.hpp>
 #include <perdure/wal/detail/format/readable_pages.hpp>
 #include <perdure/wal/detail/read/log_reader.hpp>
-#include <perdure/wal/detail/recover/log_rewriting.hpp>
+#include <perdure/wal/detail/read/read_again.hpp>
 
 #include <boost/system/errc.hpp>
 

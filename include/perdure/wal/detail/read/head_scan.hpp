@@ -5,10 +5,10 @@
 #define PERDURE_WAL_DETAIL_READ_HEAD_SCAN_HPP
 
 #include <perdure/detail/fifo.hpp>
+#include <perdure/wal/detail/format/last_seal.hpp>
 #include <perdure/wal/detail/format/segment_scanner.hpp>
 #include <perdure/wal/detail/format/segment_source.hpp>
 #include <perdure/wal/detail/format/segment_survey.hpp>
-#include <perdure/wal/detail/recover/segment_frames.hpp>
 
 #include <algorithm>
 #include <array>

@@ -4,19 +4,19 @@
 #ifndef PERDURE_WAL_DETAIL_READ_LOG_READER_HPP
 #define PERDURE_WAL_DETAIL_READ_LOG_READER_HPP
 
-#include <perdure/wal/detail/recover/recovery.hpp>
+#include <perdure/wal/detail/format/chain.hpp>
+#include <perdure/wal/detail/format/segment_survey.hpp>
+#include <perdure/wal/packing.hpp>
 
 #include <memory>
 #include <optional>
 #include <utility>
 #include <vector>
 
-namespace perdure {
+namespace perdure::detail {
 
-namespace detail {
 struct earlier_damage;
 class unproven_end;
-} // namespace detail
 
 /** Reads a log forward from a position, as many groups at a time as a window holds.
  *
@@ -223,6 +223,6 @@ private:
     wal_damage damage_ = wal_damage::none;
 };
 
-} // namespace perdure
+} // namespace perdure::detail
 
 #endif

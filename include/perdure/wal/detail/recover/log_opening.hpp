@@ -7,6 +7,7 @@
 #include <perdure/detail/invariant.hpp>
 #include <perdure/detail/new_shared.hpp>
 #include <perdure/wal/detail/format/directory_source.hpp>
+#include <perdure/wal/detail/format/last_seal.hpp>
 #include <perdure/wal/detail/read/log_lock.hpp>
 #include <perdure/wal/detail/recover/disk_plans.hpp>
 #include <perdure/wal/detail/recover/log_reading.hpp>

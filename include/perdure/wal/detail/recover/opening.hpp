@@ -9,7 +9,7 @@
 
 #include <boost/assert.hpp>
 
-namespace perdure {
+namespace perdure::detail {
 
 /** Writes the groups of the segment that a log goes on in after it was opened or cut: its link, and
  *  what is to be written again.
@@ -77,6 +77,6 @@ chain_segment write_opening(Rewriter& rewriter, recovered_log const& log,
     return made;
 }
 
-} // namespace perdure
+} // namespace perdure::detail
 
 #endif

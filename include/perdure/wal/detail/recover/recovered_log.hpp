@@ -16,7 +16,7 @@
 #include <string>
 #include <vector>
 
-namespace perdure {
+namespace perdure::detail {
 
 /// What a recovery decided. Nothing has been changed yet; who applies it writes a new segment.
 struct recovered_log {
@@ -67,6 +67,6 @@ struct recovery_options {
     bool lists_noted_loss = true;
 };
 
-} // namespace perdure
+} // namespace perdure::detail
 
 #endif

@@ -9,6 +9,7 @@
 
 #include <perdure/detail/fifo.hpp>
 #include <perdure/wal/detail/format/segment_survey.hpp>
+#include <perdure/wal/detail/read/read_again.hpp>
 #include <perdure/wal/detail/recover/log_end.hpp>
 #include <perdure/wal/detail/recover/log_path.hpp>
 #include <perdure/wal/detail/recover/log_rewriting.hpp>
@@ -23,12 +24,10 @@
 #include <optional>
 #include <vector>
 
-namespace perdure {
+namespace perdure::detail {
 
-namespace detail {
 template <class Files>
 class log_reading;
-} // namespace detail
 
 /** Decides what a log consists of, from its segments as they are.
  *
@@ -670,7 +669,7 @@ private:
     std::uint64_t written_ms_ = 0;
 };
 
-} // namespace perdure
+} // namespace perdure::detail
 
 #include <perdure/detail/restore_qt_macros.hpp>
 

@@ -65,20 +65,6 @@ inline bool lacks_key(wal_format::segment_header const& h)
     return h.encryption != wal_format::encryption_kind::none && all_zero(h.key_check);
 }
 
-inline constexpr std::size_t seal_frame_bytes = wal_format::frame_bytes + wal_format::seal_bytes;
-
-/// The seal in the last bytes of a group, if they are an intact one of that segment.
-inline std::optional<wal_format::seal> seal_in(std::span<std::byte const, seal_frame_bytes> bytes,
-                                               wal_format::segment_header const& segment)
-{
-    auto const frame = wal_format::decode_frame(bytes.data());
-    auto const payload = bytes.subspan<wal_format::frame_bytes>();
-    if (!frame || frame->type != wal_format::frame_type::seal || frame->epoch != segment.epoch() ||
-        frame->checksum != wal_format::payload_checksum(segment.checksum, payload))
-        return std::nullopt;
-    return wal_format::decode_seal(payload);
-}
-
 /// A whole footer frame.
 inline void
 write_footer(wal_format::segment_header const& segment, wal_format::footer const& f,

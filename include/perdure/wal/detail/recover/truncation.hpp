@@ -12,7 +12,7 @@
 #include <utility>
 #include <vector>
 
-namespace perdure {
+namespace perdure::detail {
 
 /** Cuts off the end of a log on request, as consensus needs when a follower's log diverged.
  *
@@ -146,6 +146,6 @@ private:
     std::uint64_t cut_group_end_ = 0; ///< Where the group ends that the cut goes through; 0: none.
 };
 
-} // namespace perdure
+} // namespace perdure::detail
 
 #endif

@@ -14,7 +14,7 @@
 #include <cstdint>
 #include <vector>
 
-namespace perdure {
+namespace perdure::detail {
 
 /// Positions as ranges in rising order. Memory is bounded: what does not fit is not remembered.
 /// @par Thread safety  Distinct objects: safe. Shared objects: unsafe.
@@ -187,6 +187,6 @@ void search_wreck(Source& source, wal_format::segment_header const& header, std:
         found.used_bytes += scanner.last_used() - offset;
 }
 
-} // namespace perdure
+} // namespace perdure::detail
 
 #endif

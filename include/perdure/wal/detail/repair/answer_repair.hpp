@@ -18,9 +18,7 @@
 #include <utility>
 #include <vector>
 
-namespace perdure {
-
-namespace detail {
+namespace perdure::detail {
 
 /// The records of an open log at one moment, as a copy for repair.
 template <class Files>
@@ -52,8 +50,6 @@ private:
     position front_;
 };
 
-} // namespace detail
-
 /** Answers a question of a repair from a log that is open: of a closed_log_copy on another machine, say.
  *  The answer has only durable records, because after a power cut others may get their positions.
  *
@@ -84,6 +80,6 @@ template <class World, asio::completion_token_for<void(error_code, std::vector<s
         std::forward<Token>(token));
 }
 
-} // namespace perdure
+} // namespace perdure::detail
 
 #endif

@@ -23,9 +23,7 @@
 // Prepares a copy of a log before it is opened: makes it begin where the other log begins, and end
 // where the two diverge.
 
-namespace perdure {
-
-namespace detail {
+namespace perdure::detail {
 
 /// The source of records for write_opening.
 template <class Records>
@@ -51,8 +49,6 @@ struct given_records {
             ec = errc::record_too_large;
     }
 };
-
-} // namespace detail
 
 /** Creates a log whose first record has position `first`. options.directory must not contain a log
  *  yet.
@@ -128,8 +124,6 @@ void write_log(Files& files, wal_options const& options, wal_format::log_id id, 
         files.remove(draft, ignored);
 }
 
-namespace detail {
-
 /// Reads all records of a log that write_log() has made. Fails unless they are `written`.
 template <class Files>
 void read_back(Files& files, wal_options const& options, position_range written, error_code& ec)
@@ -181,8 +175,6 @@ void copy_end(Files& files, wal_options const& options, opened_log const& log, p
     if (ec == boost::system::errc::file_exists)
         ec = {}; // An earlier call made the copy, and crashed before the next step.
 }
-
-} // namespace detail
 
 /** Copies the records from `from` on to a log of their own in the directory `to`, under their positions. If there is one, it stays.
  *
@@ -247,6 +239,6 @@ position_range cut_log(Files& files, wal_options const& options, position last,
     return cut;
 }
 
-} // namespace perdure
+} // namespace perdure::detail
 
 #endif

@@ -9,6 +9,7 @@
 #include <perdure/wal/detail/format/segment_scanner.hpp>
 #include <perdure/wal/detail/format/segment_source.hpp>
 #include <perdure/wal/recovery_report.hpp>
+#include <perdure/wal/scrub_report.hpp>
 
 #include <boost/system/errc.hpp>
 
@@ -19,46 +20,7 @@
 #include <string>
 #include <vector>
 
-namespace perdure {
-
-/// A segment that is not what was written.
-struct scrub_damage {
-    std::string segment;      ///< The file's name.
-    std::uint64_t offset = 0; ///< Of the first group that cannot be believed.
-    wal_damage reason = wal_damage::none; ///< What is wrong there.
-    position_range suspect; ///< What it holds from there on; some of it may be intact.
-    friend bool operator==(scrub_damage const&, scrub_damage const&) = default;
-};
-
-/// What a pass over a log came to.
-struct scrub_report {
-    std::uint64_t segments = 0; ///< Verified, damaged ones included.
-    std::uint64_t bytes = 0;    ///< Read.
-    std::vector<scrub_damage> damages; ///< At most one a segment, in order.
-
-    /// The positions to fetch from another copy.
-    std::vector<position_range> suspect() const
-    {
-        std::vector<position_range> out;
-        for (auto const& d : damages)
-            if (!d.suspect.empty())
-                out.push_back(d.suspect);
-        return out;
-    }
-    friend bool operator==(scrub_report const&, scrub_report const&) = default;
-};
-
-/// On one line, for people.
-inline std::string to_string(scrub_report const& r)
-{
-    auto out = detail::counted(r.segments, "segment") + ", " + detail::counted(r.bytes, "byte") + ": ";
-    if (r.damages.empty())
-        return out + "intact";
-    for (auto const& d : r.damages)
-        out += (&d == &r.damages.front() ? "" : "; ") + std::string(to_string(d.reason)) + " in " +
-               d.segment + " at byte " + std::to_string(d.offset) + ", " + detail::counted(d.suspect);
-    return out;
-}
+namespace perdure::detail {
 
 /** One pass over the segments of a log that are not written to any more, a piece at a time.
  *
@@ -144,7 +106,7 @@ public:
 
 private:
     template <class World>
-    friend class basic_log_scrubber;
+    friend class perdure::basic_log_scrubber;
 
     // Reports the segment and leaves it, if that error of read() means damage.
     bool report_unreadable(error_code const& ec)
@@ -219,6 +181,6 @@ private:
     scrub_report report_;
 };
 
-} // namespace perdure
+} // namespace perdure::detail
 
 #endif

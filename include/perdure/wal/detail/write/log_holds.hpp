@@ -5,6 +5,7 @@
 #define PERDURE_WAL_DETAIL_WRITE_LOG_HOLDS_HPP
 
 #include <perdure/wal/position.hpp>
+#include <perdure/wal/retention.hpp>
 
 #include <algorithm>
 #include <cstdint>
@@ -12,14 +13,7 @@
 #include <utility>
 #include <vector>
 
-namespace perdure {
-
-/// Who still needs the records of a log, and from where on.
-struct hold_info {
-    std::string who;   ///< For people: "replica 7", "snapshot in progress".
-    position from = 1; ///< This record and all behind it stay.
-    friend bool operator==(hold_info const&, hold_info const&) = default;
-};
+namespace perdure::detail {
 
 /** Which records of a log may not be trimmed, and because of whom.
  *
@@ -92,6 +86,6 @@ private:
     id last_id_ = 0;
 };
 
-} // namespace perdure
+} // namespace perdure::detail
 
 #endif

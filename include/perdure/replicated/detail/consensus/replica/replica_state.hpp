@@ -43,7 +43,7 @@ struct replica_state {
 
     replicated_log log;
     log_retention retention;
-    perdure::outbox outbox;
+    detail::outbox outbox;
     disk_watch disk;
     log_point applied{}; ///< The last entry that a step has returned, and its configuration.
     std::optional<quorum_system> quorum; ///< Of that configuration.
@@ -52,7 +52,7 @@ struct replica_state {
     pulse heartbeats;
     time_point last_heartbeat = (time_point::min)(); ///< When this member sent one.
 
-    perdure::election election;
+    detail::election election;
     leadership role; ///< Follower, candidate or leader.
     send_delay delay;
     following follower;

@@ -13,11 +13,11 @@
 
 namespace perdure {
 
-class any_world;
 struct replicated_options;
 
 namespace detail {
 
+class any_world;
 class durable_log;
 struct log_place;
 template <class World>

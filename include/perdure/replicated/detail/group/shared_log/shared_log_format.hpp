@@ -9,7 +9,7 @@
 #include <perdure/detail/fields.hpp>
 #include <perdure/detail/record_source.hpp>
 #include <perdure/error.hpp>
-#include <perdure/wal/detail/format/layout.hpp>
+#include <perdure/wal/format.hpp>
 #include <perdure/wal/position.hpp>
 
 #include <algorithm>
