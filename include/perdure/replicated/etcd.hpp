@@ -22,7 +22,6 @@
 
 #include <boost/asio/async_result.hpp>
 #include <boost/asio/deferred.hpp>
-#include <boost/asio/write.hpp> // Released programs may rely on this include.
 
 #include <algorithm>
 #include <chrono>

@@ -14,7 +14,6 @@
 #include <perdure/durable/detail/command_record.hpp>
 #include <perdure/durable/detail/commands/command_alternatives.hpp>
 #include <perdure/durable/detail/commands/command_forms.hpp>
-#include <perdure/durable/report.hpp> // Released programs get the reports and status from here.
 #include <perdure/error.hpp>
 #include <perdure/replicated/client_options.hpp>
 #include <perdure/replicated/detail/clients/client_calls.hpp>

@@ -17,7 +17,6 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
-#include <deque> // Released programs may count on it.
 #include <map>
 #include <span>
 #include <utility>

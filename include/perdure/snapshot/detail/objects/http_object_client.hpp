@@ -12,7 +12,6 @@
 #include <perdure/snapshot/object_backend.hpp>
 #include <perdure/world/detail/http_blocking.hpp>
 
-#include <boost/asio/connect.hpp> // Released programs may count on it.
 
 #include <algorithm>
 #include <chrono>

@@ -26,7 +26,6 @@
 #include <string>
 #include <string_view>
 #include <utility>
-#include <variant> // Released programs may count on it.
 #include <vector>
 
 namespace perdure::detail {

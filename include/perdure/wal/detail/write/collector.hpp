@@ -19,7 +19,6 @@
 #include <boost/system/errc.hpp>
 
 #include <atomic>
-#include <deque> // Released programs may count on it.
 #include <mutex>
 #include <optional>
 #include <tuple>

@@ -8,13 +8,8 @@
 #include <perdure/wal/detail/format/log_directories.hpp>
 #include <perdure/wal/detail/write/log_engine.hpp>
 #include <perdure/wal/options.hpp>
-#include <perdure/world/waiter_queue.hpp>
-
-// Released programs may count on these.
-#include <perdure/wal/detail/read/log_reader.hpp>
-#include <perdure/wal/detail/recover/opening.hpp>
-#include <perdure/wal/detail/recover/truncation.hpp>
 #include <perdure/world/concepts.hpp>
+#include <perdure/world/waiter_queue.hpp>
 
 #include <cstddef>
 #include <vector>
