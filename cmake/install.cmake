@@ -97,7 +97,7 @@ endforeach()
 set(perdure_table "${table}")
 configure_package_config_file(${CMAKE_CURRENT_LIST_DIR}/perdure-config.cmake.in ${PROJECT_BINARY_DIR}/package/perdure-config.cmake
   INSTALL_DESTINATION ${perdure_package_dir} NO_SET_AND_CHECK_MACRO)
-# A released program keeps compiling with later versions, so any later one of the same major version serves it.
+# Most programs need no change for a later version, and the changelog has the steps for the others.
 write_basic_package_version_file(${PROJECT_BINARY_DIR}/package/perdure-config-version.cmake
   COMPATIBILITY SameMajorVersion ARCH_INDEPENDENT)
 install(FILES

@@ -81,7 +81,7 @@ perdure_part(snapshot_protobuf OPTIONAL PARTS snapshot EXTERNAL perdure::protobu
   HEADERS snapshot/protobuf.hpp snapshot/detail/archive/protobuf_fields.hpp snapshot/detail/archive/protobuf_pieces.hpp)
 perdure_part(snapshot_s3 OPTIONAL PARTS snapshot EXTERNAL OpenSSL::SSL OpenSSL::Crypto
   HEADERS snapshot/s3.hpp snapshot/detail/objects/s3_protocol.hpp snapshot/detail/objects/tls_connection.hpp)
-perdure_part(durable PARTS wal snapshot availability)
+perdure_part(durable PARTS wal snapshot)
 # GCC forgets the pragma that keeps perdure's own warnings from -Werror in a precompiled header, and in link-time optimisation.
 target_compile_options(perdure_durable INTERFACE $<$<COMPILE_LANG_AND_ID:CXX,GNU>:-Wno-error=attribute-warning>)
 target_link_options(perdure_durable INTERFACE $<$<CXX_COMPILER_ID:GNU>:-Wno-error=attribute-warning>)
@@ -97,7 +97,7 @@ perdure_part(replicated_etcd OPTIONAL PARTS replicated EXTERNAL Boost::json
   HEADERS replicated/etcd.hpp replicated/detail/coordination/etcd_engine.hpp
     replicated/detail/coordination/etcd_gateway.hpp replicated/detail/coordination/etcd_text.hpp
     replicated/detail/coordination/request_slot.hpp)
-perdure_part(standby PARTS replicated backup) # Released programs get the backup from this target.
+perdure_part(standby PARTS replicated)
 perdure_part(workflow PARTS replicated retry)
 perdure_part(transaction PARTS replicated)
 perdure_part(transaction_postgresql OPTIONAL PARTS transaction EXTERNAL PostgreSQL::PostgreSQL

@@ -2,25 +2,6 @@
 # perdure::compiled_<part> has the engines that one part needs, and perdure::compiled has all. Our own build, add_subdirectory, the package
 # and Conan's package include this file.
 
-# perdure_engine_library(<name> <engines...>): each engine is a PERDURE_COMPILE_PART_ macro of src.hpp, and gets its own source file.
-function(perdure_engine_library name)
-  set(sources "")
-  foreach(engine IN LISTS ARGN)
-    string(TOUPPER ${engine} macro)
-    set(file ${CMAKE_CURRENT_BINARY_DIR}/perdure_${name}_sources/${engine}.cpp)
-    file(GENERATE OUTPUT ${file} CONTENT "#define PERDURE_DETAIL_ONE_ENGINE\n#define PERDURE_COMPILE_PART_${macro}\n#include <perdure/src.hpp>\n")
-    list(APPEND sources ${file})
-  endforeach()
-  add_library(perdure_${name} STATIC EXCLUDE_FROM_ALL ${sources})
-  add_library(perdure::${name} ALIAS perdure_${name})
-  if(NOT DEFINED CMAKE_POSITION_INDEPENDENT_CODE) # So that it links into shared libraries too, unless the project has decided.
-    set_target_properties(perdure_${name} PROPERTIES POSITION_INDEPENDENT_CODE ON)
-  endif()
-  set_target_properties(perdure_${name} PROPERTIES OPTIMIZE_DEPENDENCIES ON) # Otherwise Make builds one library after the other.
-  target_compile_features(perdure_${name} PUBLIC cxx_std_20) # Conan's targets do not ask for it.
-  target_compile_definitions(perdure_${name} PUBLIC PERDURE_SEPARATE_COMPILATION)
-endfunction()
-
 # A package has a part's target only if its dependencies were found. A checkout always has it, as an alias of perdure_<part>.
 function(perdure_can_compile part result)
   get_property(languages GLOBAL PROPERTY ENABLED_LANGUAGES)
@@ -43,13 +24,24 @@ function(perdure_can_compile part result)
   set(${result} TRUE PARENT_SCOPE)
 endfunction()
 
-# perdure_compiled_part(<engine> <its part> <the engines that it calls...>)
+# perdure_compiled_part(<engine> <its part> <the engines that it calls...>): each engine is a PERDURE_COMPILE_PART_ macro of src.hpp.
 function(perdure_compiled_part engine part)
   perdure_can_compile(${part} possible)
   if(possible AND NOT TARGET perdure_compiled_${engine})
-    perdure_engine_library(compiled_${engine} ${engine})
+    string(TOUPPER ${engine} macro)
+    set(name perdure_compiled_${engine})
+    set(file ${CMAKE_CURRENT_BINARY_DIR}/${name}_sources/${engine}.cpp)
+    file(GENERATE OUTPUT ${file} CONTENT "#define PERDURE_COMPILE_PART_${macro}\n#include <perdure/src.hpp>\n")
+    add_library(${name} STATIC EXCLUDE_FROM_ALL ${file})
+    add_library(perdure::compiled_${engine} ALIAS ${name})
+    if(NOT DEFINED CMAKE_POSITION_INDEPENDENT_CODE) # So that it links into shared libraries too, unless the project has decided.
+      set_target_properties(${name} PROPERTIES POSITION_INDEPENDENT_CODE ON)
+    endif()
+    set_target_properties(${name} PROPERTIES OPTIMIZE_DEPENDENCIES ON) # Otherwise Make builds one library after the other.
+    target_compile_features(${name} PUBLIC cxx_std_20) # Conan's targets do not ask for it.
+    target_compile_definitions(${name} PUBLIC PERDURE_SEPARATE_COMPILATION)
     list(TRANSFORM ARGN PREPEND perdure::compiled_ OUTPUT_VARIABLE below)
-    target_link_libraries(perdure_compiled_${engine} PUBLIC ${below} perdure::${part})
+    target_link_libraries(${name} PUBLIC ${below} perdure::${part})
   endif()
   set(perdure_engines ${perdure_engines} ${engine} PARENT_SCOPE)
 endfunction()
@@ -57,7 +49,7 @@ endfunction()
 # Ninja starts them in this order, so the slowest come first.
 set(perdure_engines "")
 perdure_compiled_part(replicated replicated durable link)
-perdure_compiled_part(standby standby durable link backup)
+perdure_compiled_part(standby standby durable link)
 perdure_compiled_part(workflow workflow replicated retry)
 perdure_compiled_part(durable durable wal snapshot)
 perdure_compiled_part(backup backup durable)
@@ -75,10 +67,10 @@ if(TARGET perdure::transaction AND TARGET perdure_compiled_replicated AND NOT TA
   target_link_libraries(perdure_compiled_transaction INTERFACE perdure::compiled_replicated)
 endif()
 
-# This library has its own objects, because released projects set its flags. They may also find xxHash and threads after perdure.
-get_property(perdure_languages GLOBAL PROPERTY ENABLED_LANGUAGES)
-if("CXX" IN_LIST perdure_languages AND TARGET perdure::durable AND (TARGET Boost::serialization OR NOT TARGET perdure_durable)
-    AND NOT TARGET perdure_compiled)
-  perdure_engine_library(compiled ${perdure_engines})
-  target_link_libraries(perdure_compiled PUBLIC perdure::durable)
+if(TARGET perdure_compiled_durable AND NOT TARGET perdure_compiled)
+  add_library(perdure_compiled INTERFACE)
+  add_library(perdure::compiled ALIAS perdure_compiled)
+  foreach(perdure_engine IN LISTS perdure_engines)
+    target_link_libraries(perdure_compiled INTERFACE $<TARGET_NAME_IF_EXISTS:perdure_compiled_${perdure_engine}>)
+  endforeach()
 endif()

@@ -8,20 +8,13 @@ else()
   list(REMOVE_ITEM PERDURE_OPTIONAL_PARTS snapshot_protobuf) # install.cmake has had the whole list.
 endif()
 
-# perdure_messages(<library> <name of a .proto without suffix>... [GRPC <plugin>]): the generated code, without our warnings.
-# Only the released examples use GRPC.
+# perdure_messages(<library> <name of a .proto without suffix>...): the generated code, without our warnings.
 function(perdure_messages library)
-  cmake_parse_arguments(arg "" "GRPC" "" ${ARGN})
   add_library(${library} STATIC)
-  foreach(name IN LISTS arg_UNPARSED_ARGUMENTS)
+  foreach(name IN LISTS ARGN)
     set(made ${name}.pb.cc ${name}.pb.h)
-    set(options --cpp_out=.)
-    if(arg_GRPC)
-      list(APPEND made ${name}.grpc.pb.cc ${name}.grpc.pb.h)
-      list(APPEND options --grpc_out=. --plugin=protoc-gen-grpc=${arg_GRPC} --python_out=.)
-    endif()
     add_custom_command(OUTPUT ${made} DEPENDS ${name}.proto VERBATIM
-      COMMAND ${PERDURE_PROTOC} -I${CMAKE_CURRENT_SOURCE_DIR} ${options} ${name}.proto)
+      COMMAND ${PERDURE_PROTOC} -I${CMAKE_CURRENT_SOURCE_DIR} --cpp_out=. ${name}.proto)
     target_sources(${library} PRIVATE ${made})
   endforeach()
   target_include_directories(${library} SYSTEM PUBLIC ${CMAKE_CURRENT_BINARY_DIR})

@@ -50,19 +50,7 @@ function(perdure_tool name)
 endfunction()
 
 perdure_tool(perdure-inspect SOURCES inspect/main.cpp inspect/from_s3.cpp
-  PARTS wal wal_aes_gcm wal_lz4 snapshot snapshot_lz4 snapshot_zstd snapshot_s3 standby)
-perdure_tool(perdure-ctl SOURCES ctl/main.cpp ctl/backups.cpp PARTS replicated_tls standby snapshot_s3 wal_aes_gcm)
+  PARTS wal wal_aes_gcm wal_lz4 snapshot snapshot_lz4 snapshot_zstd snapshot_s3 backup standby)
+perdure_tool(perdure-ctl SOURCES ctl/main.cpp ctl/backups.cpp PARTS replicated_tls backup standby snapshot_s3 wal_aes_gcm)
 perdure_tool(perdure-watch SOURCES watch/main.cpp PARTS detector)
-perdure_tool(tool_availability SOURCES availability/main.cpp PARTS availability_open_psa)
-
-# `availability` is installed as perdure-availability too, so that all tools begin alike.
-if(TARGET tool_availability)
-  set_target_properties(tool_availability PROPERTIES OUTPUT_NAME availability)
-  if(PERDURE_INSTALL AND (WIN32 OR CMAKE_HOST_WIN32)) # Symbolic links need a privilege there.
-    install(PROGRAMS $<TARGET_FILE:tool_availability> DESTINATION ${CMAKE_INSTALL_BINDIR}
-      RENAME perdure-availability${CMAKE_EXECUTABLE_SUFFIX})
-  elseif(PERDURE_INSTALL)
-    file(CREATE_LINK availability ${CMAKE_CURRENT_BINARY_DIR}/perdure-availability SYMBOLIC)
-    install(PROGRAMS ${CMAKE_CURRENT_BINARY_DIR}/perdure-availability DESTINATION ${CMAKE_INSTALL_BINDIR})
-  endif()
-endif()
+perdure_tool(perdure-availability SOURCES availability/main.cpp PARTS availability_open_psa)

@@ -99,13 +99,14 @@ def build(searches: set[str], jobs: int) -> None:
         "  description = linking $out",
         "build main.o: compile ../../tests/support/main.cpp", """  level = -O0 '-DPERDURE_TEST_DATA="../../tests/data"'""",
     ]
-    for engine in ENGINES:
-        write_if_changed(BUILD / f"{engine}.cpp", f"#define PERDURE_COMPILE_{engine}\n#include <perdure/src.hpp>\n")
+    for parts in ENGINES:
+        engine = parts[0]
+        write_if_changed(BUILD / f"{engine}.cpp", "".join(f"#define PERDURE_COMPILE_PART_{p}\n" for p in parts) + "#include <perdure/src.hpp>\n")
         rules += [f"build {engine}.o: compile {engine}.cpp", "  level = -Og"]
     for s in {s.program: s for s in SEARCHES.values()}.values():
         rules += [f"build {s.program}.o: compile ../../tests/{s.source}",
                   f"  level = {'-Og' if s.engines else '-O2 -UPERDURE_SEPARATE_COMPILATION'}",
-                  f"build {s.program}: link {s.program}.o main.o " + " ".join(f"{e}.o" for e in ENGINES[: s.engines])]
+                  f"build {s.program}: link {s.program}.o main.o " + " ".join(f"{parts[0]}.o" for parts in ENGINES[: s.engines])]
     write_if_changed(BUILD / "build.ninja", "\n".join(rules) + "\n")
     if subprocess.run(["ninja", "-C", BUILD, f"-j{jobs}", "-k0", *sorted({SEARCHES[s].program for s in searches})]).returncode != 0:
         stop(3, "the searches cannot be built with the planted bugs")

@@ -3,7 +3,8 @@
 """The searches that bugs.py can run on a planted bug."""
 from dataclasses import dataclass
 
-ENGINES = ["STORAGE", "STATE", "GROUP", "WORKFLOW", "CALLS"]
+# The parts of src.hpp that each source file compiles.
+ENGINES = [("WORLD", "WAL", "SNAPSHOT"), ("DURABLE", "BACKUP", "STANDBY"), ("LINK", "REPLICATED"), ("WORKFLOW", "RETRY"), ("DETECTOR",)]
 
 
 @dataclass(frozen=True)

@@ -20,6 +20,6 @@ cmake --install "$place/build" --prefix "$place/first" >/dev/null
 mv "$place/first" "$place/moved"
 
 diff -r "$checkout/include" "$place/moved/include"
-diff <(LC_ALL=C ls "$place/moved/bin") <(printf '%s\n' availability perdure-{availability,ctl,inspect,watch})
+diff <(LC_ALL=C ls "$place/moved/bin") <(printf '%s\n' perdure-{availability,ctl,inspect,watch})
 for tool in "$place"/moved/bin/*; do "$tool" --help; done
 "$place/moved/bin/perdure-availability" "$checkout/tools/availability/three_tiers.txt" | grep nines

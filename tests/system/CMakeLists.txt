@@ -8,12 +8,6 @@ add_subdirectory(network)
 add_subdirectory(orders)
 add_subdirectory(store)
 
-# Released versions have these programs as examples, and their targets keep working.
-foreach(name IN ITEMS availability_drives availability_recovery durable_killed retry_storm ring_hot_key ring_libketama transaction_machines
-    transaction_postgresql transaction_three_phase wal_durability workflow_machines workflow_word_count)
-  add_custom_target(example_2_patterns_${name} DEPENDS system_${name})
-endforeach()
-
 # perdure_system_test(<source> PARTS <parts> [ARGS <arguments>] EXPECT <regular expression its output must match>)
 function(perdure_system_test source)
   cmake_parse_arguments(arg "" "EXPECT" "PARTS;ARGS" ${ARGN})

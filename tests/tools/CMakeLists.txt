@@ -24,7 +24,7 @@ set(tool_availability_models ${PROJECT_SOURCE_DIR}/tools/availability)
 
 # perdure_tool_run(<name> <what its output must match> <arguments ...>)
 function(perdure_tool_run name expected)
-  add_test(NAME tools/availability_${name} COMMAND tool_availability ${ARGN})
+  add_test(NAME tools/availability_${name} COMMAND perdure-availability ${ARGN})
   set_tests_properties(tools/availability_${name} PROPERTIES
     LABELS tools TIMEOUT 60 PASS_REGULAR_EXPRESSION "${expected}")
 endfunction()
@@ -78,15 +78,15 @@ perdure_tool_run(probability_only "0\\.074\n.*in 30 days\n$" --probability-only 
 perdure_tool_run(order "cut sets 4 up to order 1\n" --cut-set-order 1 ${tool_availability_models}/three_zones.txt)
 
 # Only --fail-on-miss makes a miss the exit status.
-add_test(NAME tools/availability_miss COMMAND tool_availability --objective 99.99 ${tool_availability_models}/three_zones.txt)
-add_test(NAME tools/availability_no_miss COMMAND tool_availability --fail-on-miss --objective 99.9 ${tool_availability_models}/three_zones.txt)
-add_test(NAME tools/availability_miss_fails COMMAND tool_availability --fail-on-miss --objective 99.99 ${tool_availability_models}/three_zones.txt)
+add_test(NAME tools/availability_miss COMMAND perdure-availability --objective 99.99 ${tool_availability_models}/three_zones.txt)
+add_test(NAME tools/availability_no_miss COMMAND perdure-availability --fail-on-miss --objective 99.9 ${tool_availability_models}/three_zones.txt)
+add_test(NAME tools/availability_miss_fails COMMAND perdure-availability --fail-on-miss --objective 99.99 ${tool_availability_models}/three_zones.txt)
 set_tests_properties(tools/availability_miss tools/availability_no_miss tools/availability_miss_fails PROPERTIES LABELS tools TIMEOUT 60)
 set_tests_properties(tools/availability_miss_fails PROPERTIES WILL_FAIL ON)
 
 if(Python3_FOUND AND PERDURE_BUILD_EXAMPLES AND PERDURE_BUILD_TESTS AND NOT PERDURE_SANITIZER)
   add_test(NAME tools/availability_prometheus COMMAND Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/availability_prometheus.py
-    $<TARGET_FILE:tool_availability> $<TARGET_FILE:example_1_tutorial_cache>)
+    $<TARGET_FILE:perdure-availability> $<TARGET_FILE:example_1_tutorial_cache>)
   set_tests_properties(tools/availability_prometheus PROPERTIES LABELS services TIMEOUT 300 SKIP_RETURN_CODE 77)
 endif()
 

@@ -508,7 +508,7 @@ int main(int argc, char** argv)
         std::cerr << e.why << "\n\n" << usage;
         return 2;
     } catch (std::exception const& e) {
-        std::cerr << "availability: " << tool::detail::plain(e.what()) << "\n";
+        std::cerr << "perdure-availability: " << tool::detail::plain(e.what()) << "\n";
         return 1;
     }
 }

@@ -4,9 +4,6 @@
 #ifndef PERDURE_SNAPSHOT_DETAIL_OBJECTS_HTTP_OBJECT_CLIENT_HPP
 #define PERDURE_SNAPSHOT_DETAIL_OBJECTS_HTTP_OBJECT_CLIENT_HPP
 
-#include <perdure/detail/hide_qt_macros.hpp>
-// Qt's macros are hidden until the end of this file.
-
 #include <perdure/snapshot/detail/objects/http_status.hpp>
 #include <perdure/snapshot/detail/objects/http_text.hpp>
 #include <perdure/snapshot/object_backend.hpp>
@@ -580,7 +577,5 @@ private:
 };
 
 } // namespace perdure::detail
-
-#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif
