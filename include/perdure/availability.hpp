@@ -10,7 +10,6 @@
 #include <perdure/availability/bernoulli.hpp>
 #include <perdure/availability/burn_monitor.hpp>
 #include <perdure/availability/checkpoint_interval.hpp>
-#include <perdure/availability/commit_risk.hpp>
 #include <perdure/availability/comparison.hpp>
 #include <perdure/availability/composition.hpp>
 #include <perdure/availability/copysets.hpp>
@@ -27,11 +26,9 @@
 #include <perdure/availability/markov/chain.hpp>
 #include <perdure/availability/markov/explore.hpp>
 #include <perdure/availability/markov/passage.hpp>
-#include <perdure/availability/markov/redundant.hpp>
 #include <perdure/availability/markov/steady.hpp>
 #include <perdure/availability/markov/transient.hpp>
 #include <perdure/availability/observed.hpp>
-#include <perdure/availability/periodic_test.hpp>
 #include <perdure/availability/phase_type.hpp>
 #include <perdure/availability/posterior.hpp>
 #include <perdure/availability/propagate.hpp>
@@ -39,7 +36,6 @@
 #include <perdure/availability/quorum.hpp>
 #include <perdure/availability/recovery_time.hpp>
 #include <perdure/availability/renewal.hpp>
-#include <perdure/availability/repair_crews.hpp>
 #include <perdure/availability/slo.hpp>
 #include <perdure/availability/structure/chance.hpp>
 #include <perdure/availability/structure/common_cause.hpp>

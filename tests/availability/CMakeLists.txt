@@ -4,7 +4,6 @@ foreach(source
     bernoulli.cpp
     burn_monitor.cpp
     checkpoint_interval.cpp
-    commit_risk.cpp
     comparison.cpp
     composition.cpp
     copysets.cpp
@@ -21,7 +20,6 @@ foreach(source
     history.cpp
     live.cpp
     observed.cpp
-    periodic_test.cpp
     phase_type.cpp
     posterior.cpp
     propagate.cpp
@@ -29,7 +27,6 @@ foreach(source
     quorum.cpp
     recovery_time.cpp
     renewal.cpp
-    repair_crews.cpp
     slo.cpp
     text.cpp
     trend.cpp

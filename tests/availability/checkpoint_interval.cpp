@@ -10,44 +10,33 @@
 using namespace perdure::availability;
 using namespace std::chrono_literals;
 using perdure::tests::message_of;
-using perdure::tests::published;
 using perdure::tests::random_numbers;
 using perdure::tests::WithinRel;
 using wide = boost::multiprecision::cpp_bin_float_50;
 
 TEST_CASE("checkpoint intervals: Daly's three figures", "[availability]")
 {
-    // J. T. Daly, FGCS 22 (2006), figures 3 to 5: save 5 min; 117 min, 57 min, 9.1 min. Then
-    // restart 10 min.
+    // J. T. Daly, FGCS 22 (2006), figures 3 to 5: save 5 min, restart 10 min.
     struct row {
         duration mtbf_;
-        double young, daly, exact;
-        published figure;
+        double young, exact;
         double stretch, stretch_of_young;
     };
     row const rows[] = {
-        {24h, 120, 116.6898148, 116.6900733, {"117"}, 1.09576356491, 1.09579832755},
-        {6h, 60, 56.71296296, 56.714002, {"57"}, 1.22043281364, 1.22073878946},
-        {15min, 12.24744871, 9.140919986, 9.166502821, {"9.1"}, 5.00831828987, 5.14703886424}};
+        {24h, 120, 116.6900733, 1.09576356491, 1.09579832755},
+        {6h, 60, 56.714002, 1.22043281364, 1.22073878946},
+        {15min, 12.24744871, 9.166502821, 5.00831828987, 5.14703886424}};
     for (auto const& r : rows) {
         CAPTURE(r.mtbf_.count());
         mtbf const m(r.mtbf_);
-        CHECK_THAT(young_interval(5min, m) / minutes(1), WithinRel(r.young, 1e-9));
-        CHECK_THAT(daly_interval(5min, m) / minutes(1), WithinRel(r.daly, 1e-9));
+        auto const young = snapshot_interval(5min, m, 1);
+        CHECK_THAT(young / minutes(1), WithinRel(r.young, 1e-9));
         CHECK_THAT(optimal_interval(5min, m) / minutes(1), WithinRel(r.exact, 1e-8));
-        CHECK(r.figure.agrees(daly_interval(5min, m) / minutes(1)));
         CHECK_THAT(expected_stretch(optimal_interval(5min, m), 5min, 10min, m),
                    WithinRel(r.stretch, 1e-11));
-        CHECK_THAT(expected_stretch(young_interval(5min, m), 5min, 10min, m),
+        CHECK_THAT(expected_stretch(young, 5min, 10min, m),
                    WithinRel(r.stretch_of_young, 1e-11));
     }
-}
-
-TEST_CASE("daly_interval: has its guard", "[availability]")
-{
-    CHECK(daly_interval(2h, mtbf(1h)) == 1h);
-    CHECK(daly_interval(3h, mtbf(1h)) == 1h);
-    CHECK(daly_interval(1h, mtbf(1h)) < 1h);
 }
 
 TEST_CASE("optimal_interval: solves the equation of Lambert's W to the last digits",
@@ -130,87 +119,17 @@ TEST_CASE("optimal_interval: carries the interval of the MTBF", "[availability]"
 
 TEST_CASE("snapshot_interval: quick replay allows rare snapshots", "[availability]")
 {
-    CHECK(snapshot_interval(5min, mtbf(24h), 1) == young_interval(5min, mtbf(24h)));
-    CHECK_THAT(snapshot_interval(5min, mtbf(24h), 0.01) / young_interval(5min, mtbf(24h)),
+    CHECK_THAT(snapshot_interval(5min, mtbf(24h), 0.01) / snapshot_interval(5min, mtbf(24h), 1),
                WithinRel(10, 1e-14));
     CHECK_THROWS_AS(snapshot_interval(5min, mtbf(24h), 0), std::invalid_argument);
-}
-
-TEST_CASE("two-level: one level is the case without near failures", "[availability]")
-{
-    two_level_costs c{1s, 5min, 1s, 10min, rate{}, rate::per(6h)};
-    for (double minutes_ : {5., 60., 200.}) {
-        CHECK_THAT(expected_stretch(c, minutes(minutes_), 1),
-                   WithinRel(expected_stretch(minutes(minutes_), 5min, 10min, mtbf(6h)), 1e-12));
-    }
-    auto const plan = optimal_two_level(c);
-    CHECK(plan.far_every == 1);
-    CHECK_THAT(plan.interval / optimal_interval(5min, mtbf(6h)), WithinRel(1, 1e-6));
-}
-
-TEST_CASE("two-level: agrees with a simulated run", "[availability]")
-{
-    random_numbers random(93);
-    two_level_costs const c{1min, 6min, 2min, 12min, rate::per(60min), rate::per(300min)};
-    double const all = 1 / 60. + 1 / 300.;
-    auto const next = [&] { return -std::log1p(-random.uniform()) / all; };
-    constexpr unsigned n = 4;
-    double t = 0;
-    constexpr int rounds = 10000;
-    for (int i = 0; i < rounds; ++i) {
-        for (unsigned segment = 0; segment < n;) {
-            double const s = 10 + (segment + 1 == n ? 6 : 1);
-            double failure = next();
-            if (failure >= s) {
-                t += s;
-                ++segment;
-                continue;
-            }
-            t += failure;
-            bool const far = random.uniform() < (1 / 300.) / all;
-            double const restart = far ? 12 : 2;
-            for (failure = next(); failure < restart; failure = next()) {
-                t += failure;
-            }
-            t += restart;
-            segment = far ? 0 : segment;
-        }
-    }
-    CHECK_THAT(t / (rounds * n * 10.), WithinRel(expected_stretch(c, 10min, n), 0.01));
-}
-
-TEST_CASE("optimal_two_level: beats its neighbours and one level alone", "[availability]")
-{
-    two_level_costs const c{2s, 5min, 5s, 10min, rate::per(2h), rate::per(48h)};
-    auto const plan = optimal_two_level(c);
-    CAPTURE(plan.far_every, plan.interval.count(), plan.stretch);
-    CHECK(plan.far_every > 1);
-    for (double factor : {0.9, 1.1}) {
-        CHECK(expected_stretch(c, factor * plan.interval, plan.far_every) > plan.stretch);
-    }
-    CHECK(expected_stretch(c, plan.interval, plan.far_every + 5) > plan.stretch);
-    CHECK(expected_stretch(c, plan.interval, plan.far_every - 5) > plan.stretch);
-    // All failures served by the far copy alone:
-    mtbf const all = mtbf_of(c.near_failures + c.far_failures);
-    CHECK(plan.stretch < expected_stretch(optimal_interval(5min, all), 5min, 10min, all));
-    // Near the first-order optimum: sqrt(2 * 2 s * 2 h) = 170 s of near interval, far every 2.7 h.
-    CHECK_THAT(plan.interval.count(), WithinRel(std::sqrt(2. * 2 * 7200), 0.1));
-    CHECK_THAT((plan.interval * plan.far_every).count(),
-               WithinRel(std::sqrt(2. * 300 * 172800), 0.1));
 }
 
 TEST_CASE("checkpoint intervals: refuse what has no optimum", "[availability]")
 {
     CHECK(message_of<std::invalid_argument>([] {
-              young_interval(0s, mtbf(1h));
+              snapshot_interval(0s, mtbf(1h), 1);
           }).find("save is 0") == 0);
     CHECK_THROWS_AS(optimal_interval(1s, mtbf::infinite()), std::invalid_argument);
     CHECK_THROWS_AS(optimal_interval(1s, mtbf(0s)), std::invalid_argument);
     CHECK_THROWS_AS(expected_stretch(0s, 1s, 1s, mtbf(1h)), std::invalid_argument);
-    two_level_costs c{1s, 1s, 1s, 1s, rate::per(1h), rate{}};
-    CHECK_THROWS_AS(optimal_two_level(c), std::invalid_argument);
-    c.far_failures = rate::per(1h);
-    CHECK_THROWS_AS(expected_stretch(c, 1s, 0), std::invalid_argument);
-    c.near_save = 0s;
-    CHECK_THROWS_AS(optimal_two_level(c), std::invalid_argument);
 }

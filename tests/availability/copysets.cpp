@@ -9,41 +9,21 @@
 #include <string>
 
 using namespace perdure::availability;
-using perdure::tests::published;
 using perdure::tests::random_numbers;
 using perdure::tests::WithinRel;
 
-TEST_CASE("copyset_loss: the paper's clusters", "[availability]")
+TEST_CASE("copyset_hit: the paper's cluster", "[availability]")
 {
     // Cidon et al., USENIX ATC 2013, abstract: 5000 nodes of which 1 % fail, three replicas.
-    CHECK_THAT(copyset_hit(5000, 50, 3).value(), WithinRel(9.41364743537e-7, 1e-11));
-    struct row {
-        double copysets, loss;
-        published percent;
-    };
-    row const rows[] = {{fewest_copysets(5000, 3, 2), 0.00157, {"0.15"}},
-                        {fewest_copysets(5000, 3, 10), 0.00781, {"0.78"}},
-                        {275000, 0.22808, {"22.8"}}};
-    for (auto const& r : rows) {
-        double const loss = copyset_loss(5000, 50, 3, r.copysets).value();
-        CAPTURE(r.copysets, loss);
-        CHECK_THAT(loss, WithinRel(r.loss, 1e-2));
-        // The paper cuts its first figure off: 0.157 %.
-        CHECK((r.percent.agrees(100 * loss) || std::floor(1e4 * loss) / 100 == r.percent.value()));
-    }
-    CHECK(copyset_loss(5000, 50, 3, 1.3e7).value() > 0.99999);
-    CHECK_THAT(fewest_copysets(5000, 3, 2), WithinRel(1666.67, 1e-5));
+    CHECK_THAT(detail::copyset_hit(5000, 50, 3).value(), WithinRel(9.41364743537e-7, 1e-11));
 }
 
 TEST_CASE("copyset_hit: edges", "[availability]")
 {
-    CHECK(copyset_hit(10, 2, 3) == 0);
-    CHECK(copyset_hit(10, 10, 3) == 1);
-    CHECK(copyset_loss(10, 10, 3, 0) == 0);
-    CHECK(copyset_loss(10, 10, 3, 1) == 1);
-    CHECK_THROWS_AS(copyset_hit(10, 11, 3), std::invalid_argument);
-    CHECK_THROWS_AS(copyset_hit(2, 1, 3), std::invalid_argument);
-    CHECK_THROWS_AS(fewest_copysets(10, 1, 3), std::invalid_argument);
+    CHECK(detail::copyset_hit(10, 2, 3) == 0);
+    CHECK(detail::copyset_hit(10, 10, 3) == 1);
+    CHECK_THROWS_AS(detail::copyset_hit(10, 11, 3), std::invalid_argument);
+    CHECK_THROWS_AS(detail::copyset_hit(2, 1, 3), std::invalid_argument);
 }
 
 TEST_CASE("copysets: counts those of an actual placement", "[availability]")

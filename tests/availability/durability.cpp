@@ -74,24 +74,6 @@ wide loss_in_100_digits(data_group const& g, duration t)
 
 } // namespace
 
-TEST_CASE("loss_by_periods: Backblaze's 4 + 2 shards", "[availability]")
-{
-    // Backblaze erasure-coding-durability, README.md: AFR 10 %, a day to rebuild.
-    auto const day = probability_within(rate::per(days(365), 0.1), days(1));
-    published const annual[] = {{"4.512e-01"}, {"4.105e-04"}, {"1.500e-07"},
-                                {"3.082e-11"}, {"3.377e-15"}, {"1.542e-19"}};
-    int const whole_nines_[] = {0, 3, 6, 10, 14, 18};
-    for (unsigned failures = 1; failures <= 6; ++failures) {
-        auto const p = loss_by_periods(6, 7 - failures, day, 365);
-        CAPTURE(failures, p.value());
-        CHECK(annual[failures - 1].agrees(p.value()));
-        CHECK(static_cast<int>(nines(p)) == whole_nines_[failures - 1]);
-    }
-    CHECK(published{"4.109e-10"}.agrees(loss_by_periods(6, 4, day, 1).value()));
-    CHECK(loss_by_periods(6, 4, probability(1), 5) == 1);
-    CHECK(loss_by_periods(6, 4, probability(1), 0) == 0);
-}
-
 TEST_CASE("loss_within: disks with one spare, against PRISM", "[availability]")
 {
     // saifalam/prism-probabilistic-model-checker, models/model3.pm: three of four disks, 0.05
@@ -128,21 +110,13 @@ TEST_CASE("loss_within: 1e-12 relative, however small and however stiff", "[avai
     }
 }
 
-TEST_CASE("mean_time_to_loss: exact and approximate, and the first RAID paper", "[availability]")
+TEST_CASE("mean_time_to_loss: exact and approximate", "[availability]")
 {
     // One spare: ((2 n - 1) l + m) / (n (n - 1) l^2).
     data_group const g{11, 10, rate::per(30000h), rate::per(1h)};
     CHECK_THAT(mean_time_to_loss(g).in(hours(1)), WithinRel(8187545.4545454545, 1e-12));
     CHECK_THAT(approximate_mean_time_to_loss(g).in(hours(1)),
                WithinRel(90000. * 10000 / 110, 1e-12));
-    // Patterson, Gibson, Katz 1988: 100 data disks of 30,000 h, an hour to rebuild.
-    auto const raid = [](unsigned group, unsigned check) {
-        return raid_mean_time_to_loss(mtbf(30000h), mttr(1h), 100, group, check).in(hours(1));
-    };
-    CHECK_THAT(raid(1, 1), WithinRel(4500000, 1e-13));
-    CHECK_THAT(raid(10, 4), WithinRel(494505.4945, 1e-9)); // printed as 494,500
-    CHECK_THAT(raid(10, 1), WithinRel(818181.8182, 1e-9)); // printed as 820,000
-    CHECK_THAT(raid(25, 1), WithinRel(346153.8462, 1e-9)); // printed as 346,000
     CHECK(mean_time_to_loss({3, 1, rate{}, rate::per(1h)}).is_infinite());
     CHECK_THAT(mean_time_to_loss({1, 1, rate::per(5h), rate::per(1h)}).in(hours(1)),
                WithinRel(5, 1e-14));

@@ -1,6 +1,5 @@
 foreach(source
     markov_passage.cpp
-    markov_redundant.cpp
     markov_steady.cpp
     markov_transient.cpp)
   perdure_test(${source} PARTS availability LABELS core)

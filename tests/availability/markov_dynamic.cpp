@@ -378,8 +378,8 @@ TEST_CASE("markov T-I7: kanban, four cells that hand parts on by cards", "[avail
 
 TEST_CASE("markov: repairs in the order of failures, where units differ", "[availability]")
 {
-    // Two unlike units and one crew that repairs what failed first. redundant_system lets a crew
-    // share its time among equals; an order is a state of its own.
+    // Two unlike units and one crew that repairs what failed first. Each order is a state of its
+    // own.
     struct queue {
         std::uint8_t first, second; ///< 0: nobody
         bool operator==(queue const&) const = default;

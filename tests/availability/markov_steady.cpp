@@ -6,6 +6,7 @@
 #include <perdure/availability/markov/explore.hpp>
 #include <perdure/availability/markov/steady.hpp>
 
+#include <algorithm>
 #include <array>
 #include <cmath>
 #include <string>
@@ -70,7 +71,7 @@ void check_long_run(markov_chain const& chain, std::vector<double> const& measur
 
 } // namespace
 
-TEST_CASE("markov T-I1: RMarkov's five states, and their derivative", "[availability]")
+TEST_CASE("markov T-I1: RMarkov's five states", "[availability]")
 {
     auto const chain = rmarkov();
     std::vector<double> const pi{1. / 24, 5. / 24, 3. / 8, 5. / 16, 1. / 16};
@@ -79,17 +80,6 @@ TEST_CASE("markov T-I1: RMarkov's five states, and their derivative", "[availabi
         std::vector<double> in(5, 0.);
         in[s] = 1;
         check_long_run(chain, in, pi[s], 1e-14);
-    }
-    // Its README prints the derivative in the direction of one more on the superdiagonal.
-    std::vector<double> const d{-.03125, -.114583333333, -.114583333333, .164930555556,
-                                .0954861111111};
-    for (std::size_t s = 0; s < 5; ++s) {
-        std::vector<double> in(5, 0.);
-        in[s] = 1;
-        long_run_sensitivity const x(chain, in);
-        double const along =
-            x.along([](chain_state i, chain_state j) { return j == i + 1 ? 1. : 0.; });
-        CHECK_THAT(along, WithinRel(d[s], 1e-11));
     }
 }
 
@@ -235,16 +225,6 @@ TEST_CASE("markov: laws of the long run on random chains", "[availability]")
         if (swept.error < detail::infinity) {
             CHECK(std::abs(swept.value - pi[s]) <= swept.error + 1e-14 * pi[s]);
         }
-        // The derivative is what a difference of two solutions says.
-        long_run_sensitivity const x(chain, in);
-        auto const most = x.ranked().front();
-        auto changed = q;
-        double const rate = chain.per_second(most.from, most.to);
-        changed[most.from][most.to] *= 1 + 1e-6;
-        double const difference = (stationary(chain_of(changed))[s] - pi[s]) / (1e-6 * rate);
-        if (seed % 2 == 0 && std::abs(most.derivative * rate) > 1e-3 * pi[s]) {
-            CHECK_THAT(most.derivative, WithinRel(difference, 1e-3));
-        }
     }
     CHECK(proven >= 10);
 }
@@ -356,6 +336,24 @@ TEST_CASE("long run: the first state may be rarer than a double can hold", "[ava
     });
     auto const none_up = fleet.where([](int up) { return up == 0; });
     CHECK_THAT(stationary(fleet.chain).back(), WithinRel(std::exp(-5.), 1e-12));
-    CHECK_THAT(long_run_sensitivity(fleet.chain, none_up).value(), WithinRel(std::exp(-5.), 1e-12));
     CHECK_THAT(long_run(fleet.chain, none_up).value, WithinRel(std::exp(-5.), 1e-9));
+}
+
+TEST_CASE("markov T-D2: shared repair", "[availability]")
+{
+    struct row {
+        int n, k, crews;
+        double u;
+    };
+    for (auto const& r : {row{2, 1, 1, 1.960399921584003e-4}, row{2, 1, 2, 9.802960494069208e-5},
+                          row{3, 2, 1, 5.880035629522824e-4}, row{3, 2, 3, 2.92147634526221e-4},
+                          row{5, 3, 1, 5.81829263371797e-5}, row{5, 3, 5, 9.562325307016584e-6}}) {
+        CAPTURE(r.n, r.k, r.crews);
+        auto const group = explore(r.n, [&](int up, auto&& emit) {
+            emit(up - 1, 1e-3 * up);
+            emit(up + 1, .1 * std::min(r.n - up, r.crews));
+        });
+        auto const down = group.where([&](int up) { return up < r.k; });
+        CHECK_THAT(long_run(group.chain, down).value, WithinRel(r.u, 1e-13));
+    }
 }

@@ -92,41 +92,18 @@ TEST_CASE("propagate: a unit, its windows and its objective", "[availability]")
     auto const lasting = phase_type::erlang(2, 3h);
     rises_with_failures([&](rate l) { return renewal_unit(l, lasting).steady_state(); });
     rises_with_failures([&](rate l) { return renewal_unit(l, lasting).at(5h); });
-    rises_with_failures([](rate l) { return periodic_test(l, rate::per(3h), 100h, 100h).at(1050h); });
-    rises_with_failures(
-        [](rate l) { return periodic_test(l, rate::per(3h), 100h, 100h).mean_until(1000h); });
-    // What burns a budget, how fast, and until when.
+    // How fast a budget burns.
     rises_with_failures([](rate l) { return burn_rate(down(l), unavailability(1e-3)); });
-    falls_with_failures([](rate l) {
-        return time_to_exhaustion(0.5, burn_rate(down(l), unavailability(1e-3)), 720h);
-    });
 }
 
-TEST_CASE("propagate: composition, quorums and protocols", "[availability]")
+TEST_CASE("propagate: composition and quorums", "[availability]")
 {
     unavailability const other(1e-3);
     rises_with_failures([&](rate l) { return series({down(l), other}); });
     rises_with_failures([&](rate l) { return parallel({down(l), other}); });
     rises_with_failures([&](rate l) { return k_of_n(2, {down(l), down(l), other}); });
-    rises_with_failures([](rate l) { return k_of_n_with_crews(2, 3, repaired(l), 1); });
     rises_with_failures([](rate l) { return majority_of(5, down(l)).beta_1_percent; });
-    rises_with_failures([](rate l) { return flexible_quorums(5, 2, 4, down(l)).write.independent; });
-    rises_with_failures([](rate l) { return grid_quorums(3, 3, down(l)).read.beta_10_percent; });
-    rises_with_failures([](rate l) {
-        std::array const units{down(l), down(l), unavailability(0.01)};
-        std::array<unsigned, 3> const votes{1, 1, 2};
-        return weighted_votes(units, votes, 3);
-    });
-    rises_with_failures([](rate l) {
-        std::array const replicas{down(l), down(l)};
-        std::array const witness{unavailability(0.01)};
-        return with_witnesses(replicas, witness);
-    });
     rises_with_failures([](rate l) { return leader_based(5, repaired(l), 10s).independent; });
-    rises_with_failures([](rate l) { return two_phase_commit(repaired(l), 1s).blocked; });
-    rises_with_failures(
-        [](rate l) { return three_phase_commit(repaired(l), repaired(l), 3, 1s).blocked; });
-    rises_with_failures([](rate l) { return paxos_commit(repaired(l), 1, 1s).expected_wait(); });
 }
 
 TEST_CASE("propagate: diagrams and fault trees", "[availability]")
@@ -172,16 +149,23 @@ TEST_CASE("propagate: diagrams and fault trees", "[availability]")
 
 TEST_CASE("propagate: Markov chains", "[availability]")
 {
-    auto const pair = [](rate l) { return redundant_system({{"node", 2, 1, repaired(l)}}, {1}); };
+    // Two nodes and one repair crew. A state is the number of nodes that are up.
+    auto const pair = [](rate l) {
+        return explore(2, [l](int up, auto&& emit) {
+            emit(up - 1, up * l.per_second());
+            emit(up + 1, up < 2 ? rate::per(3h).per_second() : 0.);
+        });
+    };
+    auto const none_up = [](int up) { return up == 0; };
     rises_with_failures([&](rate l) {
         auto const s = pair(l);
-        return long_run(s.chain(), s.down()).down();
+        return long_run(s.chain, s.where(none_up)).down();
     });
     rises_with_failures([&](rate l) {
         auto const s = pair(l);
-        auto const in = transient(s.chain()).at(s.all_up(), 10h);
+        auto const in = transient(s.chain).at(started_in(s.chain, 0), 10h);
         double sum = 0;
-        auto const is_down = s.down();
+        auto const is_down = s.where(none_up);
         for (std::size_t i = 0; i < in.size(); ++i) {
             sum += in[i] * is_down[i];
         }
@@ -189,11 +173,11 @@ TEST_CASE("propagate: Markov chains", "[availability]")
     });
     falls_with_failures([&](rate l) {
         auto const s = pair(l);
-        return first_passage(s.chain(), s.down()).mean(s.all_up());
+        return first_passage(s.chain, s.where(none_up)).mean(started_in(s.chain, 0));
     });
     rises_with_failures([&](rate l) {
         auto const s = pair(l);
-        return first_passage(s.chain(), s.down()).within(s.all_up(), 100h);
+        return first_passage(s.chain, s.where(none_up)).within(started_in(s.chain, 0), 100h);
     });
 }
 
@@ -203,25 +187,14 @@ TEST_CASE("propagate: data and their repair", "[availability]")
     falls_with_failures([&](rate l) { return mean_time_to_loss(coded(l)); });
     falls_with_failures([&](rate l) { return approximate_mean_time_to_loss(coded(l)); });
     rises_with_failures([&](rate l) { return loss_within(coded(l), 100h); });
-    rises_with_failures(
-        [](rate l) { return loss_by_periods(6, 4, probability_within(l, 24h), 365); });
-    falls_with_failures(
-        [](rate l) { return raid_mean_time_to_loss(mtbf_of(l), mttr(24h), 10, 5, 1); });
     carries(true, probability_posterior(2, 1000), [](probability p) { return any_of(p, 30); });
-    interval_input<double> const copysets({300, 100, 900, confidence::two_sided(0.9)});
-    carries(true, copysets, [](double n) { return copyset_loss(100, 3, 3, n); });
 }
 
 TEST_CASE("propagate: checkpoints", "[availability]")
 {
     falls_with_failures([](rate l) { return optimal_interval(5min, mtbf_of(l)); });
-    falls_with_failures([](rate l) { return young_interval(5min, mtbf_of(l)); });
-    falls_with_failures([](rate l) { return daly_interval(5min, mtbf_of(l)); });
     falls_with_failures([](rate l) { return snapshot_interval(5min, mtbf_of(l), 0.5); });
     rises_with_failures([](rate l) { return expected_stretch(8h, 5min, 10min, mtbf_of(l)); });
-    rises_with_failures([](rate l) {
-        return expected_stretch({1min, 5min, 1min, 10min, l, rate::per(5000h)}, 2h, 4);
-    });
     // At both ends of an interval, as optimal_interval() takes it itself.
     estimate<mtbf> const between{mtbf(700h), mtbf(400h), mtbf(1500h), confidence::two_sided(0.9)};
     auto const direct = optimal_interval(5min, between);

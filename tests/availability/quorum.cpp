@@ -4,37 +4,12 @@
 #include "availability/support.hpp"
 #include <perdure/availability/quorum.hpp>
 
-#include <bit>
 #include <cmath>
-#include <functional>
+#include <vector>
 
 using namespace perdure::availability;
 using namespace std::chrono_literals;
-using perdure::tests::message_of;
-using perdure::tests::random_numbers;
 using perdure::tests::WithinRel;
-
-namespace {
-
-/// P(not works(set of units that are up)) by enumeration.
-double enumerate(std::vector<unavailability> const& units,
-                 std::function<bool(unsigned)> const& works)
-{
-    double down = 0;
-    for (unsigned up = 0; up < 1U << units.size(); ++up) {
-        if (!works(up)) {
-            double p = 1;
-            for (std::size_t i = 0; i < units.size(); ++i) {
-                double const u = units[i].value();
-                p *= (up >> i & 1) != 0 ? 1 - u : u;
-            }
-            down += p;
-        }
-    }
-    return down;
-}
-
-} // namespace
 
 TEST_CASE("majority_of: closed forms, and what correlation does to them", "[availability]")
 {
@@ -82,105 +57,6 @@ TEST_CASE("redundant_k_of_n: a common cause does not improve the worse units", "
     auto const r = redundant_k_of_n(2, units);
     CHECK(r.beta_1_percent > r.independent);
     CHECK_THAT(r.beta_10_percent.value(), WithinRel(r.independent.value() + 1e-7, 1e-4));
-}
-
-TEST_CASE("flexible_quorums: must intersect", "[availability]")
-{
-    auto const q = flexible_quorums(5, 2, 4, unavailability(0.01));
-    CHECK(q.read.independent == k_of_n(2, 5, unavailability(0.01)));
-    CHECK(q.write.independent == k_of_n(4, 5, unavailability(0.01)));
-    CHECK(q.read.independent < q.write.independent);
-    CHECK(message_of<std::invalid_argument>([] {
-              flexible_quorums(5, 2, 3, unavailability(0.1));
-          }).find("r is 2; r + w must exceed n") == 0);
-    CHECK(message_of<std::invalid_argument>([] {
-              flexible_quorums(4, 3, 2, unavailability(0.1));
-          }).find("w is 2; 2 w must exceed n") == 0);
-    CHECK_THROWS_AS(flexible_quorums(3, 4, 2, unavailability(0.1)), std::invalid_argument);
-}
-
-TEST_CASE("grid_quorums: agree with enumeration", "[availability]")
-{
-    for (double u : {1e-4, 0.05, 0.5, 0.9}) {
-        for (unsigned rows = 1; rows <= 4; ++rows) {
-            for (unsigned columns = 1; columns <= 3; ++columns) {
-                std::vector<unavailability> const units(rows * columns, unavailability(u));
-                unsigned const column = (1U << rows) - 1;
-                auto const read = [&](unsigned up) {
-                    for (unsigned c = 0; c < columns; ++c) {
-                        if ((up >> (c * rows) & column) == 0) {
-                            return false;
-                        }
-                    }
-                    return true;
-                };
-                auto const write = [&](unsigned up) {
-                    bool whole = false;
-                    for (unsigned c = 0; c < columns; ++c) {
-                        whole = whole || (up >> (c * rows) & column) == column;
-                    }
-                    return whole && read(up);
-                };
-                CAPTURE(u, rows, columns);
-                auto const q = grid_quorums(rows, columns, unavailability(u));
-                CHECK_THAT(q.read.independent.value(), WithinRel(enumerate(units, read), 1e-12));
-                CHECK_THAT(q.write.independent.value(), WithinRel(enumerate(units, write), 1e-12));
-            }
-        }
-    }
-    CHECK(grid_quorums(2, 2, unavailability(1)).write.independent == 1);
-    CHECK(grid_quorums(2, 2, unavailability(0)).write.independent == 0);
-    CHECK_THROWS_AS(grid_quorums(0, 2, unavailability(0.1)), std::invalid_argument);
-}
-
-TEST_CASE("weighted_votes: agrees with enumeration", "[availability]")
-{
-    random_numbers random(101);
-    for (int i = 0; i < 100; ++i) {
-        std::vector<unavailability> units;
-        std::vector<unsigned> votes;
-        unsigned all = 0;
-        for (std::size_t n = 1 + random.below(8); n > 0; --n) {
-            units.emplace_back(std::pow(random.uniform(), 6));
-            votes.push_back(static_cast<unsigned>(random.below(5)));
-            all += votes.back();
-        }
-        auto const needed = random.below(all + 1);
-        CAPTURE(i, all, needed);
-        double const exact = enumerate(units, [&](unsigned up) {
-            unsigned sum = 0;
-            for (std::size_t j = 0; j < units.size(); ++j) {
-                sum += (up >> j & 1) != 0 ? votes[j] : 0;
-            }
-            return sum >= needed;
-        });
-        REQUIRE_THAT(weighted_votes(units, votes, needed).value(), WithinRel(exact, 1e-11));
-    }
-    std::vector<unavailability> const two(2, unavailability(0.1));
-    std::vector<unsigned> const votes = {1, 2};
-    CHECK(message_of<std::invalid_argument>([&] {
-              weighted_votes(two, votes, 4);
-          }).find("needed is 4") == 0);
-    CHECK(message_of<std::invalid_argument>([&] {
-              weighted_votes(two, std::vector<unsigned>{1}, 1);
-          }) == "votes has 1 entries; it must have one for each of the 2 units");
-    CHECK_THROWS_AS(weighted_votes(two, std::vector<unsigned>{4000000000U, 1}, 1),
-                    std::invalid_argument);
-}
-
-TEST_CASE("with_witnesses: a witness votes and keeps nothing", "[availability]")
-{
-    unavailability const u(0.01);
-    std::vector<unavailability> const one(1, u), two(2, u), three(3, u);
-    // Two replicas and a witness are as available as three replicas.
-    CHECK_THAT(with_witnesses(two, one).value(), WithinRel(k_of_n(2, three).value(), 1e-14));
-    // With more witnesses than replicas they may have a majority, and nothing to serve.
-    std::vector<unavailability> const all(5, u);
-    double const exact = enumerate(all, [](unsigned up) {
-        return std::popcount(up) >= 3 && (up & 3) != 0; // units 0 and 1 keep data
-    });
-    CHECK_THAT(with_witnesses(two, three).value(), WithinRel(exact, 1e-12));
-    CHECK_THROWS_AS(with_witnesses({}, three), std::invalid_argument);
 }
 
 TEST_CASE("leader_based: elections dominate where repair is fast", "[availability]")

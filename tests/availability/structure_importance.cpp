@@ -137,11 +137,3 @@ TEST_CASE("importances: events in every cut set, and irrelevant ones", "[availab
     auto const never = importances(diagram(tree));
     CHECK(never[0].birnbaum == 0);
 }
-
-TEST_CASE("structural_importances: a majority of three", "[availability]")
-{
-    event const a("a", probability(0.1)), b("b", probability(0.2)), c("c", probability(0.3));
-    for (double x : structural_importances(diagram(fault_tree_of(k_of_n(2, a, b, c))))) {
-        CHECK_THAT(x, WithinRel(0.5, 1e-15)); // the other two disagree in two of four states
-    }
-}

@@ -23,6 +23,8 @@
 // Ousterhout, Rosenblum, "Copysets", USENIX ATC 2013.]
 namespace perdure::availability {
 
+namespace detail {
+
 /// P(the `failed` nodes, any of `nodes` with equal chances, contain one given set of `replicas`).
 inline probability copyset_hit(std::uint64_t nodes, std::uint64_t failed, std::uint64_t replicas)
 {
@@ -37,31 +39,7 @@ inline probability copyset_hit(std::uint64_t nodes, std::uint64_t failed, std::u
     return probability(p);
 }
 
-/** P(some copyset is lost) when `failed` nodes fail at once: 1 - (1 - hit)^copysets.
- *
- *  Takes the copysets as independent; they share nodes, so the truth lies below by a little while
- *  losses are rare.
- */
-inline probability copyset_loss(std::uint64_t nodes, std::uint64_t failed, std::uint64_t replicas,
-                                double copysets)
-{
-    detail::require(copysets >= 0, "copysets", copysets, "it must be at least 0");
-    double const hit = copyset_hit(nodes, failed, replicas).value();
-    return probability(hit == 1 ? (copysets > 0 ? 1 : 0)
-                                : -std::expm1(copysets * std::log1p(-hit)));
-}
-
-/** The fewest copysets with which every node shares data with `scatter_width` others: scatter /
- *  (replicas - 1) * nodes / replicas, as copyset replication arranges them.
- */
-inline double fewest_copysets(std::uint64_t nodes, std::uint64_t replicas,
-                              std::uint64_t scatter_width)
-{
-    detail::require(replicas >= 2, "replicas", static_cast<double>(replicas),
-                    "it must be at least 2");
-    return static_cast<double>(scatter_width) / static_cast<double>(replicas - 1) *
-           static_cast<double>(nodes) / static_cast<double>(replicas);
-}
+} // namespace detail
 
 /** The copysets of an actual placement: give it every replica list of a ring or of a table of
  *  shards.
@@ -132,7 +110,7 @@ public:
     {
         double sum = 0;
         for (auto const& set : sets_) {
-            sum += copyset_hit(nodes, failed, set.size()).value();
+            sum += detail::copyset_hit(nodes, failed, set.size()).value();
         }
         return sum;
     }
@@ -142,7 +120,7 @@ public:
     {
         double none = 0; // logarithm of P(no loss)
         for (auto const& set : sets_) {
-            double const hit = copyset_hit(nodes, failed, set.size()).value();
+            double const hit = detail::copyset_hit(nodes, failed, set.size()).value();
             if (hit == 1) {
                 return probability(1);
             }

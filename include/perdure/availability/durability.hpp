@@ -4,7 +4,6 @@
 #ifndef PERDURE_AVAILABILITY_DURABILITY_HPP
 #define PERDURE_AVAILABILITY_DURABILITY_HPP
 
-#include <perdure/availability/composition.hpp>
 #include <perdure/availability/detail/absorption.hpp>
 #include <perdure/availability/unavailability.hpp>
 
@@ -134,24 +133,6 @@ inline probability loss_within(data_group const& g, duration t)
     return probability(lost < 1 ? lost : 1);
 }
 
-/** The calculators' way: in every period of the length of a rebuild each piece fails with
- *  probability `p`, losses are those of more than pieces - needed within one period, and periods
- *  are independent.
- *
- *  Failures that overlap the border of two periods are missed, and rebuilds never take longer
- *  than a period: against the exact chain with a mean rebuild of one period it is off by a factor
- *  of about spare! (4 + 2 fragments: 2). [Backblaze, erasure-coding-durability.]
- */
-inline probability loss_by_periods(unsigned pieces, unsigned needed, probability p,
-                                   std::uint64_t periods)
-{
-    double const lost = k_of_n(needed, pieces, unavailability(p)).value();
-    if (lost == 1) {
-        return probability(periods > 0 ? 1 : 0);
-    }
-    return probability(-std::expm1(static_cast<double>(periods) * std::log1p(-lost)));
-}
-
 /// P(any of `count` independent groups loses its data): 1 - (1 - p)^count by expm1 and log1p.
 inline probability any_of(probability p, std::uint64_t count)
 {
@@ -178,27 +159,6 @@ inline probability unreadable_in(double bytes, double per_bit)
     detail::require(per_bit >= 0 && per_bit < 1, "per_bit", per_bit,
                     "it is a probability, less than 1");
     return probability(-std::expm1(8 * bytes * std::log1p(-per_bit)));
-}
-
-/** A disk array of many groups, each with check disks, that survives one failure a group.
- *
- *  @par Formula    MTTF^2 / ((data + check groups) (group + check - 1) MTTR), the original
- *                  approximation.
- *  @par Source     Patterson, Gibson, Katz, "A Case for Redundant Arrays of Inexpensive Disks",
- *                  SIGMOD 1988.
- *  @param data     data disks in all, a multiple of `group`
- *  @param group    data disks in one group
- *  @param check    check disks in one group
- */
-inline mtbf raid_mean_time_to_loss(mtbf disk, mttr rebuild, unsigned data, unsigned group,
-                                   unsigned check)
-{
-    detail::require(group >= 1 && data >= group, "group", group,
-                    "it must lie between 1 and the data disks");
-    detail::require(check >= 1, "check", check, "at least one check disk a group is needed");
-    double const groups = static_cast<double>(data) / group;
-    return mtbf(disk.value() * (disk.value() / rebuild.value()) /
-                ((data + check * groups) * (group + check - 1)));
 }
 
 } // namespace perdure::availability

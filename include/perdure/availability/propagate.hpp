@@ -158,8 +158,7 @@ auto propagate(Model&& model, std::span<Input const> inputs, propagation_options
  *      // Two nodes and one crew; 8 failures in 8000 h, and a repair that takes "3 to 30 h".
  *      auto const answer = propagate(
  *          [](rate failures, mttr repair) {
- *              redundant_system const s({{"node", 2, 1, {failures, rate_of(repair)}}}, {1});
- *              return long_run(s.chain(), s.down()).down();
+ *              return k_of_n(2, 3, two_state(failures, rate_of(repair)).steady_state());
  *          },
  *          rate_posterior(8, 8000h),
  *          interval_input<mttr>({mttr(10h), mttr(3h), mttr(30h), confidence::two_sided(0.9)}));

@@ -7,7 +7,6 @@
 #include <perdure/availability/unavailability.hpp>
 
 #include <array>
-#include <cstddef>
 
 namespace perdure::availability {
 
@@ -35,23 +34,11 @@ constexpr double burn_rate(probability bad_share, unavailability target)
     return bad_share.value() / target.value();
 }
 
-/// The share of a period's budget that is spent by burning at `burn` for `window`: burn window /
-/// period.
-constexpr double budget_spent(double burn, duration window, duration period)
-{
-    return burn * (window / period);
-}
 /// The burn rate that spends `share` of a period's budget within `window`: share period / window.
 constexpr double burn_spending(double share, duration window, duration period)
 {
     detail::require(window.count() > 0, "window", window.count(), "seconds must be more than 0");
     return share * (period / window);
-}
-/// How long the rest of a budget (1: all of it) lasts at `burn`; infinite at 0.
-constexpr duration time_to_exhaustion(double share_left, double burn, duration period)
-{
-    detail::require(share_left >= 0, "share_left", share_left, "it must be at least 0");
-    return burn > 0 ? share_left / burn * period : duration(detail::infinity);
 }
 
 /** An alert on the burn rate over two windows: it fires while both are at `burn` or above.
@@ -83,20 +70,6 @@ constexpr std::array<burn_alert, 3> recommended_alerts(duration period)
 {
     return {alert_on(0.02, hours(1), period, true), alert_on(0.05, hours(6), period, true),
             alert_on(0.10, days(3), period, false)};
-}
-
-/** The unavailability each of `parts` equal critical parts in series may have so that the whole
- *  meets `target`: 1 - (1 - target)^(1 / parts), by expm1 and log1p.
- *
- *  With ten dependencies it is about a tenth: the "rule of the extra nine" (Treynor, Dahlin, Rau,
- *  Beyer, "The Calculus of Service Availability", ACM Queue 15(2), 2017).
- */
-constexpr unavailability target_for_each(unavailability target, std::size_t parts)
-{
-    detail::require(parts > 0, "parts", 0, "at least one is needed");
-    return unavailability(
-        target == 1 ? 1
-                    : -detail::expm1(detail::log1p(-target.value()) / static_cast<double>(parts)));
 }
 
 } // namespace perdure::availability

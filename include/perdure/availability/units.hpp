@@ -154,11 +154,6 @@ constexpr mtbf mtbf_of(rate failures)
 {
     return mtbf(failures.mean());
 }
-/// The mean time to repair of a repair rate, its reciprocal.
-constexpr mttr mttr_of(rate repairs)
-{
-    return mttr(repairs.mean());
-}
 
 /// Failures in time: failures in 1e9 device hours.
 /// @par Thread safety  Distinct objects: safe. Shared objects: unsafe.

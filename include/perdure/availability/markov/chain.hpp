@@ -26,8 +26,8 @@ using chain_state = std::uint32_t;
 /** A Markov chain in continuous time: from each state it moves to others at constant rates.
  *
  *  What repair crews, spares and priorities do is a chain and not a formula over independent
- *  parts. Made by chain_builder from named states, by explore() from a function that says what can
- *  happen next, or by redundant_system from counts of components and crews.
+ *  parts. Made by chain_builder from named states, or by explore() from a function that says what
+ *  can happen next.
  *
  *  @par Memory         12 bytes a transition and 16 a state.
  *  @par Thread safety  const members may be called at once.

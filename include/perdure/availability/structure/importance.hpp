@@ -113,17 +113,6 @@ inline std::vector<importance> importances(diagram const& d)
     return importances(d, chances);
 }
 
-/// Birnbaum's structural importance: in which share of the states of all other events the top depends on the event, for trees
-/// without negation. It asks for no probabilities.
-inline std::vector<double> structural_importances(diagram const& d)
-{
-    std::vector<double> result;
-    for (auto const& x : importances(d, std::vector<chance>(d.events().size(), chance(0.5)))) {
-        result.push_back(x.birnbaum);
-    }
-    return result;
-}
-
 } // namespace perdure::availability
 
 #endif
