@@ -6,7 +6,6 @@
 
 #include <perdure/placement/cluster_node.hpp>
 #include <perdure/placement/epoch_fence.hpp>
-#include <perdure/placement/hot_keys.hpp>
 #include <perdure/placement/load_report.hpp>
 #include <perdure/placement/loss.hpp>
 #include <perdure/placement/movement_plan.hpp>

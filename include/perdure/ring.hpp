@@ -18,7 +18,6 @@
 #include <perdure/ring/multi_probe_hash.hpp>
 #include <perdure/ring/node_index.hpp>
 #include <perdure/ring/published.hpp>
-#include <perdure/ring/redis_slots.hpp>
 #include <perdure/ring/rendezvous_hash.hpp>
 #include <perdure/ring/slot_table.hpp>
 

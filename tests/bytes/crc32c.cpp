@@ -42,7 +42,7 @@ std::uint32_t by_definition(std::span<std::byte const> data)
 void check_known(bytes const& data, std::uint32_t expected)
 {
     CHECK(perdure::crc32c(data) == expected);
-    CHECK(perdure::crc32c_software(data) == expected);
+    CHECK(perdure::detail::crc32c_software(data) == expected);
 }
 
 } // namespace
@@ -79,12 +79,12 @@ TEST_CASE("crc32c: every length up to 1000 and around the lane sizes agrees with
     for (auto n : sizes) {
         auto const some = std::span(data).subspan(n % 8 == 3 ? 1 : 0, n);
         auto const expected = by_definition(some);
-        if (perdure::crc32c(some) != expected || perdure::crc32c_software(some) != expected)
+        if (perdure::crc32c(some) != expected || perdure::detail::crc32c_software(some) != expected)
             FAIL_CHECK("wrong for " << n << " bytes");
     }
 }
 
-TEST_CASE("crc32c: extending and combining give the checksum of the whole", "[bytes][core]")
+TEST_CASE("crc32c: extending gives the checksum of the whole", "[bytes][core]")
 {
     std::mt19937_64 random(2);
     for (int round = 0; round != 300; ++round) {
@@ -94,29 +94,8 @@ TEST_CASE("crc32c: extending and combining give the checksum of the whole", "[by
         auto const b = std::span(data).subspan(cut);
         auto const whole = perdure::crc32c(data);
         CHECK(perdure::crc32c(b, perdure::crc32c(a)) == whole);
-        CHECK(perdure::crc32c_software(b, perdure::crc32c(a)) == whole);
-        CHECK(perdure::crc32c_combine(perdure::crc32c(a), perdure::crc32c(b), b.size()) == whole);
+        CHECK(perdure::detail::crc32c_software(b, perdure::crc32c(a)) == whole);
     }
-}
-
-TEST_CASE("crc32c_combine: lengths beyond memory compose", "[bytes][core]")
-{
-    // Appending m and then n bytes is appending m + n bytes; c is the checksum of n zeros by
-    // powers.
-    auto zeros = [](std::uint64_t n) {
-        std::uint32_t of_power = perdure::crc32c(bytes(1));
-        std::uint32_t sum = 0;
-        for (std::uint64_t power = 1; n != 0; n >>= 1, power *= 2) {
-            if (n & 1)
-                sum = perdure::crc32c_combine(sum, of_power, power);
-            of_power = perdure::crc32c_combine(of_power, of_power, power);
-        }
-        return sum;
-    };
-    CHECK(zeros(5000) == perdure::crc32c(bytes(5000)));
-    for (std::uint64_t m : {0x7ffffffeull, 0x7fffffffull, 0x80000000ull, 0x123456789abcdefull})
-        for (std::uint64_t n : {1ull, 0x7fffffffull, 0x40000000000000ull})
-            CHECK(perdure::crc32c_combine(zeros(m), zeros(n), n) == zeros(m + n));
 }
 
 TEST_CASE("crc32c: every flip of one bit, and every burst of up to 32 bits, is seen",

@@ -254,9 +254,6 @@ TEST_CASE("spymemcached: the keys of its tests", "[ring][core][format]")
     CHECK(four.points().back().hash >> 32 == 4294887009);
     for (auto const* key : {"V5XS8C8N", "8KR2DKR2", "L9KH6X4X"}) // behind the last point
         CHECK(four.index_for(key) == 3);
-    using seven = std::array<node_index, 7>;
-    CHECK(perdure::spymemcached_sequence(four, "dustin") == seven{0, 2, 1, 2, 3, 2, 0});
-    CHECK(perdure::spymemcached_sequence(four, "noelani") == seven{2, 1, 1, 3, 2, 2, 3});
     auto const five = perdure::spymemcached_ring(local(10000, 5));
     CHECK(five.index_for("dustin") == 0);
     CHECK(five.index_for("noelani") == 2);

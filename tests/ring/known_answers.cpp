@@ -7,7 +7,6 @@
 #include "ring/support.hpp"
 #include "support/catch.hpp"
 #include <perdure/ring/detail/fixed_log.hpp>
-#include <perdure/ring/redis_slots.hpp>
 
 #include <algorithm>
 #include <cmath>
@@ -401,29 +400,6 @@ TEST_CASE("multi_probe_hash: 21 probes keep the peak near 1.05, as the paper say
     CHECK_THROWS_AS(perdure::multi_probe_hash({.probes = 0}), std::invalid_argument);
     CHECK_THROWS_AS(perdure::multi_probe_hash({.probes = 1025}), std::invalid_argument);
     CHECK(h.memory() < 100 * 300);
-}
-
-TEST_CASE("redis_slot: the values that Redis Cluster gives", "[ring][core]")
-{
-    static_assert(perdure::crc16_xmodem("123456789") == 0x31C3); // the specification's check value
-    CHECK(perdure::redis_slot("foo") == 12182);
-    CHECK(perdure::redis_slot("bar") == 5061);
-    CHECK(perdure::redis_slot("hello") == 866);
-    CHECK(perdure::redis_slot("somekey") == 11058);
-    CHECK(perdure::redis_slot("foo{hash_tag}") == 2515);
-    CHECK(perdure::redis_slot("bar{hash_tag}") == 2515);
-    CHECK(perdure::redis_slot("foo{}{bar}") == 8363); // an empty tag: the whole key
-    CHECK(perdure::redis_slot("foo{{bar}}zap") == 4015);
-    CHECK(perdure::redis_slot("foo{{bar}}zap") == perdure::redis_slot("{bar"));
-    CHECK(perdure::redis_slot("foo{bar") == perdure::crc16_xmodem("foo{bar") % 16384);
-    CHECK(perdure::redis_slot("") == 0);
-    std::string all; // bytes above 127 too, where the signedness of char has broken other ports
-    for (int c = 0; c != 256; ++c)
-        all.push_back(static_cast<char>(c));
-    CHECK(perdure::crc16_xmodem(all) == 0x7e55);
-    perdure::basic_slot_table<std::string, perdure::redis_hasher> table;
-    table.add("10.0.0.1:6379");
-    CHECK(table.slot_of("foo{hash_tag}") == 2515);
 }
 
 namespace {

@@ -221,9 +221,13 @@ inline bool const use_hardware = has_hardware();
  */
 PERDURE_DECL std::uint32_t crc32c(std::span<std::byte const> bytes, std::uint32_t crc = 0) noexcept;
 
-/// The same by tables: what crc32c does on a processor that has no instruction for it.
+namespace detail {
+
+/// The same by tables, so that tests reach them on a processor that has the instruction.
 PERDURE_DECL std::uint32_t crc32c_software(std::span<std::byte const> bytes,
                                            std::uint32_t crc = 0) noexcept;
+
+} // namespace detail
 
 #if PERDURE_BODIES
 PERDURE_DECL std::uint32_t crc32c(std::span<std::byte const> bytes, std::uint32_t crc) noexcept
@@ -232,24 +236,12 @@ PERDURE_DECL std::uint32_t crc32c(std::span<std::byte const> bytes, std::uint32_
                                        : detail::crc::software(~crc, bytes.data(), bytes.size()));
 }
 
-PERDURE_DECL std::uint32_t crc32c_software(std::span<std::byte const> bytes,
-                                           std::uint32_t crc) noexcept
+PERDURE_DECL std::uint32_t detail::crc32c_software(std::span<std::byte const> bytes,
+                                                   std::uint32_t crc) noexcept
 {
     return ~detail::crc::software(~crc, bytes.data(), bytes.size());
 }
 #endif
-
-/** The CRC-32C of a followed by b, from the checksum of each and the number of bytes of b.
- *
- *  Complexity: O(log size), about a microsecond.
- */
-constexpr std::uint32_t crc32c_combine(std::uint32_t crc_a, std::uint32_t crc_b,
-                                       std::uint64_t size_b) noexcept
-{
-    // x has the order 2^31 - 1 modulo the polynomial, so the exponent may be reduced by it.
-    constexpr std::uint64_t order = 0x7fffffff;
-    return detail::crc::multiply(detail::crc::x_to(8 * (size_b % order) % order), crc_a) ^ crc_b;
-}
 
 } // namespace perdure
 

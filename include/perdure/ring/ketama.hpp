@@ -12,8 +12,8 @@
 // All take the same four 32-bit points from one MD5, the key's hash from the first of them, and the
 // first point at or after it; they differ in what they hash for a host, in how they round weights,
 // and in what happens where points coincide. Sources: RJ/ketama, libketama/ketama.c;
-// awesomized/libmemcached, hosts.cc and hash.cc; couchbase/spymemcached, KetamaNodeLocator.java,
-// KetamaNodeKeyFormatter.java and KetamaIterator.java.
+// awesomized/libmemcached, hosts.cc and hash.cc; couchbase/spymemcached, KetamaNodeLocator.java
+// and KetamaNodeKeyFormatter.java.
 
 #include <perdure/bytes/hash.hpp>
 #include <perdure/ring/compatible_ring.hpp>
@@ -252,26 +252,6 @@ using libmemcached_ring = basic_compatible_ring<detail::libmemcached_rules>;
 
 /// spymemcached's KetamaNodeLocator with KETAMA_HASH. Hosts are named as InetSocketAddress prints.
 using spymemcached_ring = basic_compatible_ring<detail::spymemcached_rules>;
-
-/** Where spymemcached goes with a key, attempt by attempt (its getSequence); nodes may come again.
- *
- *  Attempt 0 is the key's own node, the others those of hashes changed by MD5 of "<i><key>".
- *  No allocation for keys of up to 250 bytes, memcached's limit; longer ones are hashed in part.
- */
-inline std::array<node_index, 7> spymemcached_sequence(spymemcached_ring const& ring,
-                                                       std::string_view key) noexcept
-{
-    std::array<node_index, 7> nodes;
-    auto hash = detail::ketama_quads(key)[0];
-    char text[1 + 250];
-    auto const size = key.copy(text + 1, 250);
-    for (std::size_t i = 0; i != nodes.size(); ++i) {
-        nodes[i] = ring.index_for(key_hash{std::uint64_t{hash} << 32});
-        text[0] = static_cast<char>('0' + i);
-        hash += detail::ketama_quads({text, size + 1})[0];
-    }
-    return nodes;
-}
 
 } // namespace perdure
 
