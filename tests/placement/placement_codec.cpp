@@ -115,18 +115,6 @@ TEST_CASE("placement_codec: held slots, in versions 1.1 and 1.0", "[placement][f
     CHECK(map.held_count() > 1);
 }
 
-TEST_CASE("placement_spec: a pin binds to a slot and its owners", "[placement]")
-{
-    perdure::pinned_slot pin{5, {"ann"}};
-    auto [old_slot, old_owners] = pin;
-    auto const& [seen_slot, seen_owners] = pin;
-    auto& [slot, owners] = pin;
-    slot = 6;
-    owners = {"bob"};
-    CHECK(perdure::pinned_slot{old_slot, old_owners} == perdure::pinned_slot{5, {"ann"}});
-    CHECK(perdure::pinned_slot{seen_slot, seen_owners} == perdure::pinned_slot{6, {"bob"}});
-}
-
 TEST_CASE("placement_map: where slots lie never changes", "[placement][format]")
 {
     auto const text = [](placement_rules const& rules, std::vector<cluster_node> const& nodes) {

@@ -107,7 +107,7 @@ struct large_file {
 
 } // namespace
 
-// Released programs may do this.
+// The remover must not make posix_files costly to create or copy.
 [[maybe_unused]] constexpr perdure::posix_files<> constant_files{};
 static_assert(std::is_trivially_copyable_v<perdure::posix_files<>>);
 

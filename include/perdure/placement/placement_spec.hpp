@@ -7,11 +7,9 @@
 #include <perdure/placement/cluster_node.hpp>
 #include <perdure/placement/placement_rules.hpp>
 
-#include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <string>
-#include <tuple>
 #include <vector>
 
 namespace perdure {
@@ -24,19 +22,6 @@ struct pinned_slot {
     /// The wanted owners of a slot that is both held and pinned by hand; otherwise empty.
     std::vector<std::string> wanted{};
     friend bool operator==(pinned_slot const&, pinned_slot const&) = default;
-
-    /// Keeps `auto& [slot, owners] = pin` valid, which released programs may use.
-    template <std::size_t I>
-    auto& get() noexcept
-    {
-        return std::get<I>(std::tie(slot, owners));
-    }
-    /// The same for a constant pin.
-    template <std::size_t I>
-    auto& get() const noexcept
-    {
-        return std::get<I>(std::tie(slot, owners));
-    }
 };
 
 /** All that a placement_map follows from: what processes exchange, and what is kept on disk
@@ -55,13 +40,5 @@ struct placement_spec {
 };
 
 } // namespace perdure
-
-/// @cond
-template <>
-struct std::tuple_size<perdure::pinned_slot> : std::integral_constant<std::size_t, 2> {};
-template <std::size_t I>
-struct std::tuple_element<I, perdure::pinned_slot>
-    : std::tuple_element<I, std::tuple<std::uint32_t, std::vector<std::string>>> {};
-/// @endcond
 
 #endif

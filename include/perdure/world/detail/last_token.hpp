@@ -18,8 +18,8 @@
 
 /* Lets a completion token follow optional arguments, or any number of arguments.
  *
- * A value that fits as an ordinary argument stays one, because released programs pass it so. Test
- * that first: asking whether a generic lambda is a token compiles its body.
+ * A value that fits as an ordinary argument stays one. Test that first, because asking whether a
+ * generic lambda is a token compiles its body.
  */
 
 namespace perdure::detail {
