@@ -13,5 +13,6 @@
 #include <perdure/world/shutdown.hpp>
 #include <perdure/world/system_world.hpp>
 #include <perdure/world/waiter_queue.hpp>
+#include <perdure/world/world_source.hpp>
 
 #endif

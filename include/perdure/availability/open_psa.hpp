@@ -18,6 +18,12 @@
 
 namespace perdure::availability {
 
+/// One of the files of a model.
+struct open_psa_file {
+    std::string name{};      ///< For messages. It may be empty.
+    std::string_view text{}; ///< The XML.
+};
+
 /// What a document may hold; bounded, since documents come from others.
 struct open_psa_options {
     /// What <system-mission-time/> stands for, in the model's unit of time. The default is a year of
@@ -54,7 +60,11 @@ inline open_psa_model read_open_psa_files(std::span<open_psa_file const> files,
         throw std::invalid_argument("mission_time is " + std::to_string(options.mission_time) +
                                     "; it must be at least 0");
     }
-    detail::open_psa_document const document(files, options.bytes_max);
+    std::vector<detail::open_psa_text> texts;
+    for (auto const& file : files) {
+        texts.push_back({file.name, file.text});
+    }
+    detail::open_psa_document const document(texts, options.bytes_max);
     detail::open_psa_tree_reader reader(document, options.mission_time,
                                         options.missing_probability);
     open_psa_model model;

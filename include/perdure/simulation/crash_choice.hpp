@@ -22,6 +22,14 @@ enum class crash_question : std::uint8_t {
     drop,   ///< A dirty page when a sync fails: 0 it will never be written, 1 it stays dirty.
 };
 
+/// The effects of a power cut on data that was not synced.
+struct crash_report {
+    std::uint64_t writes_interrupted = 0;
+    std::uint64_t pages_lost = 0, pages_kept = 0, pages_torn = 0;
+    std::uint64_t sizes_lost = 0, sizes_kept = 0;
+    std::uint64_t names_lost = 0, names_kept = 0;
+};
+
 /** Decides what a power cut leaves of a disk: `choose(question, answers)` returns a number in [0,
  *  answers).
  *

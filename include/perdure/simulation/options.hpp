@@ -22,6 +22,17 @@ namespace perdure::simulation {
 /// Times in the options; any std::chrono duration converts.
 using duration = std::chrono::nanoseconds;
 
+/// When an operation of the disk begins and ends.
+struct interval {
+    duration begin{};
+    duration end{};
+};
+
+/// The bytes that a power cut loses or keeps together, unless it tears them.
+inline constexpr std::size_t page_size = 4096;
+/// The bytes that stay together even in a torn page.
+inline constexpr std::size_t sector_size = 512;
+
 /// How the network treats messages. Probabilities are per message unless said otherwise.
 struct network_options {
     /// A message takes delay_min and an exponentially distributed time with mean delay_tail; so

@@ -7,6 +7,7 @@
 #include <perdure/bytes/hash.hpp>
 #include <perdure/detail/direct_io.hpp>
 #include <perdure/simulation/crash_choice.hpp>
+#include <perdure/simulation/options.hpp>
 
 #include <algorithm>
 #include <array>
@@ -26,15 +27,6 @@
 
 namespace perdure::simulation {
 
-inline constexpr std::size_t page_size = 4096;
-inline constexpr std::size_t sector_size = 512;
-
-/// When an operation of the disk begins and ends.
-struct interval {
-    duration begin{};
-    duration end{};
-};
-
 namespace detail {
 
 /// The number of an operation (ascending), its times, and the time until which nothing can be
@@ -44,18 +36,6 @@ struct stamp {
     interval when{};
     duration settled{};
 };
-
-} // namespace detail
-
-/// The effects of a power cut on data that was not synced.
-struct crash_report {
-    std::uint64_t writes_interrupted = 0;
-    std::uint64_t pages_lost = 0, pages_kept = 0, pages_torn = 0;
-    std::uint64_t sizes_lost = 0, sizes_kept = 0;
-    std::uint64_t names_lost = 0, names_kept = 0;
-};
-
-namespace detail {
 
 using page = std::array<std::byte, page_size>;
 using page_ptr = std::shared_ptr<page const>; // null: all zero; never changed once shared

@@ -9,12 +9,10 @@
 
 #include <perdure/fwd.hpp>
 #include <perdure/world/detail/any_world.hpp>
-
-#include <boost/asio/execution_context.hpp>
+#include <perdure/world/world_source.hpp>
 
 #include <concepts>
 #include <memory>
-#include <type_traits>
 #include <utility>
 
 /* How a driver gets from its template parameter World to the any_world that its engine runs on. The real World is not
@@ -33,30 +31,6 @@ template <class Calls>
 struct executor_of_world<basic_system_world<Calls>> {
     using type = asio::any_io_executor;
 };
-
-/// A source from which the real World can be made: an executor or an execution context.
-template <class Source>
-concept real_source =
-    std::convertible_to<Source, asio::any_io_executor> ||
-    (std::convertible_to<Source, asio::execution_context&> && requires(Source&& s) {
-        {
-            s.get_executor()
-        } -> std::convertible_to<asio::any_io_executor>;
-    });
-
-} // namespace detail
-
-/** The first argument of a driver's constructor: an execution context, an executor, or a World.
- *
- *  With the system's World, you never name the type: `wal log(io_context, options)`.
- */
-template <class Source, class World>
-concept world_source =
-    std::same_as<World, std::remove_cvref_t<Source>> ||
-    (std::same_as<World, system_world> && detail::real_source<Source>) ||
-    (!std::same_as<World, system_world> && std::constructible_from<World, Source>);
-
-namespace detail {
 
 /// Whether a thread may wait for another one there: see blocks_threads.
 template <class World>

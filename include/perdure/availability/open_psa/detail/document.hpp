@@ -17,17 +17,13 @@
 #include <utility>
 #include <vector>
 
-namespace perdure::availability {
-
-/// One of the files of a model.
-struct open_psa_file {
-    std::string name{};      ///< For messages. It may be empty.
-    std::string_view text{}; ///< The XML.
-};
-
-} // namespace perdure::availability
-
 namespace perdure::availability::detail {
+
+/// The XML of one file, and its name for messages.
+struct open_psa_text {
+    std::string name;
+    std::string_view text;
+};
 
 enum class open_psa_kind { gate, basic_event, house_event, parameter };
 inline constexpr std::array<char const*, 4> open_psa_kind_names = {"gate", "basic event",
@@ -50,7 +46,7 @@ struct open_psa_definition {
 class open_psa_document {
 public:
     /// @throws std::invalid_argument naming the line and the element.
-    open_psa_document(std::span<open_psa_file const> files, std::size_t bytes_max)
+    open_psa_document(std::span<open_psa_text const> files, std::size_t bytes_max)
     {
         std::size_t bytes = 0;
         for (auto const& file : files) {
@@ -148,7 +144,7 @@ private:
     };
 
     struct source {
-        open_psa_file file;
+        open_psa_text file;
         pugi::xml_document xml;
     };
 
@@ -252,7 +248,7 @@ private:
         return c.path.empty() ? std::string(name) : c.path + "." + std::string(name);
     }
 
-    [[nodiscard]] static std::string place_at(open_psa_file const& file, std::ptrdiff_t offset)
+    [[nodiscard]] static std::string place_at(open_psa_text const& file, std::ptrdiff_t offset)
     {
         auto const before = file.text.substr(0, static_cast<std::size_t>((std::max)(offset, std::ptrdiff_t{0})));
         return "line " + std::to_string(1 + std::ranges::count(before, '\n')) +
