@@ -171,8 +171,6 @@ namespace simulation {
 class cluster;
 class world;
 class disk_files;
-template <class Files = disk_files>
-class basic_disk_world;
 } // namespace simulation
 
 } // namespace perdure

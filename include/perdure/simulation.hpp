@@ -8,17 +8,14 @@
 #include <perdure/simulation/acceptor.hpp>
 #include <perdure/simulation/cluster.hpp>
 #include <perdure/simulation/crash_search.hpp>
-#include <perdure/simulation/crash_states.hpp>
 #include <perdure/simulation/datagram_socket.hpp>
 #include <perdure/simulation/diagram.hpp>
 #include <perdure/simulation/disk.hpp>
 #include <perdure/simulation/disk_files.hpp>
-#include <perdure/simulation/disk_world.hpp>
 #include <perdure/simulation/event.hpp>
 #include <perdure/simulation/explore.hpp>
 #include <perdure/simulation/files.hpp>
 #include <perdure/simulation/history.hpp>
-#include <perdure/simulation/key_value.hpp>
 #include <perdure/simulation/linearizability.hpp>
 #include <perdure/simulation/options.hpp>
 #include <perdure/simulation/program.hpp>

@@ -387,7 +387,7 @@ TEST_CASE("cluster: posting to a process from another thread is refused", "[simu
 
 TEST_CASE("cluster: a process that never lets time pass is reported", "[simulation][sim]")
 {
-    auto o = simulation::calm();
+    auto o = simulation::options();
     o.handlers_per_instant_max = 1000;
     simulation::cluster c(1, o);
     std::function<void()> again;
@@ -416,7 +416,7 @@ TEST_CASE("cluster: mistakes in using it are named", "[simulation][sim]")
     CHECK(thrown([&] { c.world_of("a"); }) % "is down");
     c.after(1s, [&] { c.run_for(1s); });
     CHECK(thrown([&] { c.run_for(2s); }) % "inside a handler");
-    auto o = simulation::calm();
+    auto o = simulation::options();
     o.network.loss = 1.5;
     CHECK(thrown([&] { simulation::cluster(1, o); }) % "network.loss is 1.5");
 }

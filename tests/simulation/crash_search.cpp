@@ -4,6 +4,7 @@
 #include "simulation/planted_store.hpp"
 #include "support/catch.hpp"
 #include <perdure/simulation/crash_search.hpp>
+#include <perdure/simulation/detail/crash_states.hpp>
 
 #include <stdexcept>
 #include <string>
@@ -109,7 +110,7 @@ TEST_CASE("crash_search: where there are too many states, what matters most is t
     CHECK(search.report().failure == "the end is new and the front is not");
     CHECK(search.report().cuts_in_part == 1);
 
-    auto const visited = simulation::for_some_crash_states(
+    auto const visited = simulation::detail::for_some_crash_states(
         disk, {}, [](simulation::disk const&, simulation::crash_report const&) {}, 10, 5);
     CHECK(!visited.all);
     CHECK(visited.states > 16u * 2 * 8);

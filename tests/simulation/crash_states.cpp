@@ -2,8 +2,8 @@
 // SPDX-License-Identifier: BSL-1.0
 
 #include "support/catch.hpp"
+#include "support/every_crash_state.hpp"
 #include "support/thrown.hpp"
-#include <perdure/simulation/crash_states.hpp>
 
 #include <string>
 #include <string_view>
@@ -34,7 +34,7 @@ std::string search_for_loss(std::vector<step> const& program)
     bool acknowledged = false;
     std::string loss;
     auto const look = [&] {
-        for_each_crash_state(d, duration(), [&](disk const& left) {
+        test::for_each_crash_state(d, duration(), [&](disk const& left) {
             std::string text = "missing";
             if (left.exists("config")) {
                 auto const content = left.contents("config");
@@ -103,10 +103,10 @@ TEST_CASE(
     auto const f = d.open("f", open_mode::read_write, {}, ec);
     d.write(f, 0, bytes(std::string(4096, 'b')), {});
     std::size_t visited = 0;
-    CHECK(for_each_crash_state(d, {}, [&](disk const&) { ++visited; }) == 256); // eight sectors
+    CHECK(test::for_each_crash_state(d, {}, [&](disk const&) { ++visited; }) == 256); // eight sectors
     CHECK(visited == 256);
     CHECK(thrown([&] {
-              for_each_crash_state(
+              test::for_each_crash_state(
                   d, {}, [](disk const&) {}, 100);
           }) %
           "too many ways to crash");

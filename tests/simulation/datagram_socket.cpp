@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: BSL-1.0
 
 #include "support/catch.hpp"
+#include "support/fault_mixes.hpp"
 #include <perdure/simulation/cluster.hpp>
 
 #include <boost/asio/bind_cancellation_slot.hpp>
@@ -486,7 +487,7 @@ TEST_CASE("datagram_socket: a send may be refused in part, and becomes possible 
 TEST_CASE("datagram_socket: a machine reaches itself without faults, by its address or by loopback",
           "[simulation][sim]")
 {
-    simulation::options o = simulation::lossy();
+    simulation::options o = test::lossy();
     o.network.loss = 1;
     simulation::cluster c(1, o);
     std::vector<listener::received> log;

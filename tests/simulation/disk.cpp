@@ -2,8 +2,8 @@
 // SPDX-License-Identifier: BSL-1.0
 
 #include "support/catch.hpp"
+#include "support/every_crash_state.hpp"
 #include "support/thrown.hpp"
-#include <perdure/simulation/crash_states.hpp>
 #include <perdure/simulation/disk.hpp>
 
 #include <algorithm>
@@ -82,7 +82,7 @@ struct bench {
     states after_crash(duration t) const
     {
         states all;
-        for_each_crash_state(d, t, [&](disk const& left) { all.insert(describe(left)); });
+        test::for_each_crash_state(d, t, [&](disk const& left) { all.insert(describe(left)); });
         return all;
     }
     states after_crash() const { return after_crash(now); }

@@ -6,9 +6,9 @@
 // their verdicts.tsv.
 
 #include "support/catch.hpp"
+#include "support/key_value.hpp"
 #include "support/sanitized.hpp"
 #include <perdure/simulation/history.hpp>
-#include <perdure/simulation/key_value.hpp>
 #include <perdure/simulation/linearizability.hpp>
 #include <perdure/simulation/random.hpp>
 
@@ -29,6 +29,7 @@
 #include <vector>
 
 using namespace perdure::simulation;
+using test::key_value;
 
 namespace {
 

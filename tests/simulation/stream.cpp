@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: BSL-1.0
 
 #include "support/catch.hpp"
+#include "support/fault_mixes.hpp"
 #include <perdure/simulation/cluster.hpp>
 
 #include <boost/asio/awaitable.hpp>
@@ -162,7 +163,7 @@ struct pair {
 TEST_CASE("stream: coroutines talk over it, whatever the network does to segments",
           "[simulation][sim]")
 {
-    auto o = GENERATE(simulation::calm(), simulation::lossy(), simulation::hostile());
+    auto o = GENERATE(simulation::options(), test::lossy(), simulation::hostile());
     o.network.partition_interval = {}; // of their own
     o.process = {};
     o.network.shortened_transfer = 0.3;

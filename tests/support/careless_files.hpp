@@ -4,7 +4,7 @@
 #ifndef PERDURE_TESTS_SUPPORT_CARELESS_FILES_HPP
 #define PERDURE_TESTS_SUPPORT_CARELESS_FILES_HPP
 
-#include <perdure/simulation/disk_world.hpp>
+#include "support/disk_world.hpp"
 
 #include <string>
 #include <string_view>

@@ -1,10 +1,10 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-#ifndef PERDURE_WORLD_DETAIL_COUNTING_CALLS_HPP
-#define PERDURE_WORLD_DETAIL_COUNTING_CALLS_HPP
+#ifndef PERDURE_TESTS_SUPPORT_COUNTING_CALLS_HPP
+#define PERDURE_TESTS_SUPPORT_COUNTING_CALLS_HPP
 
-#include <perdure/world/intercepted_calls.hpp>
+#include <perdure/world/detail/intercepted_calls.hpp>
 
 #include <array>
 #include <atomic>
@@ -12,7 +12,9 @@
 #include <memory>
 #include <utility>
 
-namespace perdure::detail {
+namespace test {
+
+using perdure::system_call;
 
 /** Counts the file calls of a World. Read from any thread, at any time. */
 class call_counts {
@@ -48,7 +50,7 @@ public:
     }
 
 private:
-    std::array<std::atomic<std::uint64_t>, system_call_count> calls_{};
+    std::array<std::atomic<std::uint64_t>, perdure::system_call_count> calls_{};
     std::atomic<std::uint64_t> written_{0};
     std::atomic<std::uint64_t> read_{0};
 };
@@ -69,8 +71,8 @@ struct count_hooks {
  *      auto counts = std::make_shared<call_counts>();
  *      basic_system_world<counting_calls> world(io, counting_calls({counts}));
  */
-using counting_calls = intercepted_calls<detail::count_hooks>;
+using counting_calls = perdure::detail::intercepted_calls<count_hooks>;
 
-} // namespace perdure::detail
+} // namespace test
 
 #endif

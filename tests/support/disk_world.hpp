@@ -1,13 +1,9 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-#ifndef PERDURE_SIMULATION_DISK_WORLD_HPP
-#define PERDURE_SIMULATION_DISK_WORLD_HPP
+#ifndef PERDURE_TESTS_SUPPORT_DISK_WORLD_HPP
+#define PERDURE_TESTS_SUPPORT_DISK_WORLD_HPP
 
-#include <perdure/detail/hide_qt_macros.hpp>
-// Qt's macros are hidden until the end of this file.
-
-#include <perdure/fwd.hpp>
 #include <perdure/simulation/disk_files.hpp>
 #include <perdure/simulation/random.hpp>
 #include <perdure/world/concepts.hpp>
@@ -30,7 +26,11 @@
 #include <utility>
 #include <vector>
 
-namespace perdure::simulation {
+namespace test {
+
+namespace asio = boost::asio;
+using perdure::error_code;
+using perdure::time_point;
 
 /** A World that is one disk and a loop: what a storage driver needs to be put through a
  *  crash_search.
@@ -40,14 +40,14 @@ namespace perdure::simulation {
  *  simulation::cluster.
  *
  *      asio::io_context io;
- *      simulation::disk_world world(io, simulation::disk_files(disk));
- *      basic_wal<simulation::disk_world> log(world, {.directory = "log"});
+ *      test::disk_world world(io, simulation::disk_files(disk));
+ *      basic_wal<test::disk_world> log(world, {.directory = "log"});
  *
  *  `Files` models world_file_operations: disk_files, or yours around it that make mistakes.
  *
  *  @par Thread safety  It belongs to one thread.
  */
-template <class Files>
+template <class Files = perdure::simulation::disk_files>
 class basic_disk_world {
     struct shared;
     struct timer_state;
@@ -171,7 +171,7 @@ private:
     struct timer_state {
         explicit timer_state(executor_type ex) : waits(ex) {}
         time_point expiry{};
-        waiter_queue<void(error_code)> waits;
+        perdure::waiter_queue<void(error_code)> waits;
     };
 
     struct shared {
@@ -182,7 +182,7 @@ private:
         executor_type get_executor() const noexcept { return executor; }
         executor_type executor;
         Files files;
-        random_stream random;
+        perdure::simulation::random_stream random;
         time_point now{};
         std::vector<std::weak_ptr<timer_state>> timers;
     };
@@ -193,10 +193,9 @@ private:
 /// On a disk as it is.
 using disk_world = basic_disk_world<>;
 
-static_assert(has_time<disk_world> && has_files<disk_world> && has_entropy<disk_world>);
+static_assert(perdure::has_time<disk_world> && perdure::has_files<disk_world> &&
+              perdure::has_entropy<disk_world>);
 
-} // namespace perdure::simulation
-
-#include <perdure/detail/restore_qt_macros.hpp>
+} // namespace test
 
 #endif

@@ -1,8 +1,8 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-#ifndef PERDURE_SIMULATION_KEY_VALUE_HPP
-#define PERDURE_SIMULATION_KEY_VALUE_HPP
+#ifndef PERDURE_TESTS_SUPPORT_KEY_VALUE_HPP
+#define PERDURE_TESTS_SUPPORT_KEY_VALUE_HPP
 
 #include <perdure/simulation/history.hpp>
 
@@ -14,7 +14,7 @@
 #include <string>
 #include <utility>
 
-namespace perdure::simulation {
+namespace test {
 
 /** The model of one key in a store, for check_linearizability(): a register that is read, written
  *  and changed by compare-and-swap. Each key is checked separately.
@@ -47,12 +47,13 @@ public:
         friend bool operator==(command const&, command const&) = default;
         friend std::ostream& operator<<(std::ostream& out, command const& c)
         {
+            using perdure::simulation::detail::print_value;
             constexpr char const* names[] = {"get ", "put ", "append ", "compare_and_swap "};
-            detail::print_value(out << names[static_cast<std::size_t>(c.what)], c.key);
+            print_value(out << names[static_cast<std::size_t>(c.what)], c.key);
             if (c.what == kind::compare_and_swap)
-                detail::print_value(out << ' ', c.expected);
+                print_value(out << ' ', c.expected);
             if (c.what != kind::get)
-                detail::print_value(out << ' ', c.value);
+                print_value(out << ' ', c.value);
             return out;
         }
     };
@@ -110,6 +111,6 @@ private:
     result value_;
 };
 
-} // namespace perdure::simulation
+} // namespace test
 
 #endif

@@ -4,9 +4,9 @@
 // What concerns names rather than open files, and every operation with a failure at each of its steps.
 
 #include "support/catch.hpp"
+#include "support/counting_calls.hpp"
 #include "support/temporary_directory.hpp"
 #include "world/posix_support.hpp"
-#include <perdure/world/detail/counting_calls.hpp>
 #include <perdure/world/faulty_calls.hpp>
 #include <perdure/world/posix_files.hpp>
 
@@ -157,8 +157,8 @@ TEST_CASE("posix_files: create_directories makes what is missing and syncs every
           "[world][core]")
 {
     temporary_directory const dir;
-    auto const counts = std::make_shared<detail::call_counts>();
-    posix_files<detail::counting_calls> files{detail::counting_calls({counts})};
+    auto const counts = std::make_shared<test::call_counts>();
+    posix_files<test::counting_calls> files{test::counting_calls({counts})};
     error_code ec;
     files.create_directories(dir / "a/b/c", ec);
     CHECK(!ec);

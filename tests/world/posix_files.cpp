@@ -2,9 +2,9 @@
 // SPDX-License-Identifier: BSL-1.0
 
 #include "support/catch.hpp"
+#include "support/counting_calls.hpp"
 #include "support/temporary_directory.hpp"
 #include "world/posix_support.hpp"
-#include <perdure/world/detail/counting_calls.hpp>
 #include <perdure/world/faulty_calls.hpp>
 #include <perdure/world/posix_files.hpp>
 
@@ -22,9 +22,9 @@ using namespace posix_test;
 namespace posix = boost::system::errc;
 
 static_assert(system_calls<posix_calls>);
-static_assert(system_calls<detail::counting_calls>);
+static_assert(system_calls<test::counting_calls>);
 static_assert(system_calls<faulty_calls>);
-static_assert(system_calls<intercepted_calls<detail::count_hooks, faulty_calls>>);
+static_assert(system_calls<detail::intercepted_calls<test::count_hooks, faulty_calls>>);
 static_assert(!system_calls<int>);
 static_assert(world_file_operations<posix_files<>>);
 static_assert(world_file_operations<posix_files<faulty_calls>>);
@@ -260,9 +260,9 @@ TEST_CASE("posix_file: a really full device is no_space", "[world][core]")
 TEST_CASE("posix_file: each mode of sync makes its own system call", "[world][core]")
 {
     temporary_directory const dir;
-    auto const counts = std::make_shared<detail::call_counts>();
+    auto const counts = std::make_shared<test::call_counts>();
     error_code ec;
-    auto f = posix_files<detail::counting_calls>(detail::counting_calls({counts}))
+    auto f = posix_files<test::counting_calls>(test::counting_calls({counts}))
                  .open(dir / "file", open_mode::create_new, ec);
     f.write_at(0, bytes("1234567"), ec);
     f.sync(sync_mode::none, ec);

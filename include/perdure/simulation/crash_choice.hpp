@@ -33,7 +33,7 @@ struct crash_report {
 /** Decides what a power cut leaves of a disk: `choose(question, answers)` returns a number in [0,
  *  answers).
  *
- *  Drawing the answers (drawn_crash) and trying all of them (for_each_crash_state) go through the
+ *  Drawing the answers (drawn_crash) and trying all of them (crash_search) go through the
  *  same questions, so that every drawn state is one of the enumerated ones.
  */
 template <class C>

@@ -4,7 +4,7 @@
 #ifndef PERDURE_SIMULATION_CRASH_SEARCH_HPP
 #define PERDURE_SIMULATION_CRASH_SEARCH_HPP
 
-#include <perdure/simulation/crash_states.hpp>
+#include <perdure/simulation/detail/crash_states.hpp>
 #include <perdure/simulation/disk_files.hpp>
 
 #include <cstddef>
@@ -21,7 +21,8 @@ namespace perdure::simulation {
 
 /// How far a search for states after a crash goes.
 struct crash_search_options {
-    /// Ways of crashing that are tried at each cut before the rest is chosen (for_some_crash_states).
+    /// Ways of crashing that are tried in order at each cut. If there are more, the search also
+    /// tries the states that find most mistakes: all lost, all kept, and each single exception.
     std::size_t tries_per_cut = 1000;
     /// States with every answer drawn, where not all can be tried.
     std::size_t drawn_per_cut = 50;
@@ -126,7 +127,7 @@ public:
             return;
         inside_ = true;
         ++report_.cuts;
-        auto const visited = for_some_crash_states(
+        auto const visited = detail::for_some_crash_states(
             *disk_, {},
             [&](disk const& left, crash_report const& power_cut) {
                 if (!report_.ok())

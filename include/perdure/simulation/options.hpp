@@ -5,7 +5,6 @@
 #define PERDURE_SIMULATION_OPTIONS_HPP
 
 #include <perdure/detail/bad_value.hpp>
-#include <perdure/simulation/random.hpp>
 
 #include <chrono>
 #include <concepts>
@@ -14,7 +13,6 @@
 #include <limits>
 #include <stdexcept>
 #include <string>
-#include <type_traits>
 #include <vector>
 
 namespace perdure::simulation {
@@ -214,7 +212,7 @@ void for_each_field(F&& f, O&... o)
     f("process.clock_step_interval", o.process.clock_step_interval...);
     f("process.clock_step_mean", o.process.clock_step_mean...);
     f("handlers_per_instant_max", o.handlers_per_instant_max...);
-    // New fields come last: swarm() draws in this order, and a seed keeps its options.
+    // New fields come last, because tests draw options in this order, and a seed keeps its options.
     f("network.black_hole", o.network.black_hole...);
     f("network.black_hole_bytes", o.network.black_hole_bytes...);
     f("disk.no_space", o.disk.no_space...);
@@ -312,27 +310,6 @@ inline void validate(options const& o)
     require(o.handlers_per_instant_max > 0, "handlers_per_instant_max is 0; it must be positive");
 }
 
-/// A quiet local network and healthy disks: nothing fails, and only a crash loses what was not
-/// synced.
-inline options calm()
-{
-    return {};
-}
-
-/** A bad network, everything else healthy.
- *
- *  Jepsen's packet faults: 50 ms of delay, and 20 % each of loss, duplication and corruption
- *  [jepsen-io/jepsen, net.clj].
- */
-inline options lossy()
-{
-    options o;
-    o.network.delay_min = std::chrono::milliseconds(40);
-    o.network.delay_tail = std::chrono::milliseconds(10);
-    o.network.loss = o.network.duplication = o.network.corruption = 0.2;
-    return o;
-}
-
 /** All faults at once, as much as a correct service has to survive.
  *
  *  Network and partitions: the upper ends of TigerBeetle's swarm (one-way delay 30 ms at least, 100
@@ -379,54 +356,6 @@ inline options hostile()
     o.process.clock_step_interval = 300s;
     o.process.clock_step_mean = 1s;
     return o;
-}
-
-namespace detail {
-
-inline double draw_field(random_stream& r, double low, double high)
-{
-    constexpr std::int64_t steps = 1'000'000;
-    auto const a = static_cast<std::int64_t>(low * steps),
-               b = static_cast<std::int64_t>(high * steps);
-    return static_cast<double>(a <= b ? r.between(a, b) : r.between(b, a)) / steps;
-}
-inline duration draw_field(random_stream& r, duration low, duration high)
-{
-    // Whole microseconds, so that a report stays readable.
-    auto const a = low.count() / 1000, b = high.count() / 1000;
-    return std::chrono::microseconds(a <= b ? r.between(a, b) : r.between(b, a));
-}
-inline std::uint64_t draw_field(random_stream& r, std::uint64_t low, std::uint64_t high)
-{
-    return low <= high ? low + r.below(high - low + 1) : high + r.below(low - high + 1);
-}
-
-} // namespace detail
-
-/** Options drawn for one seed, each field evenly between its values in `from` and `to`.
- *
- *  A fault that never comes and one that comes all the time hide different bugs, and so do
- *  combinations; drawing everything anew per seed visits them all ("swarm testing" [Groce et al.,
- *  ISSTA 2012]). One field in four keeps its value from `from`, so that faults are also missing
- *  altogether. An interval that is 0 in `from` is either 0 or at least its value in `to`.
- */
-inline options swarm(std::uint64_t seed, options from = calm(), options to = hostile())
-{
-    random_stream r(seed, "swarm");
-    options drawn = from;
-    detail::for_each_field(
-        [&](std::string const& name, auto& value, auto const& low, auto const& high) {
-            auto const stays = r.below(4) == 0;
-            auto const result = detail::draw_field(r, low, high);
-            if (stays || low == high)
-                return;
-            value = result;
-            if constexpr (std::is_same_v<std::remove_cvref_t<decltype(value)>, duration>)
-                if (name.ends_with("_interval") && low == duration())
-                    value = high + result;
-        },
-        drawn, from, to);
-    return drawn;
 }
 
 } // namespace perdure::simulation

@@ -4,7 +4,8 @@
 #ifndef PERDURE_WORLD_FAULTY_CALLS_HPP
 #define PERDURE_WORLD_FAULTY_CALLS_HPP
 
-#include <perdure/world/intercepted_calls.hpp>
+#include <perdure/world/detail/intercepted_calls.hpp>
+#include <perdure/world/posix_calls.hpp>
 
 #include <array>
 #include <condition_variable>
@@ -172,8 +173,11 @@ struct fault_hooks {
  *      auto faults = std::make_shared<call_faults>();
  *      basic_system_world<faulty_calls> world(io, faulty_calls({faults}));
  *      faults->fail(system_call::fdatasync, EIO, 3);
+ *
+ *  A close that is made to fail still closes. Logs write through the system's cache, whatever
+ *  wal_options::direct_io says.
  */
-using faulty_calls = intercepted_calls<detail::fault_hooks>;
+using faulty_calls = detail::intercepted_calls<detail::fault_hooks>;
 
 } // namespace perdure
 

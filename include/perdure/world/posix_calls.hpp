@@ -8,7 +8,9 @@
 #include <perdure/world/files.hpp>
 
 #include <concepts>
+#include <cstddef>
 #include <cstdint>
+#include <string_view>
 #include <vector>
 
 namespace perdure {
@@ -83,6 +85,65 @@ concept system_calls = std::copyable<C> && std::default_initializable<C> &&
 
 /// The system's own calls. See system_calls for the expressions; other systems than Linux have calls that do the same.
 struct posix_calls : detail::file_calls {};
+
+/// The calls of system_calls by name.
+enum class system_call : std::uint8_t {
+    open,
+    close,
+    pwritev,
+    preadv,
+    fdatasync,
+    fsync,
+    start_write_back,
+    file_size,
+    fallocate,
+    drop_cached,
+    next_data,
+    next_hole,
+    punch_hole,
+    ftruncate,
+    lock,
+    rename,
+    rename_no_replace,
+    link,
+    unlink,
+    mkdir,
+    rmdir,
+    is_directory,
+    list,
+};
+
+/// How many kinds of system calls there are.
+inline constexpr std::size_t system_call_count = 23;
+
+/// The enumerator's name.
+constexpr std::string_view to_string(system_call c) noexcept
+{
+    constexpr std::string_view names[system_call_count] = {"open",
+                                                           "close",
+                                                           "pwritev",
+                                                           "preadv",
+                                                           "fdatasync",
+                                                           "fsync",
+                                                           "start_write_back",
+                                                           "file_size",
+                                                           "fallocate",
+                                                           "drop_cached",
+                                                           "next_data",
+                                                           "next_hole",
+                                                           "punch_hole",
+                                                           "ftruncate",
+                                                           "lock",
+                                                           "rename",
+                                                           "rename_no_replace",
+                                                           "link",
+                                                           "unlink",
+                                                           "mkdir",
+                                                           "rmdir",
+                                                           "is_directory",
+                                                           "list"};
+    return names[static_cast<std::size_t>(c)];
+}
 
 } // namespace perdure
 

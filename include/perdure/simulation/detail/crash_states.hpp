@@ -1,22 +1,19 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-#ifndef PERDURE_SIMULATION_CRASH_STATES_HPP
-#define PERDURE_SIMULATION_CRASH_STATES_HPP
+#ifndef PERDURE_SIMULATION_DETAIL_CRASH_STATES_HPP
+#define PERDURE_SIMULATION_DETAIL_CRASH_STATES_HPP
 
 #include <perdure/simulation/disk.hpp>
+#include <perdure/simulation/random.hpp>
 
 #include <concepts>
 #include <cstddef>
 #include <cstdint>
 #include <set>
-#include <stdexcept>
-#include <string>
 #include <vector>
 
-namespace perdure::simulation {
-
-namespace detail {
+namespace perdure::simulation::detail {
 
 // Answers questions by counting through all sequences of answers.
 class every_crash {
@@ -88,36 +85,6 @@ private:
     random_stream* random_;
 };
 
-} // namespace detail
-
-/** Calls `visit(disk const&)` once for each different state that a power cut at `t` can leave.
- *
- *  Exponential in what is not synced (two to the number of sectors of each torn page): for short
- *  programs.
- *
- *  @return the number of states.
- *  @throws std::length_error if more than `tries` ways of crashing have to be tried.
- */
-template <std::invocable<disk const&> Visit>
-std::size_t for_each_crash_state(disk const& before, duration t, Visit visit,
-                                 std::size_t tries = 1'000'000)
-{
-    detail::every_crash choices;
-    std::set<std::uint64_t> seen;
-    do {
-        if (tries-- == 0)
-            throw std::length_error(
-                "simulation::for_each_crash_state: there are too many ways to crash; sync more "
-                "often, or crash at fewer times, or raise the limit");
-        disk after = before;
-        after.watch(nullptr);
-        after.crash(t, choices);
-        if (seen.insert(after.digest()).second)
-            visit(static_cast<disk const&>(after));
-    } while (choices.advance());
-    return seen.size();
-}
-
 /// How many states for_some_crash_states() visited, and whether those are all.
 struct crash_states_visited {
     std::size_t states = 0; ///< States that were tried.
@@ -148,7 +115,7 @@ crash_states_visited for_some_crash_states(disk const& before, duration t, Visit
         if (seen.insert(after.digest()).second)
             visit(static_cast<disk const&>(after), report);
     };
-    detail::every_crash all;
+    every_crash all;
     for (;;) {
         if (tries-- == 0)
             break;
@@ -157,7 +124,7 @@ crash_states_visited for_some_crash_states(disk const& before, duration t, Visit
             return {seen.size(), true};
     }
     for (bool const newest : {false, true}) {
-        detail::deviating_crash plain;
+        deviating_crash plain;
         plain.newest = newest;
         crash_with(plain);
         for (std::size_t i = 0; i != plain.questions.size(); ++i) {
@@ -169,7 +136,7 @@ crash_states_visited for_some_crash_states(disk const& before, duration t, Visit
                     for (bool const new_first : {true, false}) {
                         if (answer == q.usual || (!torn && !new_first))
                             continue;
-                        detail::deviating_crash one;
+                        deviating_crash one;
                         one.newest = newest;
                         one.at = i;
                         one.answer = answer;
@@ -182,10 +149,10 @@ crash_states_visited for_some_crash_states(disk const& before, duration t, Visit
     }
     random_stream random(seed, "crash states");
     while (drawn-- != 0)
-        crash_with(detail::any_crash(random));
+        crash_with(any_crash(random));
     return {seen.size(), false};
 }
 
-} // namespace perdure::simulation
+} // namespace perdure::simulation::detail
 
 #endif

@@ -1,78 +1,18 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-#ifndef PERDURE_WORLD_INTERCEPTED_CALLS_HPP
-#define PERDURE_WORLD_INTERCEPTED_CALLS_HPP
+#ifndef PERDURE_WORLD_DETAIL_INTERCEPTED_CALLS_HPP
+#define PERDURE_WORLD_DETAIL_INTERCEPTED_CALLS_HPP
 
 #include <perdure/world/posix_calls.hpp>
 
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
-#include <string_view>
 #include <utility>
 #include <vector>
 
-namespace perdure {
-
-/// The calls of system_calls by name.
-enum class system_call : std::uint8_t {
-    open,
-    close,
-    pwritev,
-    preadv,
-    fdatasync,
-    fsync,
-    start_write_back,
-    file_size,
-    fallocate,
-    drop_cached,
-    next_data,
-    next_hole,
-    punch_hole,
-    ftruncate,
-    lock,
-    rename,
-    rename_no_replace,
-    link,
-    unlink,
-    mkdir,
-    rmdir,
-    is_directory,
-    list,
-};
-
-/// How many kinds of system calls there are.
-inline constexpr std::size_t system_call_count = 23;
-
-/// The enumerator's name.
-constexpr std::string_view to_string(system_call c) noexcept
-{
-    constexpr std::string_view names[system_call_count] = {"open",
-                                                           "close",
-                                                           "pwritev",
-                                                           "preadv",
-                                                           "fdatasync",
-                                                           "fsync",
-                                                           "start_write_back",
-                                                           "file_size",
-                                                           "fallocate",
-                                                           "drop_cached",
-                                                           "next_data",
-                                                           "next_hole",
-                                                           "punch_hole",
-                                                           "ftruncate",
-                                                           "lock",
-                                                           "rename",
-                                                           "rename_no_replace",
-                                                           "link",
-                                                           "unlink",
-                                                           "mkdir",
-                                                           "rmdir",
-                                                           "is_directory",
-                                                           "list"};
-    return names[static_cast<std::size_t>(c)];
-}
+namespace perdure::detail {
 
 /** System calls with an observer before and behind each; models system_calls.
  *
@@ -240,6 +180,6 @@ private:
     [[no_unique_address]] Calls calls_{};
 };
 
-} // namespace perdure
+} // namespace perdure::detail
 
 #endif
