@@ -4,9 +4,6 @@
 #ifndef PERDURE_WORLD_DETAIL_WORLD_EDGE_HPP
 #define PERDURE_WORLD_DETAIL_WORLD_EDGE_HPP
 
-#include <perdure/detail/hide_qt_macros.hpp>
-// Qt's macros are hidden until the end of this file.
-
 #include <perdure/fwd.hpp>
 #include <perdure/world/detail/any_world.hpp>
 #include <perdure/world/world_source.hpp>
@@ -127,7 +124,5 @@ Executor unerased(asio::any_io_executor const& e)
 } // namespace detail
 
 } // namespace perdure
-
-#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif
