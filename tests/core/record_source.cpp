@@ -33,6 +33,6 @@ TEST_CASE("record writer: streamed parts give the same bytes and checksum, at an
             rest = rest.subspan(part.size());
         }
         CHECK(bool(memory == expected));
-        CHECK(writer.checksum() == perdure::crc32c_software(record));
+        CHECK(writer.checksum() == perdure::detail::crc32c_software(record));
     }
 }

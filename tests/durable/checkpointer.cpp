@@ -4,10 +4,10 @@
 #include "snapshot/support.hpp"
 #include "support/catch.hpp"
 #include "support/depth.hpp"
+#include "support/disk_world.hpp"
 #include "support/temporary_directory.hpp"
 #include <perdure/durable/checkpointer.hpp>
 #include <perdure/simulation/crash_search.hpp>
-#include <perdure/simulation/disk_world.hpp>
 #include <perdure/world/detail/small_file.hpp>
 
 #include <boost/asio/bind_cancellation_slot.hpp>
@@ -51,7 +51,7 @@ struct applied_positions {
 
 /// One life of a process that keeps its state with a checkpointer.
 struct service {
-    using world = simulation::basic_disk_world<disk_files>;
+    using world = test::basic_disk_world<disk_files>;
 
     explicit service(disk_files files, std::uint32_t generations = 2,
                      std::string const& log_directory = "log", std::uint64_t seed = 1)

@@ -8,9 +8,9 @@
 #include "support/careless_files.hpp"
 #include "support/catch.hpp"
 #include "support/depth.hpp"
+#include "support/disk_world.hpp"
 #include <perdure/durable/durable.hpp>
 #include <perdure/simulation/crash_search.hpp>
-#include <perdure/simulation/disk_world.hpp>
 
 #include <boost/asio/io_context.hpp>
 #include <boost/serialization/vector.hpp>
@@ -40,7 +40,7 @@ struct numbers {
 
 /// One life of a process.
 struct life {
-    using world = simulation::basic_disk_world<careless_files>;
+    using world = test::basic_disk_world<careless_files>;
     using store = basic_durable<numbers, std::vector<std::uint64_t>, world>;
 
     explicit life(careless_files files, std::uint64_t seed = 1)

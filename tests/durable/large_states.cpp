@@ -4,12 +4,12 @@
 // The snapshots of large states: their schedule, their buffers, and the memory of their trials.
 
 #include "support/catch.hpp"
+#include "support/disk_world.hpp"
 #include <perdure/durable/detail/snapshot_schedule.hpp>
 #include <perdure/durable/detail/snapshots/process_memory.hpp>
 #include <perdure/durable/detail/snapshots/session_slices.hpp>
 #include <perdure/durable/detail/snapshots/snapshot_trials.hpp>
 #include <perdure/durable/durable.hpp>
-#include <perdure/simulation/disk_world.hpp>
 #include <perdure/snapshot/detail/store/chunk_pipe.hpp>
 #include <perdure/world/detail/small_file.hpp>
 
@@ -239,7 +239,7 @@ TEST_CASE("large states: a trial measures its memory, and stops before it runs o
 
 TEST_CASE("large states: bytes flow to and from the file, and a trial needs memory", "[durable]")
 {
-    using world = perdure::simulation::basic_disk_world<disk_files>;
+    using world = test::basic_disk_world<disk_files>;
     disk d;
     boost::asio::io_context io;
     std::vector<perdure::durable_event_kind> events;
@@ -301,7 +301,7 @@ TEST_CASE("large states: bytes flow to and from the file, and a trial needs memo
 
 TEST_CASE("large states: without trials, a snapshot loads nothing", "[durable]")
 {
-    using world = perdure::simulation::basic_disk_world<disk_files>;
+    using world = test::basic_disk_world<disk_files>;
     disk d;
     boost::asio::io_context io;
     perdure::durable_options o{.directory = "d", .trials = {.every = 0}}; // As in docs/state.md.

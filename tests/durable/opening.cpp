@@ -5,12 +5,12 @@
 
 #include "snapshot/support.hpp"
 #include "support/catch.hpp"
+#include "support/disk_world.hpp"
 #include "support/temporary_directory.hpp"
 #include <perdure/durable/detail/commands/skipped_commands.hpp>
 #include <perdure/durable/detail/directory/manifest.hpp>
 #include <perdure/durable/durable.hpp>
 #include <perdure/simulation/crash_search.hpp>
-#include <perdure/simulation/disk_world.hpp>
 #include <perdure/wal/basic_wal.hpp>
 #include <perdure/wal/detail/repair/closed_log.hpp>
 #include <perdure/world/faulty_calls.hpp>
@@ -86,7 +86,7 @@ durable_options lenient(int kind)
 
 /// One life of a process.
 struct process {
-    using world = perdure::simulation::basic_disk_world<disk_files>;
+    using world = test::basic_disk_world<disk_files>;
 
     explicit process(disk_files const& files, durable_options const& o = options())
         : machine(io, files, ++lives), state(machine, o)

@@ -4,9 +4,9 @@
 // A program that exits before its snapshot is written. Each of its runs leaves a segment.
 
 #include "support/catch.hpp"
+#include "support/disk_world.hpp"
 #include <perdure/durable/detail/log/disk_log.hpp>
 #include <perdure/durable/durable.hpp>
-#include <perdure/simulation/disk_world.hpp>
 
 #include <boost/asio/io_context.hpp>
 #include <boost/serialization/version.hpp>
@@ -70,7 +70,7 @@ namespace {
 /// One life of a process. Its loop runs only until the operation has completed.
 template <class State = tally<>>
 struct life {
-    using world = perdure::simulation::basic_disk_world<disk_files>;
+    using world = test::basic_disk_world<disk_files>;
 
     explicit life(disk& d, bool is_read_only = false)
         : machine(io, disk_files(d), d.paths().size() + 1),

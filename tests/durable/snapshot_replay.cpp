@@ -4,10 +4,10 @@
 // Snapshots that a replay makes from the disk, and each reason to save the live state instead.
 
 #include "support/catch.hpp"
+#include "support/disk_world.hpp"
 #include "support/temporary_directory.hpp"
 #include <perdure/durable/durable.hpp>
 #include <perdure/durable/parts.hpp>
-#include <perdure/simulation/disk_world.hpp>
 #include <perdure/world/detail/small_file.hpp>
 #include <perdure/world/system_world.hpp>
 
@@ -34,7 +34,7 @@ using perdure::error_code;
 using perdure::state_use;
 using perdure::simulation::disk;
 using perdure::simulation::disk_files;
-using disk_world = perdure::simulation::basic_disk_world<disk_files>;
+using disk_world = test::basic_disk_world<disk_files>;
 
 /// What the objects of one state have done. Several threads use it.
 struct doings {

@@ -10,7 +10,6 @@
 #include <perdure/replicated/coordination.hpp>
 #include <perdure/replicated/etcd.hpp>
 #include <perdure/replicated/found_group.hpp>
-#include <perdure/simulation/disk_world.hpp>
 #include <perdure/workflow/work_pool.hpp>
 #include <perdure/workflow/worker.hpp>
 #include <perdure/world/detail/any_datagrams.hpp>
@@ -117,7 +116,7 @@ struct job {
 };
 
 // Tries world/system_world.hpp world/detail/system_timer.hpp world/detail/any_world.hpp
-// Tries simulation/world.hpp simulation/timer.hpp simulation/disk_world.hpp
+// Tries simulation/world.hpp simulation/timer.hpp
 template <class World>
 void world_operations(World& world, typename World::timer& timer)
 {
@@ -127,7 +126,6 @@ void world_operations(World& world, typename World::timer& timer)
 template void world_operations(system_world&, system_world::timer&);
 template void world_operations(any_world&, any_world::timer&);
 template void world_operations(simulation::world&, simulation::timer&);
-template void world_operations(simulation::disk_world&, simulation::disk_world::timer&);
 
 // Tries world/detail/system_sockets.hpp world/detail/any_streams.hpp world/detail/any_datagrams.hpp
 // Tries simulation/stream.hpp simulation/acceptor.hpp simulation/datagram_socket.hpp

@@ -7,6 +7,7 @@
 // Runs a service with a counter under drawn faults, and prints the hash of each seed's trace.
 // same_traces.py compares them between two processes.
 
+#include "../support/fault_mixes.hpp"
 #include <perdure/simulation/random_faults.hpp>
 #include <perdure/simulation/seed_search.hpp>
 
@@ -96,7 +97,7 @@ inline int search(std::vector<std::string> (*add_service)(cluster&, ledger&))
 {
     auto const report = simulation::search_seeds(10, [&](std::uint64_t seed) -> std::string {
         ledger book;
-        cluster machines(seed, simulation::swarm(seed, simulation::calm(), worst()));
+        cluster machines(seed, test::swarm(seed, simulation::options(), worst()));
         auto const victims = add_service(machines, book);
         if (!machines.run_until([&] { return book.newest() != 0; }, 2min))
             return "the service does not start";

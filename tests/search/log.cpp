@@ -6,7 +6,7 @@
 #include "search/search.hpp"
 #include "search/storage_options.hpp"
 #include "search/storage_service.hpp"
-#include <perdure/simulation/disk_world.hpp>
+#include "support/disk_world.hpp"
 #include <perdure/wal.hpp>
 
 #include <boost/asio/io_context.hpp>
@@ -389,8 +389,8 @@ private:
     bool has_given_up_second_ = false; ///< The segments in that directory are no longer the log's.
 
     perdure::asio::io_context tailer_io_;
-    std::optional<simulation::disk_world> tailer_world_;
-    std::optional<perdure::basic_log_tailer<simulation::disk_world>> tailer_;
+    std::optional<test::disk_world> tailer_world_;
+    std::optional<perdure::basic_log_tailer<test::disk_world>> tailer_;
     std::optional<error_code> tail_result_;
     bool is_tailing_ = false;
     std::map<position, std::string> tailed_;

@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: BSL-1.0
 
 #include "support/catch.hpp"
-#include <perdure/simulation/crash_states.hpp>
+#include "support/every_crash_state.hpp"
 #include <perdure/simulation/disk_files.hpp>
 #include <perdure/snapshot/codec.hpp>
 #include <perdure/snapshot/detail/store/catalogue.hpp>
@@ -115,7 +115,7 @@ public:
     {
         d.watch([this](disk const& now, simulation::interval) {
             if (violation.empty())
-                states += simulation::for_each_crash_state(
+                states += test::for_each_crash_state(
                     now, {}, [this](disk const& left) { look(left); });
         });
         program();
@@ -276,7 +276,7 @@ TEST_CASE(
     std::string violation;
     std::size_t states = 0;
     d.watch([&](disk const& now, simulation::interval) {
-        states += simulation::for_each_crash_state(now, {}, [&](disk const& left) {
+        states += test::for_each_crash_state(now, {}, [&](disk const& left) {
             disk copy = left;
             error_code e;
             int const v =

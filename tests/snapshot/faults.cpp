@@ -3,11 +3,11 @@
 
 #include "snapshot/support.hpp"
 #include "support/catch.hpp"
+#include "support/counting_calls.hpp"
 #include <perdure/snapshot/codec.hpp>
 #include <perdure/snapshot/detail/store/catalogue.hpp>
 #include <perdure/snapshot/directory_backend.hpp>
 #include <perdure/snapshot/file.hpp>
-#include <perdure/world/detail/counting_calls.hpp>
 #include <perdure/world/faulty_calls.hpp>
 
 #include <string>
@@ -221,13 +221,13 @@ TEST_CASE("snapshots: the device begins with a large one while it is written, an
           "is the sync's",
           "[snapshot][core]")
 {
-    using calls = perdure::intercepted_calls<perdure::detail::count_hooks, perdure::faulty_calls>;
+    using calls = perdure::detail::intercepted_calls<test::count_hooks, perdure::faulty_calls>;
     using counting_files = perdure::posix_files<calls>;
     disk const d;
-    auto const counts = std::make_shared<perdure::detail::call_counts>();
+    auto const counts = std::make_shared<test::call_counts>();
     auto const counted = [&] {
         return counting_files(
-            calls(perdure::detail::count_hooks{counts}, perdure::faulty_calls({d.faults})));
+            calls(test::count_hooks{counts}, perdure::faulty_calls({d.faults})));
     };
     auto const begun = [&] { return counts->of(perdure::system_call::start_write_back); };
     std::vector<std::uint64_t> const state(std::size_t{3} << 20,

@@ -8,12 +8,12 @@
 #include "released/upgrade/accounts.hpp"
 #include "support/catch.hpp"
 #include "support/depth.hpp"
+#include "support/disk_world.hpp"
 #include "support/test_data.hpp"
 #include <perdure/backup/detail/backup_manifest.hpp>
 #include <perdure/replicated/replicated.hpp>
 #include <perdure/simulation/cluster.hpp>
 #include <perdure/simulation/crash_search.hpp>
-#include <perdure/simulation/disk_world.hpp>
 #include <perdure/snapshot/directory_backend.hpp>
 #include <perdure/standby.hpp>
 
@@ -118,9 +118,9 @@ private:
     static inline std::uint64_t lives = 0;
     disk_files files_;
     asio::io_context io_;
-    simulation::disk_world world_;
-    basic_durable<upgrade::account, upgrade::command, simulation::disk_world> state_;
-    std::optional<basic_backup<simulation::disk_world>> backup_;
+    test::disk_world world_;
+    basic_durable<upgrade::account, upgrade::command, test::disk_world> state_;
+    std::optional<basic_backup<test::disk_world>> backup_;
 };
 
 void expect_restore(disk d, std::uint64_t commands)

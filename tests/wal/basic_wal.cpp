@@ -2,8 +2,8 @@
 // SPDX-License-Identifier: BSL-1.0
 
 #include "support/catch.hpp"
+#include "support/counting_calls.hpp"
 #include <perdure/wal/basic_wal.hpp>
-#include <perdure/world/detail/counting_calls.hpp>
 #include <perdure/world/system_world.hpp>
 
 #include <boost/asio/awaitable.hpp>
@@ -21,8 +21,8 @@
 
 namespace asio = boost::asio;
 using namespace perdure;
-using perdure::detail::call_counts;
-using perdure::detail::counting_calls;
+using test::call_counts;
+using test::counting_calls;
 
 namespace {
 

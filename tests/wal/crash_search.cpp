@@ -10,8 +10,8 @@
 #include "support/careless_files.hpp"
 #include "support/catch.hpp"
 #include "support/depth.hpp"
+#include "support/disk_world.hpp"
 #include <perdure/simulation/crash_search.hpp>
-#include <perdure/simulation/disk_world.hpp>
 #include <perdure/wal/basic_wal.hpp>
 
 #include <boost/asio/io_context.hpp>
@@ -43,7 +43,7 @@ wal_options options()
 /// One life of a process: a loop, a log, and blocking calls.
 template <class Files = disk_files>
 struct life {
-    using world = simulation::basic_disk_world<Files>;
+    using world = test::basic_disk_world<Files>;
 
     explicit life(Files files, std::uint64_t seed = 1, wal_options o = options())
         : log(world(io, std::move(files), seed), std::move(o))
@@ -384,7 +384,7 @@ TEST_CASE("wal: a power cut while evidence is put aside and a damaged log is ope
         boost::asio::io_context io;
         auto o = options();
         o.mode = mode;
-        basic_wal<simulation::disk_world> log(simulation::disk_world(io, std::move(files), 5), o);
+        basic_wal<test::disk_world> log(test::disk_world(io, std::move(files), 5), o);
         std::map<position, std::string> found;
         auto const report = log.open(ec);
         if (!ec)

@@ -4,7 +4,7 @@
 #ifndef PERDURE_TESTS_WAL_SCRIPTED_LOG_HPP
 #define PERDURE_TESTS_WAL_SCRIPTED_LOG_HPP
 
-#include <perdure/simulation/disk_world.hpp>
+#include "support/disk_world.hpp"
 #include <perdure/wal/basic_wal.hpp>
 
 #include <boost/asio/io_context.hpp>
@@ -22,7 +22,7 @@
 template <class Files = perdure::simulation::disk_files>
 class scripted_log {
 public:
-    using world = perdure::simulation::basic_disk_world<Files>;
+    using world = test::basic_disk_world<Files>;
     using records = std::map<perdure::position, std::string>;
 
     perdure::simulation::disk disk;

@@ -4,7 +4,7 @@
 // A log_tailer on the files of a log that is written, cut, trimmed and damaged. kill_soak.cpp has real processes.
 
 #include "support/catch.hpp"
-#include <perdure/simulation/disk_world.hpp>
+#include "support/disk_world.hpp"
 #include <perdure/wal.hpp>
 #include <perdure/wal/detail/repair/closed_log.hpp>
 
@@ -63,7 +63,7 @@ struct reading_files : simulation::disk_files {
 };
 
 struct tailed_log {
-    using reading_world = simulation::basic_disk_world<reading_files>;
+    using reading_world = test::basic_disk_world<reading_files>;
 
     tailed_log() { open(); }
 
@@ -146,10 +146,10 @@ struct tailed_log {
     error_code error;
     bool is_waiting = false;
     asio::io_context io;
-    simulation::disk_world world{io, simulation::disk_files(disk)};
+    test::disk_world world{io, simulation::disk_files(disk)};
     reading_world reader{io, reading_files{simulation::disk_files(disk), &bytes_read}};
     perdure::wal_options options{.directory = "log", .segment_bytes = 16384, .type = "orders"};
-    std::optional<perdure::basic_wal<simulation::disk_world>> log;
+    std::optional<perdure::basic_wal<test::disk_world>> log;
     std::optional<perdure::basic_log_tailer<reading_world>> tailer;
 };
 

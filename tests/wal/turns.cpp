@@ -44,11 +44,11 @@ std::vector<std::byte> copy(std::span<std::byte const> bytes)
 }
 
 /// A world whose executor counts what is given to it.
-struct counted_world : simulation::disk_world {
+struct counted_world : test::disk_world {
     using executor_type = tracking_executor;
 
     counted_world(boost::asio::io_context& io, simulation::disk& disk)
-        : simulation::disk_world(io, simulation::disk_files(disk)), counting(io.get_executor())
+        : test::disk_world(io, simulation::disk_files(disk)), counting(io.get_executor())
     {
     }
     executor_type get_executor() const noexcept { return counting; }
@@ -212,7 +212,7 @@ TEST_CASE("wal: what needs no sync is written while those before it complete", "
 
 TEST_CASE("wal: a log that waits for space is destroyed in any turn after a trim", "[wal][asio]")
 {
-    using filling_world = simulation::basic_disk_world<filling_files>;
+    using filling_world = test::basic_disk_world<filling_files>;
     for (int turns = 0; turns != 16; ++turns) {
         CAPTURE(turns);
         simulation::disk disk;

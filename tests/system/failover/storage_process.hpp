@@ -4,9 +4,9 @@
 #ifndef PERDURE_TESTS_SYSTEM_FAILOVER_STORAGE_PROCESS_HPP
 #define PERDURE_TESTS_SYSTEM_FAILOVER_STORAGE_PROCESS_HPP
 
+#include "../../support/counting_calls.hpp"
 #include "options.hpp"
 #include "storage_node.hpp"
-#include <perdure/world/detail/counting_calls.hpp>
 #include <perdure/world/system_world.hpp>
 
 #include <boost/asio/co_spawn.hpp>
@@ -25,7 +25,7 @@ namespace failover {
 /// One storage process: the service template on the system's world, until it is killed.
 inline int run_storage_process(options const& o)
 {
-    using World = perdure::basic_system_world<perdure::detail::counting_calls>;
+    using World = perdure::basic_system_world<test::counting_calls>;
     storage_options s;
     s.id = o.storage;
     s.directory = o.data.string();
@@ -36,9 +36,9 @@ inline int run_storage_process(options const& o)
         s.addresses[++id] = parse_endpoint<asio::ip::tcp::endpoint>(a);
 
     asio::io_context io(1);
-    auto const counts = std::make_shared<perdure::detail::call_counts>();
+    auto const counts = std::make_shared<test::call_counts>();
     auto const node =
-        std::make_shared<storage_node<World>>(World(io, perdure::detail::counting_calls({counts})), s);
+        std::make_shared<storage_node<World>>(World(io, test::counting_calls({counts})), s);
     node->count_syncs_by([counts] { return counts->syncs(); });
     asio::co_spawn(io, node->run([](perdure::durable_report const& report) {
         std::cout << "recovered: " << report << std::endl;

@@ -8,9 +8,9 @@
  * Any server that speaks Redis' protocol will do. Exit status: 0 it did; 1 it did not, and what nobody can explain is printed.
  */
 
+#include "../../support/key_value.hpp"
 #include "examples/3_advanced/store/redis.hpp"
 #include <perdure/simulation/history.hpp>
-#include <perdure/simulation/key_value.hpp>
 #include <perdure/simulation/linearizability.hpp>
 
 #include <boost/asio/as_tuple.hpp>
@@ -37,9 +37,9 @@
 
 namespace asio = boost::asio;
 using asio::ip::tcp;
-using perdure::simulation::key_value;
 using std::chrono::milliseconds;
 using std::chrono::steady_clock;
+using test::key_value;
 
 namespace {
 
