@@ -3,7 +3,7 @@ cmake_minimum_required(VERSION 3.16...3.31)
 
 # No language: installing headers needs no compiler.
 project(perdure
-  VERSION 0.7.0
+  VERSION 0.8.0
   DESCRIPTION "Header-only C++20 fault tolerance: detect, recover, avoid, agree, calculate"
   LANGUAGES NONE)
 

@@ -15,7 +15,7 @@
 
 /// The version of these headers, for programs that print it; nothing in the library depends on it.
 #define PERDURE_VERSION_MAJOR 0
-#define PERDURE_VERSION_MINOR 7
+#define PERDURE_VERSION_MINOR 8
 #define PERDURE_VERSION_PATCH 0
 
 // What is no template is compiled by every file that uses it, or once for all of them if the program defines
