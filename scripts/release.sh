@@ -20,7 +20,7 @@ macos quick | the headers compile for macOS, and the counter links | tests/macos
 headers quick | what each header costs a compiler | python3 tests/headers/cost.py
 ci | everything that a change must pass | .ci/run
 full | the regression checks | tests/full.sh
-released | the examples and tests of all releases | tests/released.sh
+released | stored data, the last release's examples, and upgrades from it | tests/full.sh released
 compilers | Debian's compilers | tests/compilers.sh
 compilers | the newest GCC and Boost | tests/run.sh --compiler newest-gcc --with large
 compilers | GCC 13 and Boost 1.83, as in Ubuntu 24.04 | tests/run.sh --compiler lts-gcc --without extended

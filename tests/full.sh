@@ -48,8 +48,7 @@ address compilers availability placement ring | the address sanitizer on arithme
 packages | the package, a subdirectory, a copy and pkg-config | tests/run.sh --label packages
 packages | the vcpkg port | packaging/vcpkg/run.sh
 packages | the Conan recipe | packaging/conan/run.sh
-released headers | the released macros of src.hpp | tests/headers/released_macros.sh
-released | programs and data of all releases | tests/released.sh --quick
+released | stored data of all releases; the last one's examples, and upgrades from it | tests/released.sh
 bugs | planted bugs, at the recorded seeds | tests/evidence/bugs.sh replay
 CHECKS
 }
@@ -67,7 +66,7 @@ tests/full.sh: the regression checks, including those that are too slow for .ci/
 
 $(topics | xargs | fold -s -w 120)
 
-scripts/release.sh has other compilers and systems, drills, comparisons, the suites of old releases, and longer searches.
+scripts/release.sh has other compilers and systems, drills, comparisons, and longer searches.
 These topics also run their checks from there: ${forwarded[*]}.
 
 Exit status: 0 all passed, 1 something failed, 2 wrong usage.

@@ -8,58 +8,49 @@ source tests/released/history.sh
 
 usage() {
     cat <<'USAGE'
-tests/released.sh: a program written against a released commit compiles and works with today's headers, and what it stored
-opens, whole. Takes the examples and public tests of every commit in tests/released/commits.txt from git's history, builds
-them against include/, and runs them; lets programs of that commit write every format, which today's headers read, and the other
-way round; has processes of both work together; and runs the released tests of the tools on today's tools.
+tests/released.sh checks three things with today's headers. tests/released/commits.txt lists the releases.
 
-  tests/released.sh                   everything that is not the same in the checkout: before a release; hours without a compiler cache
-  tests/released.sh --quick           every format, the tutorials and the golden files, with Clang 16
-  tests/released.sh --quick --newest  the same for the newest release, and only the stored data of the others: CI runs this
-  tests/released.sh --since 0.5.0     only that release and the later ones
-  tests/released.sh --store           first writes the stored data of each release that has none, and then reads all stored data
-  tests/released.sh --filter wal      only what has a name that matches the regular expression; names are printed
+  stored/     the data of every release opens whole
+  example/    the last release's examples build and run. Those that need a server or Java only build
+  upgrade/    a group and a standby upgrade from the last release under load, and go back with their data
 
-Exit status: 0 all of it works, 1 something does not, or a released commit is missing, 2 wrong usage, 3 something cannot be
+  tests/released.sh               all of it
+  tests/released.sh --quick       of the examples, only the counter and the tutorials that the checkout has changed: CI runs this
+  tests/released.sh --filter wal  only the checks whose names match the regular expression; the names are printed
+  tests/released.sh --store       only writes the stored data of the last release, with that release's headers
+
+Exit status: 0 all of it works, 1 something does not, or the last release is missing, 2 wrong usage, 3 something cannot be
 installed here.
 USAGE
 }
 
-options=() since=
-while (( $# )); do
-    case $1 in
-        --quick) options+=(--quick); need clang++-16 clang-16; shift ;;
-        --newest) options+=(--newest); shift ;;
-        --store) options+=(--store --quick --filter ^stored/); need clang++-16 clang-16; shift ;;
-        --filter) options+=(--filter "${2:-}"); shift 2 || { usage >&2; exit 2; } ;;
-        --since) since=${2:-}; shift 2 || { usage >&2; exit 2; } ;;
-        --help|-h) usage; exit 0 ;;
-        *) echo "tests/released.sh: unknown argument '$1'" >&2; usage >&2; exit 2 ;;
-    esac
-done
-
-releases=$(released_commits | awk -v since="$since" 'found = found || since == "" || $2 == since')
-if [[ -z $releases ]]; then
-    echo "tests/released.sh: --since is '$since'; the releases are $(released_commits | cut -d ' ' -f 2 | xargs)" >&2
-    exit 2
-fi
+case $#:${1:-} in
+    0: | 1:--quick | 1:--store | 2:--filter) options=("$@") ;;
+    1:--help | 1:-h) usage; exit 0 ;;
+    *) usage >&2; exit 2 ;;
+esac
 
 refresh_package_lists
 need_test_tools
+need clang++-16 clang-16
 need git git
 need mold mold
 need xz xz-utils
-[[ " ${options[*]} " == *" --quick "* ]] || { need_servers; need redis-server redis-server; }
+if (( $# == 0 )); then # For the example of a gRPC service.
+    need_grpc
+    need pkg-config pkgconf
+    need /usr/lib/python3/dist-packages/grpc python3-grpcio
+fi
 install_needed
 
-status=0
-while read -r commit version; do
-    if ! have_commit "$commit"; then
-        echo "$version: fails, because commit $commit is neither in this clone nor at its origin; git fetch --unshallow may help"
-        status=1
-    else
-        options+=(--release "$commit" "$version")
-    fi
-done <<<"$releases"
-python3 -B tests/released/check.py "${options[@]}" </dev/null || status=$(( status ? status : $? ))
-exit $status
+read -r commit version < <(released_commits | tail -n 1)
+if ! have_commit "$commit"; then
+    echo "$version: commit $commit is neither in this clone nor at its origin; git fetch --unshallow may help" >&2
+    exit 1
+fi
+if [[ ${1:-} == --quick ]]; then # The checkout's own tests run the tutorials that are unchanged.
+    changed=$(git diff --name-only --no-renames "$commit" -- 'examples/1_tutorial/*.cpp' | sed 's/.*\//|/; s/\.cpp$//' | tr -d '\n')
+    options=(--filter "^stored/|^upgrade/|^example/1_tutorial/(counter$changed)")
+fi
+mapfile -t versions < <(released_commits | cut -d ' ' -f 2)
+exec python3 -B tests/released/check.py --commit "$commit" --versions "${versions[@]}" "${options[@]}" </dev/null

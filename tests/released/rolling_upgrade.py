@@ -1,26 +1,20 @@
 # Copyright (c) 2026 The perdure authors
 # SPDX-License-Identifier: BSL-1.0
-"""Upgrades a group under load from a release to today's build, one member at a time: see data/rolling_*.cpp.
+"""Upgrades a group, or a primary and its standbys, under load from the last release to today's build: see data/rolling_*.cpp.
 
-Every command must succeed, and the others must continue while one member is down.
+One member changes at a time. Every command must succeed, and the others must continue while any member but a primary is down.
 """
 
-import os
 import pathlib
 import shutil
 import subprocess
 import time
 from collections.abc import Callable
 
-STEPS = {
-    # Member 2 goes back in the middle of the upgrade. Then the whole group goes back, and is upgraded again.
-    "rolling_upgrade": [(1, "today"), (2, "today"), (2, "released"), (2, "today"), (3, "today"),
-                        (1, "released"), (2, "released"), (3, "released"), (3, "today"), (2, "today"), (1, "today")],
-    # For a release without stamps; the others take the steps above.
-    # The group goes back with the option. Then all members have run today's default, but only the last step has them do so together.
-    "rolling_sqlite": [(1, "format 1"), (2, "format 1"), (3, "format 1"), (1, "released"), (2, "released"), (3, "released"),
-                       (1, "today"), (2, "today"), (2, "released"), (3, "today"), (2, "today")],
-}
+# Member 1 is the primary, if there is one, so it is upgraded last. Member 2 goes back in the middle of the upgrade. Then all go
+# back, and are upgraded again, with member 1 first.
+STEPS = [(3, "today"), (2, "today"), (2, "released"), (2, "today"), (1, "today"),
+         (1, "released"), (2, "released"), (3, "released"), (1, "today"), (2, "today"), (3, "today")]
 COMMANDS = 30  # of each running member, between two actions
 SECONDS = 120  # for each wait, on a busy machine
 
@@ -37,11 +31,11 @@ class Group:
         self.host = host
         self.running: dict[int, subprocess.Popen[bytes]] = {}
 
-    def start(self, member: int, program: pathlib.Path, has_format_1: bool = False) -> None:
+    def start(self, member: int, program: pathlib.Path) -> None:
         (self.data / f"stop-{member}").unlink(missing_ok=True)
         with (self.data / f"errors-{member}").open("w") as errors:
             command = [str(program), self.name, "write", str(self.data), str(member), self.host]
-            self.running[member] = subprocess.Popen(command, stderr=errors, env=os.environ | ({"FORMAT_1": "1"} if has_format_1 else {}))
+            self.running[member] = subprocess.Popen(command, stderr=errors)
 
     def stop(self, member: int) -> None:
         (self.data / f"stop-{member}").touch()
@@ -52,12 +46,12 @@ class Group:
         (self.data / "end").touch()
         self.wait("the members to compare their states", lambda: all(p.poll() == 0 for p in self.running.values()))
 
-    def await_commands(self, kind: str = "acknowledged") -> None:
-        targets = {member: self.count(kind, member) + COMMANDS for member in self.running}
-        self.wait(f"commands ({kind})", lambda: all(self.count(kind, member) >= count for member, count in targets.items()))
+    def await_commands(self) -> None:
+        targets = {member: self.count(member) + COMMANDS for member in self.running}
+        self.wait("commands", lambda: all(self.count(member) >= count for member, count in targets.items()))
 
-    def count(self, kind: str, member: int) -> int:
-        file = self.data / f"{kind}-{member}"
+    def count(self, member: int) -> int:
+        file = self.data / f"acknowledged-{member}"
         return int(file.read_text()) if file.exists() else 0
 
     def wait(self, what: str, is_done: Callable[[], bool]) -> None:
@@ -71,32 +65,26 @@ class Group:
             time.sleep(0.005)
 
 
-def upgrade(name: str, released: pathlib.Path, today: pathlib.Path, data: pathlib.Path, host: str, has_stamps: bool) -> str:
-    """Returns what went wrong, or nothing. If the release has stamps, the SQL that needs them must work in every step."""
+def upgrade(name: str, released: pathlib.Path, today: pathlib.Path, data: pathlib.Path, host: str) -> str:
+    """Returns what went wrong, or nothing."""
     group = Group(name, data, host)
-    keeps_stamps = name == "rolling_sqlite" and has_stamps
-    steps = STEPS["rolling_upgrade" if keeps_stamps else name]
-    kind = "tokens" if keeps_stamps else "acknowledged"
     doing = "all members run the release"
     try:
         for member in (1, 2, 3):
             group.start(member, released)
-        group.await_commands(kind)
-        for step, (member, build) in enumerate(steps, 1):
+        group.await_commands()
+        for step, (member, build) in enumerate(STEPS, 1):
             doing = f"member {member} changes to the build '{build}' in step {step}"
             group.stop(member)
-            group.await_commands(kind)
-            if not keeps_stamps and any(data.glob("tokens-*")):
-                raise UpgradeError("the new rules for SQL began before all members had them")
-            group.start(member, released if build == "released" else today, build == "format 1")
-            group.await_commands(kind)
-        if name == "rolling_sqlite":
-            doing = "the new rules hold, and member 3 replays the commands of both releases"
-            group.await_commands("tokens")
-            group.stop(3)
-            shutil.rmtree(data / "member-3")
-            group.start(3, today)
-            group.await_commands("tokens")
+            if (name, member) != ("rolling_standby", 1):
+                group.await_commands()
+            group.start(member, released if build == "released" else today)
+            group.await_commands()
+        doing = "member 3 loses its disk, and gets what both builds wrote"
+        group.stop(3)
+        shutil.rmtree(data / "member-3")
+        group.start(3, today)
+        group.await_commands()
         doing = "the members end"
         group.end()
     except UpgradeError as error:

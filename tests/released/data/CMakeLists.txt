@@ -2,6 +2,9 @@
 #   -DPERDURE=<a checkout> -DPROGRAMS=<names> [-DHEADER_ONLY=ON]
 cmake_minimum_required(VERSION 3.25)
 project(perdure_released_data LANGUAGES CXX)
+if(NOT HEADER_ONLY)
+  set(PERDURE_BUILD_TOOLS ON) # second_directory.cpp runs perdure-inspect.
+endif()
 add_subdirectory(${PERDURE} perdure)
 
 # Each source gets its own namespace, after everything that the sources include.
@@ -16,13 +19,12 @@ list(JOIN includes "\n" includes)
 file(WRITE ${CMAKE_CURRENT_BINARY_DIR}/programs.cpp
   "${includes}\n${sources}std::map<std::string, data_program> const data_programs{\n${table}};\n")
 
-add_executable(data main.cpp ../earlier_clock.cpp ${CMAKE_CURRENT_BINARY_DIR}/programs.cpp)
+add_executable(data main.cpp ../earlier_clock.cpp ../failing_sync.cpp ${CMAKE_CURRENT_BINARY_DIR}/programs.cpp)
 target_include_directories(data PRIVATE .)
 target_link_libraries(data PRIVATE
-  perdure::perdure perdure::wal_lz4 perdure::wal_aes_gcm perdure::snapshot_lz4 perdure::snapshot_zstd)
-if(databases IN_LIST PROGRAMS)
-  target_link_libraries(data PRIVATE perdure::durable_sqlite perdure::durable_rocksdb)
-endif()
+  perdure::perdure perdure::wal_lz4 perdure::wal_aes_gcm perdure::snapshot_lz4 perdure::snapshot_zstd
+  perdure::durable_sqlite perdure::durable_rocksdb)
 if(NOT HEADER_ONLY)
   target_link_libraries(data PRIVATE perdure::compiled)
+  target_link_libraries(perdure-inspect PRIVATE perdure::compiled)
 endif()

@@ -1,7 +1,6 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-// Since 0.3.0.
 // A log with commands for two versions of apply: plain ones, numbered ones, and some with a key.
 
 #include "data.hpp"

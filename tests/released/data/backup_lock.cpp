@@ -1,24 +1,27 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-// Since 0.6.0.
-// A backup has crashed with the lock of an object store. If that lock has no lease, or the reader
-// knows none, only the same path on the same host takes it back, by the file `backup-locks`.
+// A backup has crashed with the lock of an object store. If that lock has a lease, a copy of the
+// state's directory takes it when the lease ends. Without a lease, only the same path on the same
+// host takes it back, by the file `backup-locks`.
 
 #include "data.hpp"
 #include "directory_client.hpp"
+#include "internal.hpp"
 #include "run.hpp"
 #include "wallet.hpp"
-#include <perdure/standby/backup.hpp>
-#include <perdure/standby/restore_backup.hpp>
+#include <perdure/backup/backup.hpp>
+#include <perdure/backup/restore_backup.hpp>
 
 #include <boost/asio/ip/host_name.hpp>
 #include <boost/asio/redirect_error.hpp>
 
 #include <chrono>
+#include <cstdint>
 #include <filesystem>
 #include <span>
 #include <string>
+#include <utility>
 
 namespace asio = boost::asio;
 
@@ -54,20 +57,19 @@ perdure::durable_options options(std::string const& directory)
     return {.directory = directory, .log = {.segment_bytes = 8192}};
 }
 
-/// A reader that knows leases would wait until this one expires, wherever it runs.
-template <class Catalogue = perdure::object_catalogue>
-void remove_lease(std::string const& file)
+/// Returns the lease that the lock had.
+std::uint32_t exchange_lease(std::string const& root, std::uint32_t seconds)
 {
-    if constexpr (requires(Catalogue c) { c.lease_seconds; }) {
-        perdure::error_code ec;
-        Catalogue catalogue = perdure::decode_object_catalogue(read_file(file), ec);
-        expect(!ec && catalogue.owner != 0, file + " is not locked");
-        catalogue.lease_seconds = 0;
-        write_file(file, perdure::encode_object_catalogue(catalogue));
-    }
+    auto const file = root + "/storage/catalogue";
+    perdure::error_code ec;
+    auto catalogue = internal::decode_object_catalogue(read_file(file), ec);
+    expect(!ec && catalogue.owner != 0, file + " is not locked");
+    std::swap(catalogue.lease_seconds, seconds);
+    write_file(file, internal::encode_object_catalogue(catalogue));
+    return seconds;
 }
 
-enum class ending { crashes, is_refused, continues };
+enum class ending { crashes, is_refused, waits, continues };
 
 asio::awaitable<void> back_up(asio::io_context& io, std::string directory, ending how)
 {
@@ -79,6 +81,14 @@ asio::awaitable<void> back_up(asio::io_context& io, std::string directory, endin
     if (how == ending::is_refused) {
         expect(ec == perdure::errc::locked, "a clone's backup opens with: " + ec.message());
         co_return;
+    }
+    if (how == ending::waits) {
+        expect(ec == perdure::errc::locked, "a copy's backup opens with: " + ec.message());
+        for (int second = 0; ec == perdure::errc::locked && second != 60; ++second) {
+            co_await pause_for(std::chrono::seconds(1));
+            co_await copy.async_reach(state.applied(),
+                                      asio::redirect_error(asio::use_awaitable, ec));
+        }
     }
     expect(!ec, "the owner's backup opens with: " + ec.message());
     for (int n = 0; n != commands; ++n)
@@ -92,6 +102,24 @@ asio::awaitable<void> check(asio::io_context& io, std::string directory)
     durable_wallet state(io, options(directory));
     co_await state.async_open();
     expect(state.state().cents == 2L * commands * 10, "the restored state has another value");
+}
+
+void restore(std::string const& root)
+{
+    auto from = storage(root);
+    perdure::error_code ec;
+    perdure::restore_backup(from, root + "/restored", {}, 1, ec);
+    expect(!ec, "restoring: " + ec.message());
+    run([&](asio::io_context& io) { return check(io, root + "/restored"); });
+}
+
+void take_after_lease(std::string const& root)
+{
+    auto const copy = root + "-copy";
+    std::filesystem::copy(root, copy, std::filesystem::copy_options::recursive);
+    expect(exchange_lease(copy, 1) == 90, "the lock lacks its lease"); // 90 seconds take too long.
+    run([&](asio::io_context& io) { return back_up(io, copy, ending::waits); });
+    restore(copy);
 }
 
 } // namespace
@@ -114,14 +142,11 @@ void read(std::string const& directory)
         move_owner(file, stored, place(other_host, other_path), place(host, path));
         run([&](asio::io_context& io) { return back_up(io, root, how); });
     };
-    remove_lease(root + "/storage/catalogue");
+    if (stored.find(" kernel:") != stored.npos) // The locks of 0.6.0 lack this line, and a lease.
+        take_after_lease(root);
+    exchange_lease(root, 0);
     open_after(other_host, state, ending::is_refused);
     open_after(asio::ip::host_name(), other_path, ending::is_refused);
     open_after(asio::ip::host_name(), state, ending::continues);
-
-    auto from = storage(root);
-    perdure::error_code ec;
-    perdure::restore_backup(from, root + "/restored", {}, 1, ec);
-    expect(!ec, "restoring: " + ec.message());
-    run([&](asio::io_context& io) { return check(io, root + "/restored"); });
+    restore(root);
 }

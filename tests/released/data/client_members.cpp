@@ -1,7 +1,6 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-// Since 0.3.0.
 // Each process is a member and a client. Every member leads in turn, so each build serves the
 // clients of the other one.
 

@@ -1,17 +1,16 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-// Since 0.5.0.
 // States in SQLite and RocksDB: notes, a checkpoint, the log after it, and a copy in a backup.
 
 #include "data.hpp"
 #include "run.hpp"
+#include <perdure/backup/backup.hpp>
+#include <perdure/backup/restore_backup.hpp>
 #include <perdure/durable/durable.hpp>
 #include <perdure/durable/rocksdb.hpp>
 #include <perdure/durable/sqlite.hpp>
 #include <perdure/snapshot/directory_backend.hpp>
-#include <perdure/standby/backup.hpp>
-#include <perdure/standby/restore_backup.hpp>
 
 #include <chrono>
 #include <string>
@@ -20,19 +19,9 @@ namespace asio = boost::asio;
 
 namespace {
 
-/// 0.5.0 must read what today's headers write.
-template <class Options = perdure::sqlite_options>
-Options sales_options()
-{
-    Options options{.schema = "CREATE TABLE sales (cents)", .foreign_keys = true};
-    if constexpr (requires { options.format; })
-        options.format = 1;
-    return options;
-}
-
 struct in_sqlite : perdure::sqlite_state {
     static constexpr bool exactly_once = true;
-    in_sqlite() : sqlite_state(sales_options()) {}
+    in_sqlite() : sqlite_state({.schema = "CREATE TABLE sales (cents)", .foreign_keys = true}) {}
 
     long apply(long cents)
     {

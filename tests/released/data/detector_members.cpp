@@ -1,8 +1,7 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-// Since 0.6.0.
-// Stores nothing. Nodes join by a seed and leave, and a newer one also sends its description.
+// Stores nothing. Nodes join by a seed and leave, and send their descriptions.
 
 #include "members.hpp"
 #include <perdure/detector/heartbeats.hpp>
@@ -19,25 +18,22 @@ namespace asio = boost::asio;
 
 namespace {
 
-template <class Options>
-Options options_of(unsigned self)
+perdure::heartbeats::options_type options_of(unsigned self)
 {
-    Options o;
+    perdure::heartbeats::options_type o;
     o.node = self;
     o.listen = address_of(self);
     o.join.seeds = {address_of(1)};
     o.monitor.down_after = std::chrono::hours(1); // So only a leave makes a node down.
-    if constexpr (requires { o.description; }) {
-        o.description = {"node", std::string(512, 'x')};
-        o.watches_closed_ports = true;
-    }
+    o.description = {"node", std::string(512, 'x')};
+    o.watches_closed_ports = true;
     return o;
 }
 
 asio::awaitable<void> join_and_leave(asio::io_context& io, std::string directory)
 {
     auto const self = this_member().self;
-    perdure::heartbeats nodes(io, options_of<perdure::heartbeats::options_type>(self));
+    perdure::heartbeats nodes(io, options_of(self));
     nodes.open();
     for (std::set<perdure::node_id> heard; heard.size() != members - 1;)
         if (auto const event = co_await nodes.async_wait_event();

@@ -5,14 +5,15 @@
 #define PERDURE_TESTS_RELEASED_DATA_DIRECTORY_CLIENT_HPP
 
 #include "data.hpp"
-#include <perdure/bytes/crc32c.hpp>
 #include <perdure/snapshot/object_backend.hpp>
 
 #include <algorithm>
 #include <atomic>
 #include <filesystem>
+#include <functional>
+#include <string_view>
 
-/// A store of objects in a directory, a file each. An object's tag is its checksum.
+/// A store of objects in a directory, a file each. An object's tag is a hash of its bytes.
 class directory_client {
 public:
     /// If set, no object can be replaced. A writer then leaves its lock, as in a crash.
@@ -29,7 +30,7 @@ public:
             return {};
         }
         auto bytes = read_file(path(key));
-        tag = std::to_string(perdure::crc32c(bytes));
+        tag = tag_of(bytes);
         return bytes;
     }
     std::size_t get_range(std::string const& key, std::uint64_t offset, std::span<std::byte> out,
@@ -68,11 +69,17 @@ public:
     }
 
 private:
+    // A CRC would not do: it is the same for all objects that end with their own CRC.
+    static std::string tag_of(std::span<std::byte const> bytes)
+    {
+        std::string_view const text(reinterpret_cast<char const*>(bytes.data()), bytes.size());
+        return std::to_string(std::hash<std::string_view>()(text));
+    }
     std::string path(std::string const& key) const { return directory_ + '/' + key; }
     perdure::put_outcome put(std::string const& key, std::span<std::byte const> bytes) const
     {
         write_file(path(key), bytes);
-        return {true, std::to_string(perdure::crc32c(bytes))};
+        return {true, tag_of(bytes)};
     }
 
     std::string directory_;

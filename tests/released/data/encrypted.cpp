@@ -1,16 +1,15 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-// Since 0.4.0.
 // Encrypted snapshots and backups with their manifests, and keys with fingerprints of commands.
 
 #include "data.hpp"
 #include "ledger.hpp"
 #include "run.hpp"
+#include <perdure/backup/backup.hpp>
+#include <perdure/backup/restore_backup.hpp>
 #include <perdure/durable/durable.hpp>
 #include <perdure/snapshot/directory_backend.hpp>
-#include <perdure/standby/backup.hpp>
-#include <perdure/standby/restore_backup.hpp>
 #include <perdure/wal/aes_gcm.hpp>
 
 #include <boost/system/system_error.hpp>

@@ -1,10 +1,8 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-// Since 0.1.0.
-
 #include "data.hpp"
-#include <perdure/availability/evidence_text.hpp>
+#include "internal.hpp"
 #include <perdure/availability/live.hpp>
 
 namespace availability = perdure::availability;
@@ -12,7 +10,7 @@ using availability::duration;
 
 namespace {
 
-std::vector<availability::named_history> const units = {
+std::vector<internal::named_history> const units = {
     {"switch", {2, 1, duration(1'800'000), duration(90)}},
     {"store/a", {3, 2, duration(12345.678901234567), duration(1e-9)}},
     {"n\xc3\xb6"
@@ -23,7 +21,7 @@ std::vector<availability::named_history> const units = {
 
 void write(std::string const& directory)
 {
-    auto const text = availability::write_evidence(units);
+    auto const text = internal::write_evidence(units);
     write_file(directory + "/evidence", std::as_bytes(std::span(text)));
 }
 
@@ -31,6 +29,6 @@ void read(std::string const& directory)
 {
     auto const bytes = read_file(directory + "/evidence");
     std::string_view const text(reinterpret_cast<char const*>(bytes.data()), bytes.size());
-    expect(availability::read_evidence(text) == units, "the evidence has other values");
-    expect(availability::write_evidence(units) == text, "the same evidence is other text");
+    expect(internal::read_evidence(text) == units, "the evidence has other values");
+    expect(internal::write_evidence(units) == text, "the same evidence is other text");
 }

@@ -1,15 +1,14 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-// Since 0.5.0.
 // A backup with two histories. Its manifests have facts about snapshots, and a pause.
 
 #include "data.hpp"
 #include "run.hpp"
 #include "wallet.hpp"
+#include <perdure/backup/backup.hpp>
+#include <perdure/backup/restore_backup.hpp>
 #include <perdure/snapshot/directory_backend.hpp>
-#include <perdure/standby/backup.hpp>
-#include <perdure/standby/restore_backup.hpp>
 
 #include <chrono>
 #include <cstdint>

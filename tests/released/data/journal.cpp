@@ -1,7 +1,6 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-// Since 0.4.0.
 // Workflow journals of format 2, in a snapshot and in a log: types of signals, and unique keys.
 
 #include "data.hpp"
@@ -32,7 +31,6 @@ asio::awaitable<void> work(asio::io_context& io, std::string directory, bool clo
 {
     perdure::workflow_options options;
     options.directory = directory;
-    options.format = 2;
     options.unique_keys = true;
     perdure::workflows shop(io, options);
     shop.add("deliver", 1, deliver);

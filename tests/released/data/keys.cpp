@@ -1,7 +1,6 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-// Since 0.3.0.
 // Texts as idempotency keys, in a snapshot and in the log after it.
 
 #include "data.hpp"

@@ -47,17 +47,6 @@ inline perdure::replicated_options group_options(std::string const& directory,
     return o;
 }
 
-/// Workflow options that keep to the format of released versions, which have no such option.
-template <class Options>
-Options in_format_1(std::string const& directory = {})
-{
-    Options options;
-    options.directory = directory;
-    if constexpr (requires { options.format; })
-        options.format = 1;
-    return options;
-}
-
 /// A count in a file, which survives restarts, and which rolling_upgrade.py reads.
 inline std::uint64_t read_count(std::string const& path)
 {

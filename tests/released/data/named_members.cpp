@@ -1,7 +1,6 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-// Since 0.3.0.
 // States with names share a group: a ledger, one with an apply_version, locks and workflows.
 
 #include "ledger_members.hpp"
@@ -43,9 +42,7 @@ asio::awaitable<void> work(asio::io_context& io, std::string directory, unsigned
     ledger_group second(first, "second");
     perdure::replicated<doubling_ledger, booking> doubling(first, "doubling");
     perdure::coordination settings(first, "settings");
-    // Otherwise the released member would stay `older`, and let_lead() would wait for ever.
-    perdure::replicated_workflows letters(first, "letters",
-                                          in_format_1<perdure::workflow_options>());
+    perdure::replicated_workflows letters(first, "letters");
     letters.add("greet", 1, greet);
     co_await first.async_open();
     co_await letters.async_open();

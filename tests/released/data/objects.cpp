@@ -1,11 +1,9 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-// Since 0.1.0.
-
 #include "data.hpp"
 #include "directory_client.hpp"
-#include <perdure/snapshot/catalogue.hpp>
+#include "internal.hpp"
 #include <perdure/snapshot/codec.hpp>
 #include <perdure/snapshot/object_backend.hpp>
 
@@ -18,8 +16,8 @@ using perdure::error_code;
 constexpr perdure::bytes_codec codec;
 using backend = perdure::object_backend<directory_client>;
 
-perdure::snapshot_catalogue<backend> open(std::string const& directory,
-                                          perdure::snapshot_options how)
+internal::snapshot_catalogue<backend> open(std::string const& directory,
+                                           perdure::snapshot_options how)
 {
     // The owner that wrote them is gone without a word.
     perdure::object_backend_options options;
@@ -47,14 +45,14 @@ std::vector<std::pair<std::string, perdure::snapshot_options>> kinds()
     return {{"whole", whole}, {"shared", shared}};
 }
 
-void check_newest(perdure::snapshot_catalogue<backend>& c, std::uint64_t position)
+void check_newest(internal::snapshot_catalogue<backend>& c, std::uint64_t position)
 {
     perdure::snapshot_report report;
     error_code ec;
     std::vector<std::byte> loaded;
     auto const info = c.load_newest(
         codec.id(), [](std::uint32_t version) { return codec.reads(version); },
-        [&](perdure::snapshot_content const& found, error_code&) {
+        [&](internal::snapshot_content const& found, error_code&) {
             perdure::segmented_source source(found.bytes());
             codec.decode(source, loaded);
         },
@@ -64,7 +62,7 @@ void check_newest(perdure::snapshot_catalogue<backend>& c, std::uint64_t positio
     expect(loaded == content(position), "the bytes are others");
 }
 
-void save(perdure::snapshot_catalogue<backend>& c, std::uint64_t position)
+void save(internal::snapshot_catalogue<backend>& c, std::uint64_t position)
 {
     error_code ec;
     auto writer = c.begin(position, codec.id(), codec.version(), ec);

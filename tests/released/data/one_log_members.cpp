@@ -1,11 +1,10 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-// Since 0.4.0.
 // Two groups share one log in each process, and answer the admin messages of the other build.
 // Their settings and identities outlive the change of builds.
 
-#include "admin_messages.hpp"
+#include "internal.hpp"
 #include "ledger_members.hpp"
 #include <perdure/replicated/peer_link.hpp>
 #include <perdure/replicated/shared_log.hpp>

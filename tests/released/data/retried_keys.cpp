@@ -1,8 +1,8 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-// Since 0.4.0.
-// Without tombstones, a key whose command threw can be tried again, and 0.4.0 reads the state.
+// Until 0.7.0.
+// A key whose command threw in a state without tombstones can be tried again.
 
 #include "data.hpp"
 #include "run.hpp"
@@ -14,17 +14,13 @@ namespace asio = boost::asio;
 
 namespace {
 
-void turn_tombstones_off(auto& sessions)
-{
-    if constexpr (requires { sessions.tombstones; })
-        sessions.tombstones = false;
-}
-
 asio::awaitable<void> pay(asio::io_context& io, std::string directory, bool again)
 {
     perdure::durable_options options;
     options.directory = directory;
-    turn_tombstones_off(options.sessions);
+#if PERDURE_VERSION_MINOR == 7
+    options.sessions.tombstones = false;
+#endif
     durable_wallet state(io, options);
     co_await state.async_open();
     std::string const rent = "rent", wage = "wage";

@@ -1,8 +1,6 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-// Since 0.2.0.
-
 // A member under load, which rolling_upgrade.py stops and starts with either build. The file
 // `acknowledged-N` has its count, `stop-N` closes it, and `end` ends all members.
 

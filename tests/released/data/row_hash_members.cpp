@@ -1,7 +1,6 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-// Since 0.6.0.
 // The hash of rows, and the stamps of a group. Each reader gets its hash in another way: member 1
 // reads its tables, member 2 has the stored sums, and member 3 replays the log. All must be equal.
 

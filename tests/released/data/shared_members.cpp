@@ -1,7 +1,6 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-// Since 0.3.0.
 // Two groups share one port, and their clients share one connection to each member.
 
 #include "ledger_members.hpp"

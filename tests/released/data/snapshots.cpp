@@ -1,8 +1,6 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-// Since 0.1.0.
-
 #include "data.hpp"
 #include <perdure/snapshot/file.hpp>
 #include <perdure/snapshot/lz4.hpp>

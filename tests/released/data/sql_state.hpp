@@ -12,7 +12,7 @@
 #include <span>
 #include <string>
 
-/// A state of 0.6.0 and newer. A command is a script, and its result is a text of all rows.
+/// A command is a script, and its result is a text of all rows.
 struct sql_state : perdure::sqlite_state {
     static inline bool has_hash = false;      ///< For the states that are constructed next.
     static inline std::atomic<int> draws = 0; ///< How often this process has applied `draw`.

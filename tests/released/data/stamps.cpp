@@ -1,7 +1,6 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-// Since 0.6.0.
 // Stamps in the log of a SQLite state: a replay gets the same times and random values.
 
 #include "data.hpp"

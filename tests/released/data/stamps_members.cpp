@@ -1,7 +1,6 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-// Since 0.6.0.
 // A primary and its standbys negotiate stamps, and continue with them after a promotion.
 
 #include "members.hpp"

@@ -1,8 +1,6 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-// Since 0.2.0.
-
 #include "members.hpp"
 #include <perdure/standby.hpp>
 

@@ -1,7 +1,6 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-// Since 0.5.0.
 // Tombstones of keys and of evicted clients, in a snapshot and in the log after it.
 
 #include "data.hpp"

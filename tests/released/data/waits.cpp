@@ -1,7 +1,6 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-// Since 0.6.0.
 // The recorded wait of a workflow parks a wrong program, and keeps the deadline of a sleep.
 
 #include "data.hpp"

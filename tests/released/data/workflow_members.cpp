@@ -1,8 +1,6 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-// Since 0.2.0.
-
 #include "members.hpp"
 #include <perdure/workflow/replicated_workflows.hpp>
 
@@ -89,6 +87,13 @@ asio::awaitable<void> send(perdure::workflows& shop, std::string id)
     expect(result == id + " sent as parcel for " + id, id + " ended with '" + result + "'");
 }
 
+perdure::workflow_options alone_options(std::string const& directory)
+{
+    perdure::workflow_options options;
+    options.directory = own_directory(directory) + "-alone";
+    return options;
+}
+
 asio::awaitable<void> begin(asio::io_context& io, std::string directory)
 {
     perdure::replicated_workflows shop(io, group_options(directory));
@@ -104,16 +109,13 @@ asio::awaitable<void> begin(asio::io_context& io, std::string directory)
     co_await meet(directory, "paid", {}); // This group ends as by a crash.
 
     // Journals of one process, for the next one.
-    perdure::workflows alone(
-        io, in_format_1<perdure::workflow_options>(own_directory(directory) + "-alone"));
+    perdure::workflows alone(io, alone_options(directory));
     add(alone);
     co_await alone.async_open();
     co_await alone.async_start(own, sell, own, 1);
     co_await pay(alone, own, 600);
     co_await alone.async_start(bulb, sell, bulb, 1);
     co_await alone.async_close();
-    std::filesystem::copy(own_directory(directory) + "-alone", own_directory(directory) + "-copy",
-                          std::filesystem::copy_options::recursive);
 }
 
 asio::awaitable<void> end(asio::io_context& io, std::string directory)
@@ -140,8 +142,7 @@ asio::awaitable<void> end(asio::io_context& io, std::string directory)
     co_await meet(directory, "counted", taken);
     expect(taken == "1800", "the till has " + taken);
 
-    perdure::workflows alone(
-        io, in_format_1<perdure::workflow_options>(own_directory(directory) + "-alone"));
+    perdure::workflows alone(io, alone_options(directory));
     add(alone);
     auto const opened = co_await alone.async_open();
     expect(alone.list().size() == 2, "another number of workflows is under way");
@@ -152,20 +153,6 @@ asio::awaitable<void> end(asio::io_context& io, std::string directory)
     expect(was_undone(bulb) && !was_undone(own), "the wrong steps are undone");
     expect(alone.state<till>().cents == 600, "the own till has another value");
     co_await alone.async_close();
-
-    // The same journals with the build's own format, to which today's build upgrades them.
-    perdure::workflow_options own_format;
-    own_format.directory = own_directory(directory) + "-copy";
-    perdure::workflows upgraded(io, own_format);
-    add(upgraded);
-    co_await upgraded.async_open();
-    co_await send(upgraded, own);
-    co_await pay(upgraded, bulb, 1);
-    ended = co_await upgraded.async_result(bulb);
-    expect(ended.failed() && ended.error() == refused, bulb + ": " + ended.error());
-    expect(was_undone(bulb) && !was_undone(own), "the wrong steps are undone");
-    expect(upgraded.state<till>().cents == 600, "the upgraded till has another value");
-    co_await upgraded.async_close();
 }
 
 } // namespace
