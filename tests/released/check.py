@@ -215,7 +215,7 @@ def check_data(commit: str, stored: dict[str, list[str]], upgraded: list[str]) -
     """Stored groups mostly wait for elections, so they run concurrently, and beside the compilers."""
     if not upgraded and not any(stored.values()):
         return {}
-    results = {}
+    results: Results = {}
     with (concurrent.futures.ThreadPoolExecutor(concurrent_builds()) as builders,
           concurrent.futures.ThreadPoolExecutor(len(stored)) as readers):
         today = builders.submit(build_todays_data)

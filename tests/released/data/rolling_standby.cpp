@@ -63,7 +63,8 @@ asio::awaitable<void> lead(asio::io_context& io, std::string directory)
     auto count = read_count(acknowledged);
     expect(count_of(state.state()) == count, "the state differs from the acknowledged commands");
     while (!std::filesystem::exists(stop) && !std::filesystem::exists(directory + "/end")) {
-        co_await state.async_execute(++count);
+        ++count;
+        co_await state.async_execute(count);
         write_count(acknowledged, count);
     }
     if (!std::filesystem::exists(stop)) {

@@ -9,8 +9,12 @@
 #if __has_include(<perdure/standby.hpp>)
 #include <perdure/replicated/replicated.hpp>
 #include <perdure/snapshot/directory_backend.hpp>
-#include <perdure/standby/backup.hpp>
 #include <perdure/world/posix_files.hpp>
+#endif
+#if __has_include(<perdure/backup/backup.hpp>)
+#include <perdure/backup/backup.hpp>
+#elif __has_include(<perdure/standby/backup.hpp>)
+#include <perdure/standby/backup.hpp>
 #endif
 
 #include <boost/asio/io_context.hpp>
