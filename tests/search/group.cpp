@@ -112,7 +112,6 @@ private:
         if (shares_log_)
             o.directory = "disk3"; // It shares the fate of its log.
         o.joins = 0;
-        o.storage.log.second_directory.clear();
         auto const failed = [this, &m, of = ++siblings_[m.id]](error_code ec) {
             if (shares_log_ && is_set_back_)
                 return;

@@ -53,13 +53,8 @@ public:
     {
         auto& u = users_[random.below(users_.size())];
         // A user's first command counts as new once its session and its tombstone are gone.
-#if PERDURE_SEARCH_AFTER_0_4
         auto const is_remembered =
-            sessions_.clients > 10 ||
-            (sessions_.tombstones && sessions_.keys > 10 && sessions_.keys_for >= 1h);
-#else
-        auto const is_remembered = sessions_.clients > 10;
-#endif
+            sessions_.clients > 10 || (sessions_.keys > 10 && sessions_.keys_for >= 1h);
         auto const may_repeat = u.last && (is_remembered || u.number.sequence != 1);
         if (!u.last || (!may_repeat && !u.is_answered))
             u = {{++last_user_, 1}, model_.next(random)};

@@ -62,7 +62,6 @@ public:
         // The search of a durable state has these.
         options_.storage.log.retention = {};
         options_.storage.log.mode = perdure::recovery_mode::tail;
-        options_.storage.log.second_directory.clear();
         options_.directory = "money";
         // Each start of the four logs takes a segment, and the disk is small enough to be filled.
         if (auto& bytes = options_.storage.log.segment_bytes; !InGroup && r.drew("fill_disk"))

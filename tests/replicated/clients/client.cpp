@@ -1108,18 +1108,10 @@ TEST_CASE("client: a late copy of its first command has no effect after its sess
         CHECK(s.at(id).state().all == std::vector<long>{1, 2, 2, 2});
 }
 
-TEST_CASE("client: a key keeps its error once all members allow tombstones", "[replicated][sim]")
+TEST_CASE("client: a key keeps its error on all members", "[replicated][sim]")
 {
-    bool is_upgraded = false;
-    served s(1, [&](replicated_options& o) {
-        o.storage.sessions.tombstones = is_upgraded || o.self != 3;
-    });
-    CHECK(s.wait(s.at(1).async_execute_once("mixed", -1)).first == asio::error::invalid_argument);
-    CHECK(s.wait(s.at(2).async_execute_once("mixed", 1)) == result(1));
-    is_upgraded = true;
-    s.machines.restart("c");
-    s.machines.run_for(2s);
-
+    served s(1);
+    CHECK(s.wait(s.at(2).async_execute(1)) == result(1));
     s.machines.crash("c"); // It gets the key only with a snapshot.
     client c(s.outside(), s.options());
     CHECK(s.wait(c.async_execute_once("key", -1)).first == errc::apply_threw);

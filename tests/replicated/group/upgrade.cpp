@@ -570,29 +570,25 @@ TEST_CASE("settings: one member tightens a limit, and only all relax it", "[repl
     CHECK(one.proposed() == low);
 }
 
-TEST_CASE("settings: no tombstones are written for a member of perdure 0.4", "[replicated][core]")
+TEST_CASE("settings: the log allows tombstones only while all members do", "[replicated][core]")
 {
-    group_settings const released{}, recent{.limits = {.tombstones = true}};
-    auto bytes = detail::encode(released);
+    group_settings const without{}, with{.limits = {.tombstones = true}};
+    auto bytes = detail::encode(without);
     bytes.push_back(std::byte{1});
-    CHECK(detail::encode(recent) == bytes);
+    CHECK(detail::encode(with) == bytes);
 
-    negotiator one(recent);
-    one.commit(detail::encode(released));
-    one.hear(2, recent);
+    negotiator one(with);
+    one.commit(detail::encode(without));
+    one.hear(2, with);
     CHECK_FALSE(one.proposed()); // Member 3 is down.
-    one.hear(3, released);
+    one.hear(3, without);
     CHECK_FALSE(one.proposed());
     CHECK_FALSE(one.is_older(3));
-    one.hear(3, recent);
-    CHECK_FALSE(one.sessions({}).tombstones);
+    one.hear(3, with);
+    CHECK(one.proposed() == with);
     one.commit(one.proposal().value());
-    CHECK(one.sessions({}).tombstones);
-
-    one.hear(3, released);
-    CHECK(one.proposed() == released);
-    one.on_disconnected(3);
-    CHECK_FALSE(one.sessions({}).tombstones); // Even before the log says so.
+    one.hear(3, without);
+    CHECK(one.proposed() == without);
 }
 
 TEST_CASE("settings: no stamps are written for a member of perdure 0.5", "[replicated][core]")

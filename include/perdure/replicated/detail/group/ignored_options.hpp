@@ -39,8 +39,6 @@ public:
         add(lost(&wal_options::segment_bytes), "storage.log.segment_bytes", advice);
         add(lost(&wal_options::checksum), "storage.log.checksum", advice);
         add(lost(&wal_options::idle_seal_after), "storage.log.idle_seal_after", advice);
-        add(lost(&wal_options::after_failure), "storage.log.after_failure", advice);
-        add(lost(&wal_options::second_directory), "storage.log.second_directory", advice);
         add(lost(&wal_options::stall_after), "storage.log.stall_after", advice);
         add(lost(&wal_options::owner), "storage.log.owner", advice);
         add(lost(&wal_options::direct_io), "storage.log.direct_io", advice);

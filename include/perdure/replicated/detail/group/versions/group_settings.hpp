@@ -31,7 +31,8 @@ struct group_limits {
     std::uint64_t keys_for = 1; ///< In milliseconds.
     /// The longest command that can be received.
     std::uint64_t command_bytes = (std::numeric_limits<std::uint64_t>::max)();
-    /// See session_options. perdure 0.4 lacks it, so its byte comes last, and only if it is set.
+    /// Only members of 0.7.0 consult it, because they can turn tombstones off. They read them in
+    /// any case. Its byte comes last, and only if it is set.
     bool tombstones = false;
 
     bool is_valid() const noexcept
@@ -68,7 +69,7 @@ inline group_limits limits_of(replicated_options const& o)
     auto const& s = o.storage.sessions;
     return {s.clients, s.keys, static_cast<std::uint64_t>(s.keys_for.count()),
             (std::max)(o.consensus.command_bytes_max, message - (std::min)(message, others)),
-            s.tombstones};
+            true};
 }
 
 /** The schema versions that a group writes next, given all programs of its members.

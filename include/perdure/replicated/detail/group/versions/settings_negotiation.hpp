@@ -151,7 +151,6 @@ public:
         own.clients = limits_.clients;
         own.keys = limits_.keys;
         own.keys_for = std::chrono::milliseconds(static_cast<std::int64_t>(limits_.keys_for));
-        own.tombstones = limits_.tombstones;
         return own;
     }
 
