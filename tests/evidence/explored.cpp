@@ -255,7 +255,7 @@ private:
         perdure::detail::disk_requests asked;
         auto const& todo = m.core->step(now, asked);
         for (auto i = m.chosen.size() + 1; i <= m.core->log().chosen(); ++i)
-            m.chosen.push_back(printer_.of(m.core->log()[i]));
+            m.chosen.push_back(printer_.of(m.core->log().entries(i, i).at(0)));
         for (auto const& out : todo.messages)
             r.caused.push_back({input::kind::message, out.to, printer_.of(out.message),
                                 std::make_shared<message const>(out.message)});

@@ -198,7 +198,7 @@ using held = after_write<outgoing_message>;
 template struct fields<held, &held::message_, &held::change_>;
 using rl = replicated_log;
 template struct fields<rl, &rl::disk_, &rl::boot_, &rl::promised_, &rl::accepted_, &rl::chosen_,
-                       &rl::base_, &rl::base_ballot_, &rl::entries_, &rl::decoded_, &rl::last_lost_,
+                       &rl::base_, &rl::base_ballot_, &rl::entries_, &rl::last_lost_,
                        &rl::snapshot_, &rl::snapshot_ballot_, &rl::first_unwritten_, &rl::changed_,
                        &rl::begins_anew_, &rl::rewrites_at_once_, &rl::rewritten_,
                        &rl::rewrite_until_, &rl::part_is_due_, &rl::trim_is_due_, &rl::has_gap_>;

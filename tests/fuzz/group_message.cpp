@@ -7,6 +7,7 @@
 // Input: one byte that says what it is, then its bytes.
 
 #include "fuzz/fuzz.hpp"
+#include "replicated/consensus/records.hpp"
 #include "replicated/group/group_examples.hpp"
 #include <perdure/durable/detail/commands/command_forms.hpp>
 #include <perdure/durable/detail/commands/record.hpp>
@@ -27,7 +28,7 @@ using perdure::detail::decode_log_point;
 using perdure::detail::decode_log_record;
 using perdure::detail::decode_message;
 using perdure::detail::encode_durable_record;
-using perdure::detail::encode_log_record;
+using test::encode_log_record;
 using perdure::detail::encode_message;
 using perdure::detail::log_point;
 using perdure::detail::message;

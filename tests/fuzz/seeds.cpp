@@ -3,6 +3,7 @@
 
 // Writes the first inputs of a corpus: <program> <directory of corpora>
 
+#include "replicated/consensus/records.hpp"
 #include "replicated/group/group_examples.hpp"
 #include "snapshot/golden.hpp"
 #include "support/memory_files.hpp"
@@ -24,7 +25,7 @@
 #include <memory>
 
 using namespace perdure;
-using perdure::detail::encode_log_record;
+using test::encode_log_record;
 using perdure::detail::encode_message;
 using perdure::detail::snapshot_chunk;
 namespace snapshot_format = perdure::detail::snapshot_format;

@@ -51,7 +51,7 @@ struct replicated_options {
     std::chrono::nanoseconds patience = std::chrono::seconds(10);
 
     /// Options of the consensus protocol; `self`, `members` and `joins` are filled in. The two
-    /// limits below exceed those of a bare replica. They return to those if
+    /// limits below exceed the defaults of replica_options. They return to those if
     /// `network.message_bytes_max` is below 40 MB, or below 8 MB for each member.
     ///
     /// Assign single fields, as in `options.consensus.election_timeout = 1s`. Braces, as in
@@ -142,7 +142,7 @@ inline void adjust_limits(replicated_options& o)
     c.command_bytes_max = (std::min<std::size_t>)({c.command_bytes_max, c.bytes_waiting_max,
                                                    wal_format::record_bytes_limit / 2});
     auto const proposers = 2 * (std::max<std::size_t>)(o.members.size(), 5); // With room to spare.
-    // Members of earlier releases would refuse the messages that today's defaults make.
+    // A low limit for messages must not rise only because the defaults keep much in flight.
     if (auto const defaults = replicated_options().consensus;
         message < proposers * defaults.bytes_under_way) {
         if (c.bytes_under_way == defaults.bytes_under_way)

@@ -1,8 +1,9 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
+#include "replicated/consensus/records.hpp"
 #include "support/catch.hpp"
-#include <perdure/replicated/detail/consensus/replica.hpp>
+#include <perdure/replicated/detail/consensus/replica_core.hpp>
 #include <perdure/replicated/detail/consensus/tail_recovery.hpp>
 #include <perdure/replicated/detail/group/versions/released_members.hpp>
 
@@ -14,7 +15,6 @@
 using namespace perdure;
 using perdure::detail::message;
 using perdure::detail::message_kind;
-using perdure::detail::replica;
 using perdure::detail::replicated_log;
 using perdure::detail::with_member;
 using perdure::detail::without_member;
@@ -156,12 +156,12 @@ TEST_CASE("damaged tail: a leader whose removal lies in a hole erases no entry")
         return detail::with_configuration({}, c).entries;
     };
     // As after a proof, member 1 knows that entry 2 is committed, and has yet to fetch it.
-    replica r({.self = 1, .members = before.members}, 1);
+    detail::replica_core r({.self = 1, .members = before.members}, 1, detail::no_delays);
     replicated_log disk;
     disk.begin(1);
     auto const write = [&](bool is_lost) {
         std::vector<std::vector<std::byte>> records;
-        disk.take_records(1000, records);
+        test::take_records(disk, 1000, records);
         error_code ec;
         is_lost ? r.replay_gap() : r.replay(records.at(0), ec);
         REQUIRE(!ec);
@@ -175,7 +175,8 @@ TEST_CASE("damaged tail: a leader whose removal lies in a hole erases no entry")
     write(false);
     r.start({});
     auto const receive = [&r](message const& m) {
-        r.stored(on_disk(r.step({}).change));
+        detail::disk_requests ignored;
+        r.stored(on_disk(r.step({}, ignored).change));
         r.receive(m, {});
     };
     receive({.kind = message_kind::sync,

@@ -5,8 +5,9 @@
 #define PERDURE_TESTS_REPLICATED_CONSENSUS_GROUP_HPP
 
 #include "replicated/consensus/group_options.hpp"
+#include "replicated/consensus/records.hpp"
 #include <perdure/replicated/detail/consensus/message_codec.hpp>
-#include <perdure/replicated/detail/consensus/replica.hpp>
+#include <perdure/replicated/detail/consensus/replica_core.hpp>
 #include <perdure/replicated/detail/group/log/entry_scan.hpp>
 #include <perdure/simulation/random.hpp>
 
@@ -186,7 +187,7 @@ public:
             if (o_.mistake == planted::reused_ballot) {
                 auto forgetful = detail::decode_log_record(r, ec);
                 forgetful.promised = forgetful.accepted;
-                n.core->replay(detail::encode_log_record(forgetful), ec);
+                n.core->replay(test::encode_log_record(forgetful), ec);
             } else {
                 n.core->replay(r, ec);
             }
@@ -400,7 +401,7 @@ public:
     {
         auto i = std::min<log_index>(l.length(), chosen_.size());
         while (i > l.base() &&
-               (l[i].kind == detail::entry_kind::lost || l.proposed(i) != chosen_[i - 1].proposed))
+               (l.at(i).kind() == detail::entry_kind::lost || l.proposed(i) != chosen_[i - 1].proposed))
             --i;
         return i;
     }
@@ -862,9 +863,9 @@ private:
         auto const& l = n.core->log();
         require(l.accepted() <= l.promised(), n.id, "it accepted more than it promised");
         for (n.checked = std::max(n.checked, l.base()); n.checked < l.chosen(); ++n.checked) {
-            auto const& e = l[n.checked + 1];
-            if (e.kind == detail::entry_kind::lost)
+            if (l.at(n.checked + 1).kind() == detail::entry_kind::lost)
                 return;
+            auto const e = l.entries(n.checked + 1, n.checked + 1).at(0);
             if (n.checked == chosen_.size())
                 chosen_.push_back(e);
             require(n.checked < chosen_.size(), n.id,

@@ -4,7 +4,7 @@
 #ifndef PERDURE_TESTS_REPLICATED_CONSENSUS_GROUP_OPTIONS_HPP
 #define PERDURE_TESTS_REPLICATED_CONSENSUS_GROUP_OPTIONS_HPP
 
-#include <perdure/replicated/detail/consensus/replica.hpp>
+#include <perdure/replicated/detail/consensus/replica_core.hpp>
 
 #include <chrono>
 #include <cstdint>

@@ -1,6 +1,7 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
+#include "replicated/consensus/records.hpp"
 #include "support/catch.hpp"
 #include "support/seeds.hpp"
 #include <perdure/replicated/configuration.hpp>
@@ -9,7 +10,6 @@
 #include <perdure/replicated/detail/consensus/log.hpp>
 #include <perdure/replicated/detail/consensus/log_point.hpp>
 #include <perdure/replicated/detail/consensus/message_codec.hpp>
-#include <perdure/replicated/detail/consensus/planned_records.hpp>
 
 #include <algorithm>
 #include <cstddef>
@@ -27,7 +27,7 @@ using perdure::detail::command_source;
 using perdure::detail::decode_log_point;
 using perdure::detail::decode_log_record;
 using perdure::detail::decode_message;
-using perdure::detail::encode_log_record;
+using test::encode_log_record;
 using perdure::detail::encode_message;
 using perdure::detail::entry_kind;
 using perdure::detail::log_entry;
@@ -64,7 +64,7 @@ std::string text(replicated_log const& log)
     std::string all;
     for (auto i = log.base() + 1; i <= log.length(); ++i)
         all +=
-            (log[i].kind == entry_kind::lost ? "?" : std::to_string(log[i].proposed.round)) + " ";
+            (log.at(i).kind() == entry_kind::lost ? "?" : std::to_string(log.at(i).proposed().round)) + " ";
     return all;
 }
 
@@ -154,15 +154,15 @@ TEST_CASE("replicated log: records give the log back, whatever the size of each"
     records disk;
     replicated_log log;
     log.begin(5);
-    log.take_records(size, disk);
+    test::take_records(log, size, disk);
     log.adopt({2, 1}, 1, entries({1, 2, 2, 2, 2}));
-    log.take_records(size, disk);
+    test::take_records(log, size, disk);
     log.choose(2);
     log.adopt({3, 2}, 3, entries({2, 3}));
-    log.take_records(size, disk);
+    test::take_records(log, size, disk);
     CHECK_FALSE(log.changed());
     log.promise({4, 2});
-    log.take_records(size, disk);
+    test::take_records(log, size, disk);
 
     auto const back = replayed(disk);
     CHECK(text(back) == "1 2 2 3 ");
@@ -171,10 +171,10 @@ TEST_CASE("replicated log: records give the log back, whatever the size of each"
     CHECK(back.chosen() == 2);
     CHECK(back.disk() == 5);
     CHECK(back.boot() == 2);
-    CHECK(back[1].from == command_source{.disk = 7, .number = 3, .boot = 2});
+    CHECK(back.at(1).from() == command_source{.disk = 7, .number = 3, .boot = 2});
 
     // A new one is only what changed.
-    log.take_records(size, disk);
+    test::take_records(log, size, disk);
     CHECK(disk.back().size() < 100);
 }
 
@@ -186,12 +186,12 @@ TEST_CASE("replicated log: with a snapshot the log begins anew, and older record
     log.begin(5);
     log.adopt({2, 1}, 1, entries({1, 2, 2, 2}));
     log.choose(3);
-    CHECK(log.take_records(1000, disk));
+    CHECK(test::take_records(log, 1000, disk));
     log.go_on_from(3, {2, 1});
     log.release(0);
     CHECK(text(log) == "2 ");
     disk.clear();
-    CHECK(log.take_records(1000, disk));
+    CHECK(test::take_records(log, 1000, disk));
     auto back = replayed(disk);
     CHECK(back.base() == 3);
     CHECK(text(back) == "2 ");
@@ -227,10 +227,10 @@ TEST_CASE(
     log.begin(7);
     log.adopt({3, 1}, 1, entries({1, 1, 2, 3, 3}));
     log.choose(1);
-    log.take_records(1, disk);
+    test::take_records(log, 1, disk);
     bool const is_own = GENERATE(true, false);
     log.go_on_from(3, {is_own ? 2U : 3U, 1});
-    log.take_records(1, disk, GENERATE(0U, 1U));
+    test::take_records(log, 1, disk, GENERATE(0U, 1U));
     CHECK(text(replayed(disk, 3)) == (is_own ? "3 3 " : ""));
     CHECK(text(replayed(disk, 1)) == (is_own ? "1 2 3 3 " : ""));
     CHECK(replayed(disk, 1).snapshot() == 3);
@@ -282,7 +282,7 @@ TEST_CASE("replicated log: while it is written again in parts, the disk has all 
             }
             if (log.begins_anew())
                 began = disk.size();
-            if (log.take_records(100, disk, 300)) { // Logs are trimmed by whole files.
+            if (test::take_records(log, 100, disk, 300)) { // Logs are trimmed by whole files.
                 disk.erase(disk.begin(),
                            disk.begin() + static_cast<std::ptrdiff_t>(some(0, began)));
                 ++trims;
@@ -294,8 +294,8 @@ TEST_CASE("replicated log: while it is written again in parts, the disk has all 
             REQUIRE(back.chosen() == log.chosen());
             REQUIRE(back.rewrites() == log.rewrites());
             for (auto i = log.snapshot() + 1; i <= log.length(); ++i) {
-                REQUIRE(back[i].proposed == log[i].proposed);
-                REQUIRE(as_text(back[i].bytes.view()) == as_text(log[i].bytes.view()));
+                REQUIRE(back.at(i).proposed() == log.at(i).proposed());
+                REQUIRE(as_text(back.at(i).bytes()) == as_text(log.at(i).bytes()));
             }
             // As perdure 0.2 reads it: nothing counts before the last beginning.
             auto last = disk.end();
@@ -322,11 +322,11 @@ TEST_CASE(
     auto log = replayed(disk);
     log.adopt({1, 1}, 1, entries({1, 1, 1, 1, 1, 1}));
     log.choose(1);
-    log.take_records(1, disk);
+    test::take_records(log, 1, disk);
     if (has_hole) {
         disk.erase(disk.begin() + 1); // That of entry 2.
         log = replayed(disk);
-        log.take_records(1, disk);
+        test::take_records(log, 1, disk);
         REQUIRE(text(log) == "1 ? 1 1 1 1 ");
     }
     std::vector<std::uint64_t> rounds(6, 2);
@@ -334,7 +334,7 @@ TEST_CASE(
     log.adopt({2, 1}, 1, entries(rounds));
     log.choose(commits ? 6 : 1);
     auto const earlier = disk.size();
-    log.take_records(1, disk);
+    test::take_records(log, 1, disk);
     CHECK(text(replayed(disk)) == text(log));
 
     for (disk.pop_back(); disk.size() != earlier; disk.pop_back()) {
@@ -343,7 +343,7 @@ TEST_CASE(
         auto const back = replayed(left);
         CAPTURE(text(back));
         for (log_index i = 1; i <= back.length(); ++i)
-            CHECK((back[i].kind == entry_kind::lost || back.proposed(i) == log.proposed(i)));
+            CHECK((back.at(i).kind() == entry_kind::lost || back.proposed(i) == log.proposed(i)));
     }
 }
 
@@ -355,7 +355,7 @@ TEST_CASE("replicated log: entries of a former disk do not fill the gap in which
     former.adopt({1, 1}, 1, entries({1, 1, 1, 1, 1, 1}));
     former.choose(6);
     former.go_on_from(GENERATE(0U, 6U), {1, 1});
-    former.take_records(1000, disk);
+    test::take_records(former, 1000, disk);
 
     // As lone_member continues after a hole at entry 2.
     replicated_log log;
@@ -363,13 +363,13 @@ TEST_CASE("replicated log: entries of a former disk do not fill the gap in which
     log.adopt({2, 1}, 1, entries({1, 2, 2}));
     log.choose(3);
     records lost;
-    log.take_records(1000, lost);
+    test::take_records(log, 1000, lost);
     disk.emplace_back();
 
     SECTION("a later record shows it")
     {
         log.append(entry(2));
-        log.take_records(1000, disk);
+        test::take_records(log, 1000, disk);
         CHECK(text(replayed(disk)) == "? ? ? 2 ");
     }
     SECTION("only a snapshot shows it")
@@ -391,14 +391,14 @@ TEST_CASE("replicated log: what a disk lost is not taken for absent (F3, F7, F9)
     records disk;
     replicated_log log;
     log.begin(5);
-    log.take_records(1000, disk);
+    test::take_records(log, 1000, disk);
     log.adopt({2, 1}, 1, entries({1, 2}));
     log.choose(1);
-    log.take_records(1000, disk);
+    test::take_records(log, 1000, disk);
     log.append(entry(2));
-    log.take_records(1000, disk);
+    test::take_records(log, 1000, disk);
     log.append(entry(2));
-    log.take_records(1000, disk);
+    test::take_records(log, 1000, disk);
 
     SECTION("in the middle: it is known how much there was")
     {
@@ -423,7 +423,7 @@ TEST_CASE("replicated log: what a disk lost is not taken for absent (F3, F7, F9)
         CHECK(text(back) == "? 2 ");
         CHECK_FALSE(back.tells_all());
         disk.clear();
-        back.take_records(1000, disk);
+        test::take_records(back, 1000, disk);
         back = replayed(disk);
         CHECK(text(back) == "? 2 ");
         CHECK_FALSE(back.tells_all());
@@ -547,9 +547,9 @@ TEST_CASE("the log keeps no message alive, and needs none", "[replicated][core]"
     CHECK(m.batch.count == 3);
     REQUIRE(log.extend(1, m.entries, m.batch));
     std::ranges::fill(received, std::byte{});
-    CHECK(as_text(log[1].bytes.view()) == "one");
-    CHECK(log[2].bytes.size() == 0);
-    CHECK(as_text(log[3].bytes.view()) == "three");
+    CHECK(as_text(log.at(1).bytes()) == "one");
+    CHECK(log.at(2).bytes().size() == 0);
+    CHECK(as_text(log.at(3).bytes()) == "three");
 
     // A replica keeps the entries of other kinds as they are.
     received.clear();
@@ -602,14 +602,13 @@ TEST_CASE("a reference to an entry lasts while the log grows and drops others",
     replicated_log log;
     log.append(entry(1, "first"));
     log.append(entry(1, "second"));
-    auto const first = log[1];
-    auto const* const second = &log[2];
+    auto const first = log.entries(1, 1).at(0);
+    auto const second = log.entries(2, 2).at(0);
     for (int i = 0; i != 1000; ++i)
         log.append(entry(2));
     log.go_on_from(1, {1, 1});
     log.release(0);
-    CHECK(&log[2] == second);
-    CHECK(as_text(second->bytes.view()) == "second");
+    CHECK(as_text(second.bytes.view()) == "second");
     log = {};
     CHECK(as_text(first.bytes.view()) == "first");
 }
@@ -687,25 +686,6 @@ TEST_CASE("the store of entries acts as a deque of them", "[replicated][core]")
             total += model[i].bytes.size();
         }
         CHECK(store.bytes() == total);
-    }
-}
-
-TEST_CASE("planned records have the bytes of those that are encoded at once", "[replicated][core]")
-{
-    replicated_log log;
-    log.begin(9);
-    for (std::size_t step = 0; step != 40; ++step) {
-        for (std::size_t i = 0; i != step % 7; ++i)
-            log.append(entry(1, std::string(step * i, 'c')));
-        if (step % 10 == 9)
-            log.go_on_from(log.length() - 12, {1, 1});
-        else if (log.rewrites())
-            log.rewrite_more();
-        auto same = log;
-        records expected;
-        detail::planned_records planned;
-        CHECK(planned.take(log, 200, 100) == same.take_records(200, expected, 100));
-        CHECK(planned.encoded() == expected);
     }
 }
 

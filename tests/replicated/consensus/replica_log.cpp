@@ -55,7 +55,7 @@ TEST_CASE("replica: what an earlier ballot left behind counts only when the pres
     g.on_message = nullptr;
     CHECK(g.works(witness));
     CHECK(g.chosen() == before + 2);
-    CHECK(g.core(witness).log()[before + 1].proposed.member == old);
+    CHECK(g.core(witness).log().proposed(before + 1).member == old);
     CHECK(g.core(witness).log().accepted().member != old);
 }
 
@@ -71,7 +71,7 @@ TEST_CASE("replica: entries that nobody else got are replaced (B21, B24)", "[rep
     g.heal();
     CHECK(g.run(10 * timeout,
                 [&] { return g.settled() && g.value() == 5; })); // The command was given again.
-    CHECK(g.core(old).log()[g.core(old).log().length()].proposed.member != old);
+    CHECK(g.core(old).log().proposed(g.core(old).log().length()).member != old);
 }
 
 TEST_CASE("replica: storage that is slow does not mix up ballots (B32, B33)", "[replicated][core]")
@@ -235,7 +235,7 @@ struct backlog {
                 .members = {{.id = 1}},
                 .commands_under_way = count,
                 .bytes_kept = bytes_kept},
-               7)
+               7, detail::no_delays)
     {
         core.start(now);
         while (!core.lead().settled(core.log()))
@@ -249,12 +249,17 @@ struct backlog {
     detail::replica_effects const& store_and_step()
     {
         core.stored(on_disk(change));
-        auto const& todo = core.step(now);
+        return step();
+    }
+    detail::replica_effects const& step()
+    {
+        detail::disk_requests ignored;
+        auto const& todo = core.step(now, ignored);
         change = std::max(change, todo.change);
         return todo;
     }
 
-    detail::replica core;
+    detail::replica_core core;
     time_point now{1s};
     std::uint64_t change = 0;
 };
@@ -266,7 +271,7 @@ TEST_CASE("replica: a change of members that is committed and not applied blocks
 {
     backlog b(66'000, 0); // More than one step applies.
     REQUIRE(b.core.add(2, "", b.now, member_role::observer) == detail::change_outcome::begun);
-    b.change = b.core.step(b.now).change;
+    b.step();
     b.store_and_step();
     REQUIRE(b.core.log().chosen() == b.core.log().length());
     REQUIRE_FALSE(b.core.members().find(2));
@@ -630,44 +635,4 @@ TEST_CASE("replica: after a fetch has failed, the next one goes to another membe
         CHECK(sources.size() > 4);
         CHECK(std::ranges::adjacent_find(sources) == sources.end());
     }
-}
-
-TEST_CASE("replica: the public class gives out encoded records and decoded entries, without delay",
-          "[replicated][core]")
-{
-    std::vector<detail::replica> all;
-    std::vector<detail::replicated_log> disks(3);
-    time_point now{1s};
-    for (member_id id = 1; id <= 3; ++id) {
-        replica_options const o{.self = id, .members = {{.id = 1}, {.id = 2}, {.id = 3}}};
-        all.emplace_back(o, 10 * id).start(now);
-    }
-    std::size_t applied = 0, sent = 0;
-    error_code ec;
-    auto const step_all = [&] {
-        for (std::size_t i = 0; i != all.size(); ++i) {
-            auto const& todo = all[i].step(now);
-            applied += todo.commands.size();
-            for (auto const& [to, m] : todo.messages) {
-                sent += m.kind == detail::message_kind::accept ? m.entries.size() : 0;
-                all[to - 1].receive(m, now);
-            }
-            for (auto const& record : all[i].take_records())
-                disks[i].replay(record, ec);
-            if (todo.change != 0)
-                all[i].stored(on_disk(todo.change));
-        }
-    };
-    for (; now < time_point(3s); now += 10ms)
-        step_all();
-    REQUIRE(all[0].lead().leading());
-    for (std::size_t count = 1; count <= 3; ++count) {
-        all[0].execute(as_bytes("x"), ec);
-        for (int i = 0; i != 4; ++i)
-            step_all();
-        CHECK(applied == 3 * count);
-        CHECK(sent == 2 * count);
-    }
-    for (auto const& disk : disks)
-        CHECK(disk.entries(2, 9).size() == 3);
 }

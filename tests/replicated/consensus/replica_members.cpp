@@ -213,12 +213,16 @@ TEST_CASE("replica: a learner that reaches the leader's memory gets its sync at 
         .group = 7,
         .index = 1,
         .members = {{.id = 1, .disk = 7}, {.id = 2, .disk = 9, .role = member_role::joining}}};
-    detail::replica leader({.self = 1, .members = {{.id = 1}}}, 7);
+    detail::replica_core leader({.self = 1, .members = {{.id = 1}}}, 7, detail::no_delays);
     time_point const now{std::chrono::hours(1)};
+    auto const step = [&] {
+        detail::disk_requests ignored;
+        return leader.step(now, ignored).change;
+    };
     leader.restore(point);
     leader.start(now);
     for (int i = 0; i != 5; ++i)
-        if (auto const change = leader.step(now).change; change != 0)
+        if (auto const change = step(); change != 0)
             leader.stored(on_disk(change));
     REQUIRE(leader.lead().leading());
     for (log_index const has : {4U, 5U}) {
@@ -231,7 +235,7 @@ TEST_CASE("replica: a learner that reaches the leader's memory gets its sync at 
                         .chosen = has,
                         .first = has + 1},
                        now);
-        leader.step(now);
+        step();
         CHECK(leader.lead().followers().at(0).synced == (has == 5));
     }
 }

@@ -142,7 +142,7 @@ TEST_CASE("replica: with a lease the leader answers alone, for a bounded time, a
     wrong.self = 1;
     wrong.members = {{.id = 1, .disk = 0, .role = member_role::voter, .address = {}}};
     wrong.read_lease = 90ms;
-    CHECK_THROWS_AS(detail::replica(wrong, 1), std::invalid_argument);
+    CHECK_THROWS_AS(detail::replica_core(wrong, 1, {}), std::invalid_argument);
 }
 
 TEST_CASE("replica: a state tells how old it may be", "[replicated][core]")

@@ -473,7 +473,7 @@ TEST_CASE("group core: a leader limits its pending entries and its queue", "[rep
     CHECK(length_after_commit(5) == 8);
     submit(20); // The dropped ones come again.
     CHECK(length_after_commit(8) == 13);
-    CHECK(log[13].from.number == 13);
+    CHECK(log.at(13).from().number == 13);
 }
 
 TEST_CASE("group core: a budget's request lasts until a snapshot has met it", "[replicated][core]")

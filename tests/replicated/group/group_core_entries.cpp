@@ -3,6 +3,7 @@
 
 // The decisions of a member about the entries that it keeps, drops and reads again.
 
+#include "replicated/consensus/records.hpp"
 #include "replicated/group/core_group.hpp"
 #include "support/catch.hpp"
 #include <perdure/replicated/detail/group/group_core.hpp>
@@ -370,7 +371,7 @@ TEST_CASE("entry scan: it finds the committed entries in order, in as many passe
     scan.committed.extend(log, 6);
     auto const take = [&](log_index first, std::vector<detail::log_entry> some,
                           std::uint64_t disk = 7) {
-        scan.take(detail::encode_log_record(
+        scan.take(test::encode_log_record(
             {.disk = disk, .length = 9, .first = first, .entries = std::move(some)}));
         return scan.next;
     };

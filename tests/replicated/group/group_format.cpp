@@ -1,6 +1,7 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
+#include "replicated/consensus/records.hpp"
 #include "replicated/group/group_examples.hpp"
 #include "support/catch.hpp"
 #include "support/hex.hpp"
@@ -15,7 +16,7 @@ using namespace perdure;
 using perdure::detail::decode_log_point;
 using perdure::detail::decode_log_record;
 using perdure::detail::decode_message;
-using perdure::detail::encode_log_record;
+using test::encode_log_record;
 using perdure::detail::encode_message;
 using perdure::detail::shared_bytes;
 namespace group = perdure::detail::group_message;

@@ -3,6 +3,7 @@
 
 // The checks that stay in release builds. Each test makes the mistake that a bug would make.
 
+#include "replicated/consensus/records.hpp"
 #include "support/catch.hpp"
 #include <perdure/replicated/detail/group/log/replica_writer.hpp>
 #include <perdure/replicated/detail/group/pending_requests.hpp>
@@ -11,7 +12,7 @@
 #include <vector>
 
 using namespace perdure;
-using perdure::detail::encode_log_record;
+using test::encode_log_record;
 using perdure::detail::log_record;
 
 namespace {

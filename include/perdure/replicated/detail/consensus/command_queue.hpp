@@ -146,9 +146,6 @@ public:
         return ticket;
     }
 
-    /// Numbers begin at 1 again, for programs written for 0.2. Precondition: there are no commands.
-    void begin_anew() { in_flight_ = sent_ = bytes_ = in_flight_bytes_ = applied_ = 0; }
-
 private:
     struct command {
         std::uint64_t ticket = 0;

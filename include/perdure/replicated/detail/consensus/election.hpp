@@ -107,17 +107,6 @@ public:
                                                                             : leased_until_;
     }
 
-    // -- for programs written for 0.2
-
-    /// Grants the lease to a leader, whatever its ballot.
-    void lease(member_id to, time_point until)
-    {
-        leased_to_ = {1, to};
-        leased_until_ = until;
-    }
-    /// Whether free_at() has come.
-    bool free_for(member_id who, time_point now) const { return now >= free_at(who, {}); }
-
 private:
     friend detail::replica_elections;
     friend detail::replica_state;

@@ -9,7 +9,6 @@
 #include <perdure/replicated/configuration.hpp>
 #include <perdure/replicated/detail/consensus/append_queue.hpp>
 #include <perdure/replicated/detail/consensus/entry.hpp>
-#include <perdure/replicated/detail/consensus/following.hpp>
 #include <perdure/replicated/detail/consensus/log.hpp>
 #include <perdure/replicated/detail/consensus/log_point.hpp>
 #include <perdure/replicated/detail/consensus/message.hpp>
@@ -120,13 +119,6 @@ public:
         follow(members, self);
     }
 
-    /// The same, for programs written for 0.2. `agreed`: the last leader transferred leadership.
-    void prepare(replicated_log const& log, configuration const& members, member_id self,
-                 bool agreed)
-    {
-        prepare(log, members, self, agreed ? log.accepted() : ballot{});
-    }
-
     /// Sets the followers. Members that were followers before keep their progress.
     void follow(configuration const& members, member_id self)
     {
@@ -188,7 +180,7 @@ public:
     /// The highest commit index among the promises. A candidate must apply the log up to there
     /// before it leads.
     log_index known_chosen() const { return highest_commit_; }
-    /// For perdure's own use: whether a quorum has promised, with no log of a later ballot than this.
+    /// Whether a quorum has promised, with no log of a later ballot than this.
     bool has_newest_log(quorum_system const& quorum, member_id self,
                         replicated_log const& log) const
     {
@@ -249,21 +241,12 @@ public:
             log.append(e);
         });
     }
-    /// For perdure's own use: the queued commands, and their limits.
+    /// The queued commands, and their limits.
     detail::append_queue& queue() { return to_append_; }
 
-    /// Appends the queued commands, and replicates the log: sends each follower the entries that
-    /// it lacks, and the commit index. `size` is the approximate size of a message. `most` limits
-    /// the messages in flight to one follower.
-    void bring_log(replicated_log& log, following const& teacher, outbox& out, std::size_t size,
-                   std::size_t most, detail::deferrals may_defer = {})
-    {
-        append_queued(log);
-        replicate(log, out, size, most, may_defer,
-                  [&](member_id to, log_index first) { teacher.teach(to, first, log, out); });
-        detail::decode_batches(out.next().messages);
-    }
-    /// For perdure's own use: only replicates. `catch_up(member, first)` sends committed entries.
+    /// Sends each follower the entries that it lacks, and the commit index. `size` is the
+    /// approximate size of a message. `most` limits the messages in flight to one follower.
+    /// `catch_up(member, first)` sends committed entries.
     void replicate(replicated_log const& log, outbox& out, std::size_t size, std::size_t most,
                    detail::deferrals may_defer, auto const& catch_up)
     {
@@ -295,9 +278,9 @@ public:
         PERDURE_COSTLY_ASSERT(check_invariants() == 0);
     }
 
-    /// Whether bring_log() has deferred the commit index for a follower.
+    /// Whether replicate() has deferred the commit index for a follower.
     bool owes_commit() const { return owes_commit_; }
-    /// Whether bring_log() has held entries back from a spare follower.
+    /// Whether replicate() has held entries back from a spare follower.
     bool holds_entries() const { return holds_entries_; }
 
     /// Advances a follower's match index: its disk has the log up to the message's length. A
@@ -336,15 +319,8 @@ public:
     }
 
     /// Resends lost messages after one election timeout, two, four, and then every eight. Call it
-    /// once in each heartbeat interval.
-    void look_after(replicated_log const& log)
-    {
-        look_after(
-            log, [](follower_progress const&) { return false; },
-            [](follower_progress const&) { return true; });
-    }
-    /// For perdure's own use: the timer of a follower stands still while `is_in_transit(follower)`.
-    /// Only the calls with `is_due(follower)` count for it.
+    /// once in each heartbeat interval. The timer of a follower stands still while
+    /// `is_in_transit(follower)`, and only the calls with `is_due(follower)` count for it.
     void look_after(replicated_log const& log, auto const& is_in_transit, auto const& is_due)
     {
         for (auto& f : followers_) {
@@ -357,7 +333,7 @@ public:
             }
         }
     }
-    /// For perdure's own use: the messages in flight to that member are lost with their connection.
+    /// The messages in flight to that member are lost with their connection.
     void on_reconnected(member_id id)
     {
         for (auto& f : followers_)
@@ -367,7 +343,7 @@ public:
                 f.rewound = f.overdue = 0;
             }
     }
-    /// For perdure's own use: a full send queue has dropped the accept that begins at `first`.
+    /// A full send queue has dropped the accept that begins at `first`.
     void on_dropped(member_id id, log_index first)
     {
         for (auto& f : followers_)
@@ -392,12 +368,6 @@ public:
     {
         transfer_target_ = to;
         transfer_index_ = log.length();
-    }
-    /// The same, for programs written for 0.2: commands wait from now on.
-    void hand_over(member_id to)
-    {
-        transfer_target_ = to;
-        transfer_index_ = 0;
     }
     /// The target of the leadership transfer; 0: none.
     member_id heir() const { return transfer_target_; }
@@ -571,7 +541,7 @@ private:
     log_index transfer_index_ = 0; // the last index when the transfer began
     log_index due_for_all_ = 0;    // the last index when no entries were held back
     bool has_transferred_ = false;
-    bool owes_commit_ = false, holds_entries_ = false; // after the last bring_log()
+    bool owes_commit_ = false, holds_entries_ = false; // after the last replicate()
     time_point leased_since_ = (time_point::max)();
 };
 

@@ -5,7 +5,6 @@
 #define PERDURE_REPLICATED_DETAIL_CONSENSUS_LOG_HPP
 
 #include <perdure/detail/entry_memory.hpp>
-#include <perdure/detail/id_map.hpp>
 #include <perdure/detail/invariant.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/ballot.hpp>
@@ -36,8 +35,8 @@ class replica_core;
  *  log was accepted as a whole, and the commit index, chosen(). Committed entries never change.
  *  A later ballot may replace the entries after them.
  *
- *  The disk has a log of records, each of which is a difference. take_records() returns the changes
- *  since its last call, and replay() reads them back. A later record overrides earlier ones. After
+ *  The disk has a log of records, each of which is a difference. planned_records takes the changes
+ *  since the last records, and replay() reads them back. A later record overrides earlier ones. After
  *  a snapshot the log begins anew, and the entries that follow the snapshot are written again: at
  *  once, or in parts.
  *
@@ -75,13 +74,7 @@ public:
     /// The index of the snapshot from which the disk's log continues.
     log_index snapshot() const { return snapshot_; }
 
-    /// Decodes an entry, and keeps the result until it drops that entry. To read many, use
-    /// entries(). Precondition: base() < i <= length().
-    log_entry const& operator[](log_index i) const
-    {
-        return decoded_[i] = entries_.decoded(offset_of(i));
-    }
-    /// For perdure's own use: a view that is valid until the log changes.
+    /// A view that is valid until the log changes. Precondition: base() < i <= length().
     detail::encoded_entry at(log_index i) const { return entries_[offset_of(i)]; }
     /// The ballot at which an entry was proposed. Precondition: base() <= i <= length().
     ballot proposed(log_index i) const { return i == base_ ? base_ballot_ : at(i).proposed(); }
@@ -93,7 +86,7 @@ public:
     {
         return batch(first, last, size).decoded();
     }
-    /// For perdure's own use: as entries(), without decoding them.
+    /// As entries(), without decoding them.
     detail::entry_batch batch(log_index first, log_index last, std::size_t size) const
     {
         last = (std::min)(last, length());
@@ -118,7 +111,7 @@ public:
     std::size_t memory() const { return entries_.memory(); }
     /// Whether there are changes to write.
     bool changed() const { return changed_; }
-    /// For perdure's own use: the next records have the entries from here on.
+    /// The next records have the entries from here on.
     log_index first_unwritten() const { return first_unwritten_; }
 
     // -- promising, accepting and committing
@@ -161,7 +154,7 @@ public:
     }
 
     /// Adds entries from the accepted ballot's leader. @returns false, without effect, if earlier
-    /// entries are missing. Only perdure passes `received`, in place of `entries`.
+    /// entries are missing. An accept passes `received` in place of `entries`.
     bool extend(log_index first, std::span<log_entry const> entries,
                 detail::entry_batch const& received = {})
     {
@@ -224,7 +217,6 @@ public:
             base_ballot_ = b;
         } else if (i > length() || (i > base_ && !is_lost(i) && proposed(i) != b)) {
             entries_.clear();
-            decoded_.clear();
             last_lost_ = 0;
             chosen_ = base_ = i;
             base_ballot_ = b;
@@ -261,24 +253,6 @@ public:
 
     // -- the disk
 
-    /** Appends records to `to` that describe the changes since the last call, none much longer than
-     *  `size`.
-     *
-     *  They must be written together or not at all.
-     *
-     *  @param part  how many bytes of stored entries one call writes again; 0 for all. See
-     *               rewrites().
-     *  @returns     whether the log may be trimmed before its last new beginning, once these
-     *               records are on the disk. Without `part`, these records are that beginning.
-     */
-    bool take_records(std::size_t size, std::vector<std::vector<std::byte>>& to,
-                      std::size_t part = 0)
-    {
-        return plan_records(size, part, [&to](log_record const& r, detail::entry_batch&& some) {
-            detail::append_with_entries(r, some, to.emplace_back());
-        });
-    }
-
     /// Whether the next records begin the log anew.
     bool begins_anew() const { return begins_anew_; }
     /// Whether the log has begun anew, and some entries are still only in earlier records.
@@ -286,7 +260,7 @@ public:
     /// Makes the next records rewrite another part of those entries.
     void rewrite_more() { part_is_due_ = changed_ = true; }
 
-    /** Reads back a record from take_records(). Pass the records in their order.
+    /** Reads back a record. Pass the records in their order.
      *
      *  @param ec     unsupported_version, malformed: the log is as before.
      *  @param state  the last entry of the snapshot that was loaded. The entries after it stay even
@@ -468,7 +442,7 @@ private:
     }
     bool is_lost(log_index i) const { return at(i).kind() == entry_kind::lost; }
 
-    // See take_records(). `add` gets each record and its entries.
+    // See planned_records::take. `add` gets each record and its entries.
     template <class Add>
     bool plan_records(std::size_t size, std::size_t part, Add const& add)
     {
@@ -584,7 +558,6 @@ private:
         base_ballot_ = proposed(last);
         for (; base_ != last; ++base_)
             entries_.pop_front();
-        decoded_.erase(decoded_.begin(), decoded_.upper_bound(base_));
         if (last_lost_ <= base_)
             last_lost_ = 0;
     }
@@ -595,7 +568,6 @@ private:
         BOOST_ASSERT(last >= chosen_);
         while (length() > last)
             entries_.pop_back();
-        decoded_.erase(decoded_.upper_bound(last), decoded_.end());
         first_unwritten_ = (std::min)(first_unwritten_, length() + 1);
         rewrite_until_ = (std::min)(rewrite_until_, length());
         changed_ = true;
@@ -658,8 +630,7 @@ private:
     log_index base_ = 0;
     ballot base_ballot_;
     detail::entry_store entries_;
-    mutable detail::id_map<log_index, log_entry> decoded_; // for the references of operator[]
-    log_index last_lost_ = 0;                              // the last entry that is lost, or 0
+    log_index last_lost_ = 0; // the last entry that is lost, or 0
     log_index snapshot_ = 0;
     ballot snapshot_ballot_;
     log_index first_unwritten_ = 1; // entries from here on are not in records yet

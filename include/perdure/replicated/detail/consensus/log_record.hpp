@@ -49,14 +49,6 @@ struct log_record {
     }
 };
 
-/// The record's bytes.
-inline std::vector<std::byte> encode_log_record(log_record const& r)
-{
-    std::vector<std::byte> bytes;
-    detail::append_with_entries(r, r.entries, bytes);
-    return bytes;
-}
-
 inline log_record decode_record(shared_bytes const& bytes, error_code& ec)
 {
     auto r = decode_with_entries<log_record>(bytes, ec);

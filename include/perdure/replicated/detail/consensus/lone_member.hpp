@@ -9,6 +9,7 @@
 #include <perdure/replicated/detail/consensus/entry.hpp>
 #include <perdure/replicated/detail/consensus/log.hpp>
 #include <perdure/replicated/detail/consensus/log_point.hpp>
+#include <perdure/replicated/detail/consensus/planned_records.hpp>
 
 #include <algorithm>
 #include <cstddef>
@@ -111,9 +112,9 @@ public:
                       .from = {},
                       .bytes = shared_bytes(encode(after))});
         alone.choose(alone.length());
-        std::vector<std::vector<std::byte>> records;
-        alone.take_records(std::size_t(1) << 20, records);
-        return records;
+        planned_records records;
+        records.take(alone, std::size_t(1) << 20, 0);
+        return records.encoded();
     }
 
 private:

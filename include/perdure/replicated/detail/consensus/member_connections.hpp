@@ -29,11 +29,8 @@ namespace perdure::detail {
  * Each link has its own timeout. The election timeout is that of the leader's link, or that of the
  * quickest quorum if it is longer. So a slow member that no quorum needs delays no election.
  *
- * A bare replica reports no connections. So it takes any message for lost after a timeout, and
- * keeps the configured one.
- *
  * Heartbeats keep their interval while the timeout grows. So each member can choose its own timeout,
- * and members of earlier releases hear of the leader as often as they expect.
+ * and still hears of the leader as often as it expects.
  */
 class member_connections {
 public:

@@ -80,7 +80,14 @@ inline configuration without_member(configuration c, member_id id)
     return c;
 }
 
-/// As tended(), but returns each change that is due.
+/** Promotes learners and admits new disks: returns a configuration for each change that is due.
+ *
+ *  A member with a new disk replaces its old entry and joins anew, once the old disk has been
+ *  silent for four times `timeout`. A member that has caught up gets its vote.
+ *
+ *  @param chosen  the match index from which a member counts as caught up. Under load, a member with
+ *                 a slower disk never has the latest commit index, so pass that of a moment ago.
+ */
 inline std::vector<configuration> due_promotions(configuration const& c, leadership const& lead,
                                                  log_index chosen, pulse const& others,
                                                  time_point now, std::chrono::nanoseconds timeout)
@@ -102,22 +109,6 @@ inline std::vector<configuration> due_promotions(configuration const& c, leaders
             add(m.disk, member_role::voter);
     }
     return due;
-}
-
-/** Promotes learners and admits new disks: returns the next configuration, with one such change.
- *
- *  A member with a new disk replaces its old entry and joins anew, once the old disk has been
- *  silent for four times `timeout`. A member that has caught up gets its vote.
- *
- *  @param chosen  the match index from which a member counts as caught up. Under load, a member with
- *                 a slower disk never has the latest commit index, so pass that of a moment ago.
- *  @returns       the same members if there is nothing to do.
- */
-inline configuration tended(configuration const& c, leadership const& lead, log_index chosen,
-                            pulse const& others, time_point now, std::chrono::nanoseconds timeout)
-{
-    auto const due = detail::due_promotions(c, lead, chosen, others, now, timeout);
-    return due.empty() ? c : due.front();
 }
 
 } // namespace perdure::detail

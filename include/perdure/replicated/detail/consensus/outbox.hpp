@@ -114,10 +114,9 @@ public:
     replica_effects& next() { return next_; }
 
     /// Ends a step. `size` is the approximate size of a record. For `part`, see
-    /// replicated_log::take_records. The next step reuses the memory of `spent`, an earlier result.
-    /// With `planned`, the records go there and are not encoded.
-    replica_effects finish(replicated_log& log, std::size_t size, std::size_t part = 0,
-                           replica_effects&& spent = {}, detail::planned_records* planned = nullptr)
+    /// planned_records::take. The next step reuses the memory of `spent`, an earlier result.
+    replica_effects finish(replicated_log& log, std::size_t size, std::size_t part,
+                           replica_effects&& spent, planned_records& records)
     {
         if (log.rewrites() && written_.covers(last_rewrite_) && !silent()) {
             log.rewrite_more();
@@ -129,8 +128,7 @@ public:
             BOOST_ASSERT(log.chosen() >= (in_flight_.empty() ? stored_ : in_flight_.back()).chosen);
             note_unwritten(log.first_unwritten());
             next_.begins_anew = log.begins_anew();
-            next_.trim = planned ? planned->take(log, size, part)
-                                 : log.take_records(size, next_.records, part);
+            next_.trim = records.take(log, size, part);
             next_.change = ++change_;
             in_flight_.push_back({change_, log.promised(), log.accepted(), log.length(),
                                   log.chosen(), log.chosen(), log.boot()});

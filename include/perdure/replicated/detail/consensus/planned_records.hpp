@@ -21,7 +21,14 @@ namespace perdure::detail {
 /// them.
 class planned_records final : public record_source {
 public:
-    /// As replicated_log::take_records.
+    /** Takes the log's changes since the last call, in records not much longer than `size`. They
+     *  must be written together or not at all.
+     *
+     *  @param part  how many bytes of stored entries one call writes again; 0 for all. See
+     *               replicated_log::rewrites().
+     *  @returns     whether the log may be trimmed before its last new beginning, once these
+     *               records are on the disk. Without `part`, these records are that beginning.
+     */
     bool take(replicated_log& log, std::size_t size, std::size_t part)
     {
         BOOST_ASSERT(empty());

@@ -58,9 +58,9 @@ struct member_report {
     std::uint64_t called_by = 0;
     /// An index at which it has committed another entry than this member; 0: none is known.
     log_index diverged = 0;
-    /// Its replica::disk_delay(); 0 if its release does not report that.
+    /// Its replica_core::disk_delay(); 0 if its release does not report that.
     std::chrono::nanoseconds disk_delay{0};
-    /// Its replica::is_stalled(). It then counts for no quorum, as if it had crashed.
+    /// Its replica_core::is_stalled(). It then counts for no quorum, as if it had crashed.
     bool is_stalled = false;
 };
 

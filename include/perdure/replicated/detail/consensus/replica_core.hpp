@@ -44,12 +44,19 @@ namespace perdure::detail {
 
 /// The work of one step for the member's disk.
 struct disk_requests {
-    planned_records records;       ///< In place of replica_effects::records. Take them all.
+    planned_records records;       ///< Append them all as one group, and then call stored().
     std::vector<entry_read> reads; ///< Each step repeats them, until entries_read() answers.
 };
 
-/** Multi-Paxos for one member. A group_core runs it, and so does the public `replica`, which has
- *  the contracts of the functions that both share. Accepts carry their entries in message::batch.
+/** Multi-Paxos for one member, in the shape of etcd's `RawNode`. A group_core runs it.
+ *
+ *  Report events with any number of calls, then call step() and carry out its effects. All inputs
+ *  between two steps go to disk and to other members as one batch. Every member applies a command
+ *  once and in one order, if the command's member lives and reaches a quorum.
+ *
+ *  Members may crash, disks may lose entries or everything, and messages may be lost, repeated and
+ *  reordered. No member may lie. Clocks matter only to read leases. The names are those of Paxos,
+ *  and docs/consensus.md translates them into Raft's.
  *
  *  This class has the interface, and `step`, `tick` and `dispatch` put the work in order. The rules
  *  are in replica/, where each file uses only those above it:
@@ -66,6 +73,7 @@ struct disk_requests {
  */
 class replica_core {
 public:
+    /// @param random  becomes the disk's id if it has none yet; must be a new number each time.
     replica_core(replica_options options, std::uint64_t random, delay_limits delays)
         : s_(std::move(options), random, delays)
     {
@@ -133,6 +141,7 @@ public:
 
     // -- inputs
 
+    /// @returns the ticket of its chosen_command or ended_command; 0 if it is refused.
     std::uint64_t execute(std::span<std::byte const> bytes, error_code& ec)
     {
         ec = {};
@@ -147,6 +156,7 @@ public:
     /// in flight are withdrawn. Further commands wait for that.
     void expire(std::uint64_t ticket) { s_.commands.expire(ticket); }
 
+    /// Starts a linearizable read. @returns its ticket, for replica_effects::reads.
     std::uint64_t read() { return s_.reads.push(); }
 
     void receive(message m, time_point now)
@@ -171,6 +181,7 @@ public:
         replica_elections::step_down_if_superseded(s_, promised);
     }
 
+    /// Without this report, a leader that died is replaced only after an election timeout.
     void reachable(member_id id, bool yes, time_point now)
     {
         auto const before = s_.me().unreachable_leader();
@@ -194,6 +205,7 @@ public:
         s_.streams.on_read(r, std::move(entries));
     }
 
+    /// Compacts the log, because a snapshot of the state as of an earlier point() is safe.
     void snapshot_taken(log_point const& p)
     {
         if (p.index <= s_.log.snapshot() || p.index < s_.log.base())
@@ -203,6 +215,7 @@ public:
         BOOST_ASSERT(s_.log.snapshot() == p.index && s_.log.chosen() >= p.index);
         s_.retention.compact(s_.me(), s_.log, s_.last_heartbeat);
     }
+    /// Takes a fetched snapshot that is safe. @returns false if the state is newer by now.
     bool install(log_point p)
     {
         s_.follower.fetched();
@@ -229,6 +242,7 @@ public:
         BOOST_ASSERT(s_.role.leading() && i <= s_.role.inherited());
         s_.log.choose(i);
     }
+    /// Writes the log again from memory, so that unreadable records can be trimmed.
     void rewrite_log() { s_.log.rewrite(); }
     void fetch_failed()
     {
@@ -350,6 +364,7 @@ public:
 
     // -- effects
 
+    /// The effects are valid until the next step. Accepts carry their entries in message::batch.
     replica_effects& step(time_point now, disk_requests& disk)
     {
         s_.disk.update(s_.me(), s_.outbox, now);
@@ -387,7 +402,7 @@ public:
         confirm_reads(now);
         s_.outbox.next().deadline = next_deadline(now);
         effects_ = s_.outbox.finish(s_.log, s_.options.message_bytes, s_.options.rewrite_bytes,
-                                    std::move(effects_), &disk.records);
+                                    std::move(effects_), disk.records);
         s_.disk.time_next_write(s_.outbox, now);
         invariants_.check(s_, effects_);
         return effects_;
@@ -403,6 +418,7 @@ public:
             s_.applied.members.group != 0 ? s_.applied.members.group : s_.options.joins;
         return group != 0 && own != 0 && group != own;
     }
+    /// Whether this member would still know members() after a restart.
     bool has_stored_members() const
     {
         return s_.outbox.stored_chosen() >= s_.applied.members.index;
@@ -410,10 +426,13 @@ public:
     replicated_log const& log() const { return s_.log; }
     leadership const& lead() const { return s_.role; }
     pulse const& others() const { return s_.heartbeats; }
+    /// Whether the state has every entry that was committed when this process started.
     bool has_caught_up() const { return forwarder_.has_caught_up(); }
     member_id leader(time_point now) const { return s_.me().leader(now); }
+    /// Whether this member cannot store, while a quorum of other voters can: see disk_watch.
     bool is_stalled() const { return s_.is_stalled(); }
     std::chrono::nanoseconds disk_delay() const { return s_.disk.delay(); }
+    /// The state holds everything that was acknowledged before this time.
     time_point as_of() const { return s_.reads.as_of(); }
     /// The options, with the present election timeout.
     replica_options const& options() const { return s_.options; }

@@ -12,7 +12,6 @@
 #include <cstddef>
 #include <cstdint>
 #include <span>
-#include <utility>
 #include <vector>
 
 namespace perdure::detail {
@@ -41,15 +40,15 @@ struct outgoing_message {
 struct chosen_command {
     /// Its index in the log, the same on every member.
     log_index index = 0;
-    /// The ticket from replica::execute(), if this member submitted the command; else 0.
+    /// The ticket from replica_core::execute(), if this member submitted the command; else 0.
     std::uint64_t ticket = 0;
-    /// The bytes that were given to replica::execute().
+    /// The bytes that were given to replica_core::execute().
     std::span<std::byte const> bytes{};
 };
 
 /// A command of this member that ends without a result, because this member will not apply it.
 struct ended_command {
-    /// The ticket from replica::execute().
+    /// The ticket from replica_core::execute().
     std::uint64_t ticket = 0;
     /// True: it took effect, and its result is at best in a snapshot. False: it had no effect and
     /// will have none.
@@ -62,13 +61,11 @@ struct ended_command {
  *  Views are valid until the next call of a function of the replica that is not const.
  */
 struct replica_effects {
-    /// Append these to this member's log as one group. When they are on disk, call
-    /// replica::stored(on_disk(change)).
-    std::vector<std::vector<std::byte>> records{};
-    /// The change number of `records`, for on_disk.
+    /// The change number of the step's records. When they are on disk, call
+    /// replica_core::stored(on_disk(change)).
     std::uint64_t change = 0;
-    /// Once `records` are on disk, you may trim the log before the last record that began it anew.
-    /// Without replica_options::rewrite_bytes, that is the first of `records`.
+    /// Once they are on disk, you may trim the log before the last record that began it anew.
+    /// Without replica_options::rewrite_bytes, that is the first of them.
     bool trim = false;
 
     /// Messages to send. Any of them may be lost.
@@ -80,28 +77,20 @@ struct replica_effects {
     std::vector<ended_command> ended{};
     /// The last confirmed read. After applying `commands`, answer the reads up to this ticket.
     std::uint64_t reads = 0;
-    /// The configuration has changed: see replica::members().
+    /// The configuration has changed: see replica_core::members().
     bool members_changed = false;
 
     /// If it is not 0, fetch the snapshot at this index from `fetch_from`, and then call
-    /// replica::install().
+    /// replica_core::install().
     log_index fetch = 0;
     /// The member that has that snapshot.
     member_id fetch_from = 0;
 
-    /// Call replica::step() at this time, even if nothing happens before.
+    /// Call replica_core::step() at this time, even if nothing happens before.
     time_point deadline{};
-    /// With the first of `records` the log begins anew: see `trim`.
+    /// With the first of the step's records the log begins anew: see `trim`.
     bool begins_anew = false;
 };
-
-/// The public interfaces give out all entries in message::entries.
-inline void decode_batches(std::vector<outgoing_message>& all)
-{
-    for (auto& [to, m] : all)
-        if (m.batch.count != 0)
-            m.entries = std::exchange(m.batch, {}).decoded();
-}
 
 } // namespace perdure::detail
 

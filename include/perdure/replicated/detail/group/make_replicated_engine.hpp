@@ -10,7 +10,6 @@
 #include <perdure/durable/detail/log/watch_disk.hpp>
 #include <perdure/durable/detail/snapshots/snapshot_trials.hpp>
 #include <perdure/durable/detail/state_parts.hpp>
-#include <perdure/replicated/detail/consensus/replica.hpp> // Released programs may count on it.
 #include <perdure/replicated/detail/group/group_log.hpp>
 #include <perdure/replicated/detail/group/ignored_options.hpp>
 #include <perdure/replicated/detail/group/named_state.hpp>

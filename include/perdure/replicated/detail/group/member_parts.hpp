@@ -64,7 +64,7 @@ struct member_parts {
     std::shared_ptr<forms_file<World>> forms;
     group_core core{options, world.entropy()};
     group_replay replay{core.recovering_replica()};
-    /// replica::as_of() when the state last had all entries that the replica had given out.
+    /// replica_core::as_of() when the state last had all entries that the replica had given out.
     time_point state_as_of = (time_point::min)();
     member_state* owner = nullptr; ///< From the opening on, and null again once it is gone.
 };

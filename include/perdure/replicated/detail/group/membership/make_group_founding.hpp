@@ -12,7 +12,7 @@
 #include <perdure/durable/detail/snapshots/usual_snapshots.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/detail/consensus/log_point.hpp>
-#include <perdure/replicated/detail/consensus/replica.hpp>
+#include <perdure/replicated/detail/consensus/replica_core.hpp>
 #include <perdure/replicated/detail/group/membership/founding_mark.hpp>
 #include <perdure/replicated/detail/group/membership/founding_point.hpp>
 #include <perdure/replicated/detail/group/membership/group_founding.hpp>
@@ -181,11 +181,12 @@ private:
 
     void write_first_records()
     {
-        replica first(options_.consensus, disk_);
+        replica_core first(options_.consensus, disk_, no_delays);
         first.restore(point_);
         first.start(world_.now());
-        first.step(world_.now());
-        records_ = first.take_records();
+        disk_requests disk;
+        first.step(world_.now(), disk);
+        records_ = disk.records.encoded();
         std::vector<std::span<std::byte const>> const group(records_.begin(), records_.end());
         log_->async_append_group(
             std::span(group), asio::bind_executor(executor_, [self = this->shared_from_this()](

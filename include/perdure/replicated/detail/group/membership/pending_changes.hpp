@@ -191,7 +191,7 @@ private:
         return true;
     }
 
-    /// replica::leader() also names a candidate. Only a leader gets its log accepted.
+    /// replica_core::leader() also names a candidate. Only a leader gets its log accepted.
     bool has_won(member_id who) const
     {
         auto const& log = replica_.log();

@@ -102,7 +102,7 @@ public:
         return may_sleep();
     }
 
-    /// As replica::as_of(), which stands still without the group's own heartbeats.
+    /// As replica_core::as_of(), which stands still without the group's own heartbeats.
     time_point as_of(time_point now) const
     {
         return published_ ? (std::max)(confirmed_at_, last_confirmation(now)) : confirmed_at_;
