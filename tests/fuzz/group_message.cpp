@@ -139,7 +139,6 @@ PERDURE_FUZZER(std::uint8_t const* data, std::size_t size)
         check(in, or_error(group::decode_turn), without_kind);
         break;
     case 6:
-        check(in, or_error(group::decode_part), without_kind);
         check(in, or_error(group::decode_checked_part), without_kind);
         break;
     case 7:

@@ -247,7 +247,7 @@ void group_seeds()
                                  perdure::detail::state_of<group_examples::numbers>()));
     for (std::uint8_t kind = 5; kind != 8; ++kind) {
         auto all = kind == 5   ? group::encode(group::snapshot_ask{7, 262144})
-                   : kind == 6 ? group::encode(group::snapshot_part{7, 5, 2, as_bytes("ate")})
+                   : kind == 6 ? group::encode(group::checked_part{9, 4, {7, 5, 2, as_bytes("ate")}})
                                : group::encode(group_examples::change());
         all.erase(all.begin());
         add(kind, "group-" + std::to_string(kind), all);

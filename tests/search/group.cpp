@@ -513,11 +513,7 @@ private:
         auto const lost = std::make_shared<perdure::memory_objects>(*stored_);
         lost->locked = false;
         stored_ = std::make_shared<perdure::memory_objects>(*lost);
-#if PERDURE_SEARCH_AFTER_0_4
         ++backup_options_.history;
-#else
-        stored_ = std::make_shared<perdure::memory_objects>();
-#endif
         promises_ = {};
         for (auto* const m : all) {
             wipe(*m);
@@ -845,11 +841,9 @@ private:
             workload_.execute_small({faulty.host, ledger_of(faulty)}, random_, [](error_code) {});
             read_on(faulty);
         });
-#if PERDURE_SEARCH_AFTER_0_4
         for (auto const* const m : group())
             if (!poll([&] { return !m->is_open || has_true_problems(*m, faulty); }, 3s))
                 fail("a list of problems is not true to the facts; on ", m->host.name, statuses());
-#endif
         check_level_memory(faulty);
         reached("lasting faults");
     }
@@ -895,7 +889,6 @@ private:
         }
         return lowest;
     }
-#if PERDURE_SEARCH_AFTER_0_4
     /// The faulty member names its fault. The others name a silent member, and blame nobody else.
     bool has_true_problems(member const& m, member const& faulty) const
     {
@@ -912,13 +905,11 @@ private:
         take(kind::snapshot_failed); // It outlasts an earlier fault, until the next snapshot.
         take(kind::backup_failed);   // The faulty member may still hold the lock of the storage.
         if (options_.storage.sessions.keys <= 10)
-            std::erase_if(all, [](auto const& p) { return to_string(p.kind) == "keys_run_out"; });
-        // By name, because released versions lack this kind.
-        std::erase_if(all, [](auto const& p) { return to_string(p.kind) == "backup_shortened"; });
+            std::erase_if(all, [](auto const& p) { return p.kind == kind::keys_run_out; });
+        std::erase_if(all, [](auto const& p) { return p.kind == kind::backup_shortened; });
         auto const is_silent = !faulty.is_open || fault_ == lasting_fault::cut_off;
         return take(kind::member_unreachable, faulty.id) == is_silent && all.empty();
     }
-#endif
     /// The default if `by` is not open.
     static perdure::member_status seen_by(member const& by, member const& of)
     {

@@ -105,11 +105,8 @@ inline void draw(run const& r, cluster& c, perdure::replicated_client_options& o
     // Not drawn: members, group, state, connections, identity, because they must match the group.
     r.draw("client.patience", o.patience, {500ms, 2s}, 3);
     r.draw("client.ask_another_after", o.ask_another_after, {5ms, 2s});
-#if __has_include(<perdure/replicated/detail/clients/member_probes.hpp>) // For against.sh.
     // Not drawn: prefers_followers, because failovers already send queries to all members.
-    if (bool hedges = false; r.draw("client.hedges", hedges, {false, true}))
-        o.hedges = hedges;
-#endif
+    r.draw("client.hedges", o.hedges, {true});
     r.draw("client.under_way_max", o.under_way_max, {1, 4});
     r.draw("client.id", o.id, {100});
     draw(r, c, o.network);

@@ -7,8 +7,7 @@
 #include "arguments.hpp"
 #include "session.hpp"
 #include <perdure/detail/valid_text.hpp>
-#include <perdure/replicated/detail/group/health/group_problems.hpp>
-#include <perdure/replicated/detail/link/certificate_watch.hpp>
+#include <perdure/durable/health.hpp>
 #include <perdure/replicated/status.hpp>
 
 #include <algorithm>
@@ -37,27 +36,6 @@ inline std::string printable(std::string_view text)
 inline std::string no_leader(perdure::replicated_status const& s)
 {
     return member_name(s.self) + " knows no leader: " + s.why_no_leader;
-}
-
-/// A member's list of problems. Older releases send none, but some follow from their other fields.
-inline std::vector<perdure::health_problem> problems_of(admin::report const& r)
-{
-    namespace detail = perdure::detail;
-    auto all = r.status.problems;
-    if (!all.empty())
-        return all;
-    if (r.status.no_space)
-        all.push_back(detail::disk_problem({.kind = perdure::wal_event_kind::no_space}));
-    if (!r.snapshot_error.empty())
-        all.emplace_back(detail::snapshot_problem({})).text += " (" + r.snapshot_error + ')';
-    std::chrono::sys_seconds const expires{std::chrono::seconds(r.certificate_expires)};
-    auto const now = std::chrono::system_clock::now().time_since_epoch();
-    if (auto const p = detail::expiry_problem(expires, now); p && r.certificate_expires != 0)
-        all.push_back(*p);
-    for (auto const& m : r.status.members)
-        if (!m.reachable && r.status.leader != 0)
-            all.push_back(detail::unreachable_problem(m));
-    return all;
 }
 
 /// A group at the session's last look.
@@ -148,7 +126,7 @@ private:
     void examine(admin::report const& r)
     {
         using enum perdure::problem_kind;
-        for (auto const& p : problems_of(r)) {
+        for (auto const& p : r.status.problems) {
             auto const* const other = session_.find(p.member);
             bool const is_shown =
                 (p.kind == no_leader && r.status.why_no_leader == group_.why_no_leader) ||
@@ -263,7 +241,7 @@ private:
                    field("disk_full", r->status.no_space) + field("perdure", release_of(*r)) +
                    field("apply_version", r->apply_version) +
                    field("certificate_expires", r->certificate_expires) +
-                   list("problems", problems_of(*r), problem_json);
+                   list("problems", r->status.problems, problem_json);
         return out + '}';
     }
     static std::string problem_json(perdure::health_problem const& p)

@@ -69,8 +69,6 @@ struct contact {
     std::uint64_t asked = 0;  ///< The number of this look's request; 0: it is not sent yet.
     bool is_settled = false;  ///< This look need not wait for it.
     bool is_missing = false;  ///< Nothing listens there, or its process lacks the group.
-    bool is_mute = false;     ///< It has ignored a request on this connection.
-    bool understands = false; ///< It has answered a request on this connection.
 };
 
 /// The tool's connections to all members of a group. Its functions run the loop until they are done.
@@ -302,8 +300,6 @@ private:
         if (c.is_connected && c.asked == 0) {
             c.asked = ++last_number_;
             peers_->send(link.peer, 0, admin::encode(admin::request{.number = c.asked}));
-            if (c.is_mute)
-                settle(c, too_old);
         } else if (!c.is_connected && link.cause == perdure::errc::not_authentic) {
             c.is_distrusted = true;
             settle(c, "the role in a certificate is wrong; its own needs perdure:member:" +
@@ -364,10 +360,7 @@ private:
     {
         auto& c = contacts_[id];
         c.is_connected = true;
-        c.is_missing = c.is_mute = c.understands = false;
-        // Only a member that skips the request answers the hello first.
-        peers_->send(id, 0, admin::encode(admin::request{}));
-        peers_->send(id, 0, perdure::detail::group_message::begin(kind::hello));
+        c.is_missing = false;
     }
     void peer_disconnected(member_id id) override
     {
@@ -381,15 +374,9 @@ private:
     {
         auto const what = all.empty() ? kind::consensus : static_cast<kind>(all.front());
         auto& c = contacts_[from];
-        if (what == kind::welcome && !c.understands) {
-            c.is_mute = true;
-            settle(c, too_old);
-        }
         auto a = what == kind::admin_answer ? admin::decode_answer(all.subspan(1)) : std::nullopt;
         if (!a)
             return;
-        c.understands = true;
-        c.is_mute = false;
         if (a->reason.empty() && a->result == admin::outcome::unsupported)
             a->reason =
                 "it speaks another version of the protocol; use the perdure-ctl of its release";
@@ -403,8 +390,6 @@ private:
     }
 
     using kind = perdure::detail::group_message::kind;
-    static constexpr char too_old[] =
-        "it ignores perdure-ctl, as perdure 0.3 and older do; upgrade it";
 
     arguments const& arguments_;
     boost::asio::io_context io_{1};

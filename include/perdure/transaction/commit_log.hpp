@@ -237,7 +237,7 @@ public:
     template <class Archive>
     void serialize(Archive& ar, unsigned /*version*/)
     {
-        // The hashes travel as coordinators that never lived, which older releases keep unread.
+        // The hashes travel as coordinators that never lived, because version 1.0 has no field for them.
         auto coordinators = coordinators_;
         for (std::size_t g = 0; g != detail::recent_hashes::generations && !hashes_.empty(); ++g) {
             auto name = hashes_name(g);
@@ -264,7 +264,7 @@ private:
 
     /// Among the coordinators: lives up to its life or its fence may have made lost decisions.
     static std::string restored_note() { return {"\0restored", 9}; }
-    // A restored group calls this. It takes no life, because older releases do not call it.
+    // A restored group calls this. It takes no life, so the log gives the same answers without it.
     friend void raise_fencing_tokens(commit_log& log, std::uint64_t)
     {
         log.coordinators_[restored_note()].fence = log.last_life_;
@@ -308,7 +308,7 @@ private:
         return std::string("\0ids ", 5) + std::to_string(generation) + ' ';
     }
 
-    /// Decisions must not depend on the hashes, because members with older releases lack them. They
+    /// Decisions must not depend on the hashes, because a stored log may lack them. They
     /// need not: a try that began before its id was forgotten is refused, see last_decision.
     bool has_commit(std::string const& id) const
     {

@@ -592,24 +592,16 @@ TEST_CASE("client: it repeats a slow call only if its options ask for that", "[r
     served s(1, [&](replicated_options& o) { o.connections = port(); });
     auto o = s.options();
     o.connections = port();
-    log_index copies = 3;
-    SECTION("by default")
-    {
-        copies = 1;
-    }
+    log_index copies = 1;
+    SECTION("by default") {}
     SECTION("with its own delay")
     {
-        o.ask_another_after = 400ms;
+        o.ask_another_after = 100ms;
     }
     SECTION("with hedges")
     {
         o.hedges = true;
-    }
-    SECTION("with its own delay, without hedges")
-    {
-        o.ask_another_after = 100ms;
-        o.hedges = false;
-        copies = 1;
+        copies = 3;
     }
     client c(s.outside(), o);
     REQUIRE(!s.wait(c.async_execute(1)).first);
@@ -701,7 +693,7 @@ TEST_CASE("client: a query keeps its connection to a silent member until its dea
     }
     SECTION("the second member responds, and then computes")
     {
-        if (o.hedges == true)
+        if (o.hedges)
             return;             // It would ask the third member, which this section needs frozen.
         s.machines.freeze("c"); // So that the second member cannot answer yet.
         s.machines.run_for(510ms);
@@ -793,7 +785,7 @@ TEST_CASE("client: only a running query stays at a member that cannot serve", "[
     time_point const start(1s);
     perdure::detail::member_probes probes(500ms);
     probes.connected(1, start);
-    CHECK((probes.wait_for(1, 7, start) < start)); // An older member gets no extra time.
+    CHECK((probes.wait_for(1, 7, start) < start)); // It gets no extra time before its welcome.
     probes.enable(1, start + 40ms);
     probes.responded(1, {.can_serve = false, .running = {7}}, start + 2s);
     CHECK((probes.wait_for(1, 7, start) == start + 2540ms));
@@ -804,13 +796,11 @@ TEST_CASE("client: a call waits for a full send queue until its member is silent
           "[replicated][core]")
 {
     using perdure::detail::client_calls;
-    bool const takes_probes = GENERATE(true, false);
     time_point const start(1s);
     client_calls calls({.patience = 10s}, 1);
     perdure::detail::member_probes probes(500ms);
     probes.connected(1, start);
-    if (takes_probes)
-        probes.enable(1, start);
+    probes.enable(1, start);
     calls.welcomed(1, 1);
     calls.welcomed(2, 1);
     calls.add(client_calls::kind::command, start);
@@ -829,7 +819,7 @@ TEST_CASE("client: a call waits for a full send queue until its member is silent
                 probes.responded(to, {.clock = probe.clock, .can_serve = true, .running = {}}, now);
         });
     }
-    CHECK((left_at - start) / 1ms == (takes_probes ? 2500 : 1));
+    CHECK((left_at - start) / 1ms == 2500);
 }
 
 TEST_CASE("client: a full send queue does not multiply the encoding", "[replicated][sim]")
@@ -910,19 +900,17 @@ TEST_CASE("client: it cancels a query that nobody waits for", "[replicated][sim]
             within);
     };
     REQUIRE(receives(message::kind::hello, 1s));
-    bool const is_new = GENERATE(true, false);
-    auto const welcome = message::encode(message::welcome{1, {at}, {}, {{7, 1}}, is_new});
+    auto const welcome = message::encode(message::welcome{1, {at}, {}, {7, 1}});
     REQUIRE(!stand_in.try_send(9, welcome));
     REQUIRE(receives(message::kind::query, 1s));
     auto const number = hex(m.bytes).substr(2, 16);
-    CHECK(receives(message::kind::probe, 300ms) == is_new);
+    CHECK(receives(message::kind::probe, 300ms));
     CHECK(!receives(message::kind::cancel, 1s));
     bool const times_out = GENERATE(true, false);
     if (!times_out)
         stop.emit(asio::cancellation_type::terminal);
-    REQUIRE(receives(message::kind::cancel, times_out ? 2s : 200ms) == is_new);
-    if (is_new)
-        CHECK(hex(m.bytes) == "20" + number);
+    REQUIRE(receives(message::kind::cancel, times_out ? 2s : 200ms));
+    CHECK(hex(m.bytes) == "20" + number);
 }
 
 TEST_CASE("client: large answers that come together all arrive", "[replicated][sim]")
@@ -1006,7 +994,7 @@ TEST_CASE("client: it repeats its hello until a member welcomes it", "[replicate
     };
     for (int dropped = 0; dropped != 3; ++dropped)
         REQUIRE(receives(message::kind::hello));
-    auto const welcome = message::encode(message::welcome{.leader = 1});
+    auto const welcome = message::encode(message::welcome{1, {{1, at}}, {}, {7, 1}});
     REQUIRE(!stand_in.try_send(9, welcome));
     CHECK(receives(message::kind::query));
     CHECK_FALSE(receives(message::kind::hello));
@@ -1183,19 +1171,15 @@ TEST_CASE("client: keys are not written for a member that does not read them", "
 TEST_CASE("client: the bytes of its messages", "[replicated][core][format]")
 {
     namespace message = perdure::detail::client_message;
-    CHECK(hex(message::encode(message::welcome{2, {{1, "a:1"}}, {}})) ==
-          "0a02000000010000000100000003000000613a310f000000010100010000000000000000000000");
-    CHECK(hex(message::encode(message::welcome{2, {}, {}, {{7, 9}}})) ==
-          "0a02000000000000000f000000010100010000000000000000000000"
-          "07000000000000000900000000000000");
+    CHECK(hex(message::encode(message::welcome{2, {{1, "a:1"}}, {}, {7, 9}})) ==
+          "0a02000000010000000100000003000000613a310f000000010100010000000000000000000000"
+          "0700000000000000090000000000000001");
     CHECK(hex(message::encode(message::request{.number = 5, .bytes = as_bytes("r")})) ==
           "0b050000000000000072");
     CHECK(hex(message::encode(message::request{message::kind::query, 5, "s", 1, as_bytes("a")})) ==
           "0c050000000000000001000000730100000061");
     CHECK(hex(message::encode(message::answer{5, 2, errc::timed_out})) ==
           "0d0500000000000000020000003e00");
-    CHECK(hex(message::encode(message::welcome{2, {}, {}, {{7, 9}}, true}))
-              .ends_with("090000000000000001"));
     CHECK(hex(message::encode(message::probe_response{5, true, {7}})) ==
           "1f050000000000000001010000000700000000000000");
     CHECK(hex(message::encode(message::probe_response{5, false, {}, true})) ==

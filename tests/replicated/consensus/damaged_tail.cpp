@@ -5,7 +5,6 @@
 #include "support/catch.hpp"
 #include <perdure/replicated/detail/consensus/replica_core.hpp>
 #include <perdure/replicated/detail/consensus/tail_recovery.hpp>
-#include <perdure/replicated/detail/group/versions/released_members.hpp>
 
 #include <cstddef>
 #include <cstdint>
@@ -51,10 +50,10 @@ struct inquiry {
     message const* ask(std::vector<message> all)
     {
         for (auto const& m : all)
-            tail.on_response(m, {}, detail::overlooks_holes(m));
+            tail.on_response(m, {});
         for (auto const attempt = tail.attempt(); auto& m : all) {
             m.attempt = attempt;
-            tail.on_response(m, {}, detail::overlooks_holes(m));
+            tail.on_response(m, {});
             m.entries.clear();
             tail.on_promise(m);
         }
@@ -109,11 +108,11 @@ TEST_CASE("damaged tail: a member that may hide an entry is no witness")
     REQUIRE(inquiry(two).ask({other}));
     CHECK(!inquiry(two).ask({inquiry::intact(2, {})})); // Its log has holes.
 
-    auto released = other; // perdure 0.4 reports one configuration, even if a hole follows it.
-    released.entries.pop_back();
+    auto partial = other; // A hole may follow its only configuration.
+    partial.entries.pop_back();
     inquiry mixed(two);
-    CHECK(!mixed.ask({released}));
-    CHECK(mixed.tail.needs_upgrade(2));
+    CHECK(!mixed.ask({partial}));
+    CHECK(mixed.tail.awaited_members().contains(2));
     CHECK(mixed.ask({other}));
 
     inquiry late(two); // A promise to the earlier process stops no leader.

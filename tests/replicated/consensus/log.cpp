@@ -297,7 +297,7 @@ TEST_CASE("replicated log: while it is written again in parts, the disk has all 
                 REQUIRE(back.at(i).proposed() == log.at(i).proposed());
                 REQUIRE(as_text(back.at(i).bytes()) == as_text(log.at(i).bytes()));
             }
-            // As perdure 0.2 reads it: nothing counts before the last beginning.
+            // Nothing counts before the last beginning.
             auto last = disk.end();
             for (error_code ec; !decode_log_record(*--last, ec).anew;) {
             }

@@ -251,25 +251,6 @@ TEST_CASE("replica: connections that break replace no leader that lives", "[repl
     CHECK(with <= without);
 }
 
-TEST_CASE("replica: who does not say whom it misses, as version 0.2, waits for the timeout",
-          "[replicated][core]")
-{
-    for (unsigned const members : {3u, 5u}) {
-        CAPTURE(members);
-        running g(calling(members));
-        auto const old = g.follower();
-        g.on_message = [&](member_id to, detail::message& m) {
-            if (m.kind <= detail::message_kind::answer && (m.from == old || to == old))
-                m.accepted = {};
-            return true;
-        };
-        g.crash(g.leader());
-        auto const gap = g.gap(old);
-        CHECK((gap < timeout / 4) == (members == 5)); // There a majority is left without it.
-        CHECK(gap < 2 * timeout);
-    }
-}
-
 TEST_CASE("replica: nobody replaces a leader that died before its lease ends", "[replicated][core]")
 {
     auto o = calling(3);

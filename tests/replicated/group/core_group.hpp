@@ -64,8 +64,7 @@ struct member {
     std::shared_ptr<detail::process_heartbeats> heartbeats =
         std::make_shared<detail::process_heartbeats>();
 
-    bool is_cut_off = false, disk_stalls = false, disk_is_full = false;
-    bool is_released = false; ///< As perdure 0.2, it announces nothing and is never idle.
+    bool is_cut_off = false, disk_stalls = false, disk_is_full = false, is_never_idle = false;
     position written = 0, syncing = 0, appended = 0, trimmed = 0;
     std::chrono::milliseconds sync_time{0};
     time_point synced_at{};
@@ -172,13 +171,12 @@ private:
         for (auto& other : members_) {
             if (&other == &m)
                 continue;
-            if (todo.idle && !m.is_released)
+            if (todo.idle && !m.is_never_idle)
                 other.core.on_idle(m.options.self, *todo.idle, now);
             other.heartbeats->on_response(m.options.self, now, now);
         }
         for (auto const& c : todo.control)
-            if (!m.is_released)
-                send(m, c.to, c.bytes);
+            send(m, c.to, c.bytes);
         for (auto const& c : todo.consensus) {
             auto bytes = detail::group_message::begin(detail::group_message::kind::consensus);
             encode_message(c.message, bytes);

@@ -220,7 +220,7 @@ TEST_CASE("group core: a spare follower gets batches, unless somebody needs it",
     }
 }
 
-TEST_CASE("group options: by default, the commands in flight fit a released member's messages",
+TEST_CASE("group options: the commands in flight fit the limit of messages",
           "[replicated][core]")
 {
     constexpr std::size_t mib = 1 << 20;
@@ -727,17 +727,15 @@ TEST_CASE("group core: an idle member stays awake while its write hangs", "[repl
     CHECK(hanging.core.is_quiescent());
 }
 
-TEST_CASE("group core: overload does not slow the heartbeats that a released member expects",
-          "[replicated][core]")
+TEST_CASE("group core: overload slows the heartbeats, and starts no election", "[replicated][core]")
 {
     group g(true);
     auto& leader = g.leader();
-    auto& old = g.follower();
-    old.is_released = GENERATE(true, false);
-    // Without its idle point, the leader stays awake in both cases.
-    leader.core.on_disconnected(old.options.self, g.now);
-    leader.core.on_connected(old.options.self, g.now);
-    old.core.on_connected(leader.options.self, g.now);
+    auto& busy = g.follower();
+    busy.is_never_idle = true; // So the leader stays awake.
+    leader.core.on_disconnected(busy.options.self, g.now);
+    leader.core.on_connected(busy.options.self, g.now);
+    busy.core.on_connected(leader.options.self, g.now);
     auto const sent_in_two_seconds = [&] {
         g.run(2s);
         auto const before = leader.messages_sent;
@@ -748,11 +746,38 @@ TEST_CASE("group core: overload does not slow the heartbeats that a released mem
     REQUIRE(usual > 100);
     auto const ballot = leader.core.consensus().log().promised();
     for (member_id id = 1; id <= 3; ++id) {
-        if (g.at(id).is_released)
-            continue;
         g.at(id).heartbeats->serve(election_timeout);
         g.at(id).heartbeats->on_heartbeat(16 * election_timeout);
     }
-    CHECK((sent_in_two_seconds() < usual / 2) == !old.is_released);
+    CHECK(sent_in_two_seconds() < usual / 2);
     CHECK(leader.core.consensus().log().promised() == ballot);
+}
+
+TEST_CASE("group core: a member that is too old is refused until it reconnects",
+          "[replicated][core]")
+{
+    using kind = detail::group_message::kind;
+    group g;
+    auto& leader = g.leader().core;
+    auto const old = g.follower().options.self;
+    std::vector<std::byte> bytes;
+    if (GENERATE(true, false)) { // Its heartbeat response lacks the stored commit index.
+        encode_message(message_of(g.at(old), detail::message_kind::answer, 1), bytes);
+        leader.receive(old, kind::consensus, bytes, g.now);
+    } else { // Its announcement ends after the versions.
+        bytes = encode(detail::announcement());
+        leader.receive(old, kind::announcement, std::span(bytes).first(38), g.now);
+    }
+    auto const seen = [&] { return leader.status(g.now).members.at(old - 1); };
+    g.run(3s);
+    CHECK(leader.refuses(old));
+    CHECK(seen().older);
+    CHECK_FALSE(seen().reachable);
+
+    leader.on_disconnected(old, g.now);
+    leader.on_connected(old, g.now);
+    g.at(old).core.on_connected(leader.consensus().options().self, g.now);
+    g.run(3s);
+    CHECK_FALSE(seen().older);
+    CHECK(seen().reachable);
 }

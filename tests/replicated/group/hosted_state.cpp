@@ -110,23 +110,6 @@ struct impatient_notes : notes {
     static constexpr bool cancellable_waits = true;
 };
 
-struct watched_sale {
-    long cents = 0;
-    std::function<void(long)> on_applied{};
-    void serialize(auto& archive, unsigned) { archive& cents; }
-};
-struct watched_till {
-    static constexpr bool applies_original_commands = true;
-    long sum = 0;
-    void apply(watched_sale const& s)
-    {
-        sum += s.cents;
-        if (s.on_applied)
-            s.on_applied(sum);
-    }
-    void serialize(auto& archive, unsigned) { archive& sum; }
-};
-
 } // namespace
 
 TEST_CASE("hosted state: apply gets the command that a restart will see", "[durable][sim]")
@@ -142,32 +125,6 @@ TEST_CASE("hosted state: apply gets the command that a restart will see", "[dura
         CHECK(m.get<long>(t.async_execute(100L, 15L)) == 200 + 100 * start);
         m.run(t.async_close());
     }
-}
-
-TEST_CASE("hosted state: apply gets unsaved members if the state asks for them", "[durable]")
-{
-    temporary_directory const d;
-    std::vector<long> seen;
-    watched_sale const sale{10, [&](long sum) { seen.push_back(sum); }};
-    for (int start = 0; start != 2; ++start) {
-        asio::io_context io;
-        durable<watched_till, watched_sale> t(io, {.directory = d / "till"});
-        auto const run = [&](auto operation) {
-            std::move(operation)([&](error_code ec, auto const&...) {
-                CHECK_FALSE(ec);
-                io.stop();
-            });
-            io.restart();
-            io.run();
-        };
-        run(t.async_open());
-        // The first command waits in a queue for the loop, and the second starts inside it.
-        run([&](auto done) {
-            t.async_execute(sale, [&, done](error_code) { t.async_execute(sale, done); });
-        });
-        run(t.async_close());
-    }
-    CHECK(seen == std::vector<long>{10, 20, 30, 40});
 }
 
 TEST_CASE("hosted state: a decoded command may point into its bytes", "[durable][sim]")

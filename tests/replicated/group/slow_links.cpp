@@ -257,7 +257,7 @@ TEST_CASE(
             {.proposed = {2 + i / 3, 1}, .bytes = shared_bytes(std::vector<std::byte>(100 + i))});
     replicated_log log;
     detail::tail_exchange sender(log, 100, 1000), receiver(log, 100, 1000);
-    CHECK(sender.split(2, whole).empty()); // An older release sends no report.
+    CHECK(sender.split(2, whole).empty()); // It has no report yet.
     auto const ask = [&] {
         sender.on_report(2, body(receiver.report(1)));
         return sender.split(2, whole);

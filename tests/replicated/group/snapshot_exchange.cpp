@@ -82,14 +82,12 @@ struct two_machines {
 
     /// The snapshot that comes, part by part. `before_last` is done when nearly all of it is there.
     template <class F>
-    detail::durable_image fetch(bool as_version_1_0, F before_last, log_index reaching = 1)
+    detail::durable_image fetch(F before_last, log_index reaching = 1)
     {
         std::vector<std::byte> all;
         log_index index = 0;
         for (std::uint64_t size = 1; all.size() != size;) {
-            auto ask = group::encode(group::snapshot_ask{reaching, all.size()});
-            if (as_version_1_0)
-                ask.pop_back();
+            auto const ask = group::encode(group::snapshot_ask{reaching, all.size()});
             std::optional<peer_message> came;
             link.lock()->async_receive([&](error_code, peer_message m) { came = std::move(m); });
             for (int i = 0; i != 20 && !came;
@@ -99,10 +97,11 @@ struct two_machines {
             }
             REQUIRE(came);
             auto const bytes = std::span<std::byte const>(came->bytes);
-            if (bytes.front() != std::byte(group::kind::snapshot_part))
+            if (bytes.front() != std::byte(group::kind::checked_part))
                 continue;
-            auto const part = group::decode_part(bytes.subspan(1));
-            REQUIRE(part);
+            auto const checked = group::decode_checked_part(bytes.subspan(1));
+            REQUIRE(checked);
+            auto const* const part = &checked->part;
             if (part->offset != all.size())
                 continue;
             CHECK((index == 0 || part->index == index));
@@ -142,24 +141,13 @@ TEST_CASE("snapshot exchange: who asks gets one snapshot, whatever is taken mean
     m.machines.run_for(3s);
     m.fill(1, 8);
     auto const pause = GENERATE(0s, 10s); // Of the receiver's disk.
-    auto const image = m.fetch(false, [&] {
+    auto const image = m.fetch([&] {
         m.fill(11, 18);
         m.machines.run_for(pause);
     });
     CHECK(image.sliced);
     CHECK(two_machines::count(image) >= 4);
     CHECK(two_machines::count(image) <= 8);
-}
-
-TEST_CASE("snapshot exchange: who asks as version 1.0 did gets a state that is whole",
-          "[replicated][sim]")
-{
-    two_machines m;
-    m.machines.run_for(3s);
-    m.fill(1, 8);
-    auto const image = m.fetch(true, [] {});
-    CHECK_FALSE(image.sliced);
-    CHECK(two_machines::count(image) == 8);
 }
 
 TEST_CASE("snapshot exchange: a snapshot goes up to the last entry, whatever that is",
@@ -174,8 +162,7 @@ TEST_CASE("snapshot exchange: a snapshot goes up to the last entry, whatever tha
     REQUIRE(m.machines.run_until([&] { return added.has_value(); }, 20s));
     CHECK(!*added);
     auto const last = m.member.lock()->status().applied;
-    CHECK(two_machines::count(m.fetch(
-              false, [] {}, last)) == 1);
+    CHECK(two_machines::count(m.fetch([] {}, last)) == 1);
 }
 
 TEST_CASE("snapshot exchange: members that ask concurrently need not ask again",
@@ -200,7 +187,7 @@ TEST_CASE("snapshot exchange: members that ask concurrently need not ask again",
     std::size_t served = 0;
     std::function<void(member_id)> receive = [&](member_id id) {
         links[id].lock()->async_receive([&, id](error_code ec, peer_message const& came) {
-            if (!ec && came.bytes.front() == std::byte(group::kind::snapshot_part))
+            if (!ec && came.bytes.front() == std::byte(group::kind::checked_part))
                 ++served;
             else if (!ec)
                 receive(id);

@@ -482,10 +482,7 @@ struct negotiator : detail::settings_negotiation {
         on_caught_up(now);
         step(now);
     }
-    void hear(member_id from, detail::announcement const& a)
-    {
-        on_announcement(from, detail::encode(a), now);
-    }
+    void hear(member_id from, detail::announcement const& a) { on_announcement(from, a, now); }
     void hear(member_id from, group_settings const& s)
     {
         hear(from, {.reads = s.versions, .limits = s.limits, .has_proof = false});
@@ -591,54 +588,27 @@ TEST_CASE("settings: the log allows tombstones only while all members do", "[rep
     CHECK(one.proposed() == without);
 }
 
-TEST_CASE("settings: no stamps are written for a member of perdure 0.5", "[replicated][core]")
+TEST_CASE("settings: no stamps are written while a member lacks them", "[replicated][core]")
 {
-    group_settings const released{}, recent{.versions = {.stamps = true}};
-    negotiator one(recent);
+    group_settings const without{}, with{.versions = {.stamps = true}};
+    negotiator one(with);
     auto const stamps = [&] { return one.written().stamps; };
-    one.commit(detail::encode(released));
+    one.commit(detail::encode(without));
     one.catch_up();
-    one.hear(2, recent);
+    one.hear(2, with);
     CHECK_FALSE(one.proposed()); // Member 3 is down.
-    one.hear(3, recent);
+    one.hear(3, with);
     CHECK_FALSE(stamps());
     one.commit(one.proposal().value());
     one.on_disconnected(3);
     CHECK(stamps());
 
-    one.hear(3, released);
-    CHECK(one.proposed() == released);
+    one.hear(3, without);
+    CHECK(one.proposed() == without);
     CHECK_FALSE(stamps());
 }
 
-TEST_CASE("settings: those in the log are stale once the group has gone back", "[replicated][core]")
-{
-    group_settings const first{}, second{.versions = {.apply = 2, .alternatives = 2}};
-    // perdure 0.3 has moved the group from the log's versions to those in its file.
-    bool const has_risen = GENERATE(true, false);
-    auto const& used = has_risen ? second.versions : first.versions;
-    auto const versions = detail::encode(used);
-    negotiator one(second);
-    one.released().read_file(
-        detail::encode_fields(crc32c(versions), std::span<std::byte const>(versions)));
-    one.commit(detail::encode(has_risen ? first : second));
-    one.hear(2, {.reads = used, .writes = used});
-    one.catch_up();
-    REQUIRE(one.is_ready());
-    CHECK(one.written() == used);
-    CHECK(one.released().take_file().empty());
-    REQUIRE(one.proposal());
-    CHECK(one.proposal().value().empty()); // As leader it would remove them.
-
-    one.hear(2, second);
-    CHECK(one.written() == used); // Member 3 may still run perdure 0.3.
-    one.hear(3, second);
-    CHECK(one.written() == second.versions);
-    CHECK(one.proposed().value_or(second) == second);
-    CHECK(one.proposal().has_value() == has_risen);
-}
-
-TEST_CASE("settings: a group with released members has none in its log", "[replicated][core]")
+TEST_CASE("settings: a stored log may have none", "[replicated][core]")
 {
     command_forms const used{.apply = 2, .keys = true};
     command_forms const reads{.apply = 3, .alternatives = 2, .keys = true};
@@ -648,17 +618,19 @@ TEST_CASE("settings: a group with released members has none in its log", "[repli
 
     SECTION("perdure 0.3 has left its file")
     {
-        one.released().read_file(file);
+        one.unrecorded().read_file(file);
         one.commit({});
         one.catch_up();
         CHECK(one.written() == used);
         CHECK(one.announce().writes == used);
-        CHECK(one.released().take_file().empty());
+        one.hear(2, {.reads = used, .writes = used});
+        one.hear(3, group_settings{.versions = reads});
+        CHECK(one.proposed().value_or(group_settings()).versions == used);
     }
     SECTION("a new disk waits for a member with proof")
     {
         file.back() ^= std::byte(1);
-        one.released().read_file(file);
+        one.unrecorded().read_file(file);
         one.commit({});
         one.hear(2, group_settings{.versions = reads});
         one.catch_up();
@@ -668,25 +640,20 @@ TEST_CASE("settings: a group with released members has none in its log", "[repli
         one.step(one.now);
         REQUIRE(one.is_ready());
         CHECK(one.written() == used);
-        CHECK_FALSE(one.take_news());
+        CHECK_FALSE(one.announce().has_proof);
 
         one.hear(2, group_settings{.versions = reads}); // Now all have announced more.
-        CHECK(one.take_news());
-        one.on_disconnected(3);
+        CHECK(one.written() == used);
+        one.commit(one.proposal().value());
         CHECK(one.written() == reads);
-        CHECK_FALSE(one.proposed());
-
-        detail::released_members restarted;
-        restarted.read_file(one.released().take_file());
-        REQUIRE(restarted.proven());
-        CHECK(*restarted.proven() == reads);
+        CHECK(one.announce().writes == reads);
     }
-    SECTION("perdure 0.2 reads numbered commands, but no keys")
+    SECTION("perdure 0.2 has stored numbered commands, but no keys")
     {
         one.commit({});
-        one.hear(2, {.reads = reads, .writes = {.keys = true}});
-        one.on_message(3);
+        one.hear(2, group_settings{.versions = reads});
         one.catch_up();
+        one.step(one.now + 1s);
         REQUIRE(one.is_ready());
         CHECK(one.written().apply == 1);
         CHECK_FALSE(one.written().keys);

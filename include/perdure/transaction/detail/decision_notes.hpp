@@ -17,8 +17,7 @@
 namespace perdure::detail {
 
 /* Facts that coordinators keep in a commit_log beside its decisions. They are ordinary commands
- * with reserved names, so members with older releases apply and keep them too. See
- * docs/formats/transaction.md.
+ * with reserved names. See docs/formats/transaction.md.
  */
 struct decision_notes {
     /// The disk that a participant's name stands for.
@@ -120,7 +119,7 @@ struct decision_notes {
             return true;
         auto const life = log.birth(key).first;
         auto const dot = key.substr(0, key.find('/')).find('.');
-        if (dot == key.npos) // An older release made it.
+        if (dot == key.npos) // An older release stored it.
             return life > log.last_life_;
         key.remove_prefix(dot + 1);
         auto const prefix = start_prefix({life, take_number(key)});

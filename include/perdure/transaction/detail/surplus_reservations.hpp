@@ -19,7 +19,7 @@ namespace perdure::detail {
  * Several members may try one id, and each try reserves its change. One of them commits at most.
  * So a reservation is surplus if its id has another one, or has been committed here.
  *
- * This is not stored, and no command's result depends on it, so older releases can share the group.
+ * This is not stored, and no command's result depends on it.
  */
 class surplus_reservations {
 public:

@@ -48,9 +48,7 @@ struct welcome {
     member_id leader = 0;
     std::vector<member_address> members{};
     command_forms forms{}; ///< The schema versions that its program reads.
-    std::optional<configuration_id> configuration{}; ///< Members of perdure 0.3 send none.
-    bool takes_probes =
-        false; ///< It knows `probe` and `cancel`, as members do from perdure 0.6 on.
+    configuration_id configuration{};
 };
 /// A command or a query. The client has chosen its number.
 struct request {
@@ -100,10 +98,8 @@ inline std::vector<std::byte> encode(welcome const& w)
     for (auto const& m : w.members)
         field_writer<byte_writer>{out}(m.id, m.address);
     out.sized_bytes(detail::encode(w.forms));
-    if (w.configuration)
-        field_writer<byte_writer>{out}(w.configuration->group, w.configuration->index);
-    if (w.configuration && w.takes_probes)
-        field_writer<byte_writer>{out}(w.takes_probes);
+    // Without the last byte, a client of 0.7.0 sends no probes.
+    field_writer<byte_writer>{out}(w.configuration.group, w.configuration.index, true);
     return bytes;
 }
 inline std::optional<welcome> decode_welcome(std::span<std::byte const> bytes)
@@ -115,9 +111,7 @@ inline std::optional<welcome> decode_welcome(std::span<std::byte const> bytes)
         w.members.push_back({id, std::string(in.sized_text(255))});
     }
     auto forms = decode_command_forms(in.sized_bytes(in.remaining()));
-    if (in.remaining() != 0)
-        w.configuration = configuration_id{.group = in.u64(), .index = in.u64()};
-    w.takes_probes = in.remaining() != 0 && in.boolean();
+    w.configuration = {.group = in.u64(), .index = in.u64()};
     if (!in.ok() || !forms)
         return std::nullopt;
     w.forms = std::move(*forms);

@@ -156,8 +156,7 @@ private:
         auto const& known = replica_->members();
         client_message::welcome w{.leader = replica_->leader(world_.now_with_suspend()),
                                   .forms = forms_in(state->host().types()),
-                                  .configuration = {{known.group, known.index}},
-                                  .takes_probes = true};
+                                  .configuration = {known.group, known.index}};
         for (auto const& m : known.members)
             w.members.push_back({m.id, m.address});
         clients_.insert(client);

@@ -73,9 +73,7 @@ public:
           group_(options),
           calls_(options, world_.entropy()),
           patience_(options.patience),
-          probes_(options.ask_another_after,
-                  options.hedges.value_or(options.ask_another_after !=
-                                          replicated_client_options().ask_another_after)),
+          probes_(options.ask_another_after, options.hedges),
           peers_(connect(options)),
           alarm_(world),
           greet_again_(world),
@@ -372,7 +370,7 @@ private:
         auto const w = set_aside_.find(p.peer);
         if (w == set_aside_.end())
             return p.cause && !p.connected ? p.cause.message() : "no answer";
-        if (w->second.configuration->group == 0)
+        if (w->second.configuration.group == 0)
             return "it has no group yet";
         return group_.chosen() != 0 ? "a member of another group"
                                     : "a member of one of several groups that answer";
@@ -430,22 +428,14 @@ private:
     }
     void messages_end() override { step(); }
 
-    bool knows(member_id who) const
-    {
-        return std::ranges::any_of(peers_->status(),
-                                   [who](auto const& p) { return p.peer == who; });
-    }
-
     /// Dials the members at the addresses of the newest configuration. An address in the options
     /// stays in use too, because this client may reach a member in another way than its peers do.
     void learn_addresses(client_message::welcome const& w)
     {
-        if (w.configuration) {
-            if (w.configuration->index < newest_configuration_)
-                return;
-            newest_configuration_ = w.configuration->index;
-            newest_members_ = w.members;
-        }
+        if (w.configuration.index < newest_configuration_)
+            return;
+        newest_configuration_ = w.configuration.index;
+        newest_members_ = w.members;
         for (auto const& m : w.members)
             dial(m);
     }
@@ -482,13 +472,11 @@ private:
     void welcomed(member_id by, client_message::welcome const& w)
     {
         greeted_.erase(by);
-        if (w.takes_probes) {
-            send_cancels(by, cancels_[by]);
-            probes_.enable(by, world_.now());
-        }
+        send_cancels(by, cancels_[by]);
+        probes_.enable(by, world_.now());
         // A member without a group would give our commands to whichever group it joins.
-        if (auto const& c = w.configuration; c && (c->group == 0 || c->group != group_.chosen())) {
-            group_.heard(by, c->group, w.members, world_.now());
+        if (auto const group = w.configuration.group; group == 0 || group != group_.chosen()) {
+            group_.heard(by, group, w.members, world_.now());
             set_aside_[by] = w;
             return;
         }
@@ -504,12 +492,8 @@ private:
 
     void answered(member_id by, client_message::answer const& a)
     {
-        if (std::exchange(leader_, a.leader) != a.leader && a.leader != 0) {
+        if (std::exchange(leader_, a.leader) != a.leader && a.leader != 0)
             calls_.on_new_leader(a.leader);
-            // There may be new members too, which perdure 0.3 does not announce.
-            if (!knows(a.leader))
-                greet(by);
-        }
         if (auto const at = requests_.find(a.number); at != requests_.end())
             std::erase(at->second.asked, by);
         if (auto const ec = calls_.answered(by, a.number, a.ec, a.leader, world_.now()))
@@ -537,7 +521,7 @@ private:
     std::size_t bytes_in_flight_ = 0; ///< The sum of request::bytes.
     /// For each send queue that has refused a command: the position of its end at that time.
     id_map<member_id, std::uint64_t> full_until_;
-    /// For each member that knows `cancel`: the numbers that wait for room in its connection.
+    /// For each member that has sent a welcome: the numbers that wait for room in its connection.
     id_map<member_id, std::vector<std::uint64_t>> cancels_;
     std::optional<time_point> next_sweep_; ///< When to look for cancelled queries.
     std::shared_ptr<peer_engine> peers_;

@@ -41,7 +41,7 @@ public:
 
     void connected(member_id id, time_point now) { members_[id] = {.connected = now}; }
     void disconnected(member_id id) { members_.erase(id); }
-    /// Reports a welcome from a member that responds to probes.
+    /// Reports a member's welcome, which gives the first round trip.
     void enable(member_id id, time_point now)
     {
         auto& m = members_[id];

@@ -54,7 +54,7 @@ struct message {
     log_index length = 0;
     log_index chosen = 0; ///< All but submit: the sender's commit index.
     /// The index of the first of `entries`. learn: the first index wanted. answer: 1 more than the
-    /// commit index on the sender's disk; 0 up to release 0.3.0.
+    /// commit index on the sender's disk.
     log_index first = 0;
     std::uint64_t round = 0; ///< ask, answer: the heartbeat's round, which is never reused.
     /// ask, answer: when the heartbeat was sent, in nanoseconds of its sender's clock.

@@ -62,14 +62,16 @@ struct heartbeat_response {
     /// The sender leads, and has committed every entry that earlier leaders may have committed.
     bool is_settled_leader = false;
     bool holds_lease = false; ///< The sender leads, and holds a read lease.
-    /// The commit index on the sender's disk. Up to release 0.3.0, the one in its memory.
+    /// The commit index on the sender's disk.
     log_index stored_commit = 0;
     /// While the sender has no group: a group that sends it heartbeats, or 0.
     std::uint64_t contacted_by_group = 0;
-    /// The time that the sender's disk needs for a write. Earlier releases send 0.
+    /// The time that the sender's disk needs for a write.
     std::chrono::nanoseconds disk_delay{0};
     bool is_stalled = false; ///< The sender cannot store, while a quorum without it can.
 
+    /// Whether it has `stored_commit`. A member that omits that is too old for this release.
+    static bool is_complete(message const& m) { return m.first != 0; }
     static heartbeat_response of(message const& m)
     {
         return {.round = m.round,
@@ -79,7 +81,7 @@ struct heartbeat_response {
                 .unreachable_leader = m.accepted,
                 .is_settled_leader = m.flag,
                 .holds_lease = m.leased,
-                .stored_commit = m.first != 0 ? m.first - 1 : m.chosen,
+                .stored_commit = is_complete(m) ? m.first - 1 : 0,
                 .contacted_by_group = m.snapshot,
                 .disk_delay = std::chrono::nanoseconds(m.lease < 0 ? ~m.lease : m.lease),
                 .is_stalled = m.lease < 0};

@@ -52,13 +52,13 @@ struct member_report {
     /// The unreachable leader: the one to which it cannot connect, or the default.
     ballot misses{};
 
-    /// The commit index on its disk. Up to release 0.3.0, members report only `chosen`.
+    /// The commit index on its disk.
     log_index stored = 0;
     /// While it has no group: the group that sends it heartbeats, or 0.
     std::uint64_t called_by = 0;
     /// An index at which it has committed another entry than this member; 0: none is known.
     log_index diverged = 0;
-    /// Its replica_core::disk_delay(); 0 if its release does not report that.
+    /// Its replica_core::disk_delay().
     std::chrono::nanoseconds disk_delay{0};
     /// Its replica_core::is_stalled(). It then counts for no quorum, as if it had crashed.
     bool is_stalled = false;

@@ -54,7 +54,7 @@ inline bool is_known_member(replicated_log const& log, log_point const& applied,
     return last_configuration(log, applied, log.chosen()).find(m.from, m.disk) != nullptr;
 }
 
-/// Adds a configuration to a heartbeat or a response, for tail_recovery.
+/// Adds a configuration to a heartbeat response, for tail_recovery.
 inline message with_configuration(message m, configuration const& list)
 {
     if (list.index != 0)
@@ -85,8 +85,8 @@ inline message with_configuration(message m, configuration const& list)
  *    this one gets it with the best log. From then on, is_known_member() refuses that leader. A
  *    member that has followed it before reports its ballot, and this disk promises more.
  *
- * No step depends on a time. Steps 4 and 5 need members that notice a configuration in a hole, so
- * there is no proof while an intact member runs a release that does not.
+ * No step depends on a time. Steps 4 and 5 need both of last_configurations(), so a response with
+ * only one does not count.
  *
  * Source: Alagappan et al., "Protocol-Aware Recovery for Consensus-Based Storage", FAST 2018.
  */
@@ -99,8 +99,10 @@ public:
     }
 
     /// Precondition: it responds to a heartbeat of this process.
-    void on_response(message const& m, time_point now, bool is_old_release = false)
+    void on_response(message const& m, time_point now)
     {
+        if (m.entries.size() == 1)
+            return;
         highest_ = (std::max)(highest_, m.attempt);
         auto& r = reports_[m.from];
         if (r.disk != m.disk) {
@@ -111,7 +113,6 @@ public:
              .promised = m.attempt,
              .at = now,
              .stored_commit = heartbeat_response::of(m).stored_commit,
-             .is_old_release = is_old_release,
              .promise = std::move(r.promise)};
         for (error_code ec; auto const& e : m.entries)
             if (auto list = decode_configuration(e.bytes.view(), ec);
@@ -146,7 +147,7 @@ public:
         return all;
     }
     bool has_responded(member_id id) const { return id == self_ || reports_.contains(id); }
-    /// The members that are silent, lag or run an old release, and so prevent the proof.
+    /// The members that are silent or lag, and so prevent the proof.
     std::set<member_id> awaited_members() const
     {
         std::set<member_id> awaited;
@@ -154,14 +155,10 @@ public:
         for (auto const* const list : all)
             for (auto const& m : list->members)
                 if (auto const* const r = intact(*list, m.id);
-                    r ? r->is_old_release || r->stored_commit < all[0]->index
+                    r ? r->stored_commit < all[0]->index
                       : m.disk != 0 && !has_responded(m.id))
                     awaited.insert(m.id);
         return awaited;
-    }
-    bool needs_upgrade(member_id id) const
-    {
-        return reports_.contains(id) && reports_.at(id).is_old_release;
     }
     /// Whether the voters that respond can elect a leader and commit without this disk.
     bool is_spare() const
@@ -205,7 +202,6 @@ private:
         ballot promised{};
         time_point at{};
         log_index stored_commit = 0;
-        bool is_old_release = false;
         configuration committed{}, pending{};
         message promise{};
     };

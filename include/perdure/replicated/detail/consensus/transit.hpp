@@ -24,7 +24,7 @@ namespace perdure::detail {
  *
  * A connection loses nothing while it lasts, so a copy would only delay newer messages. It also
  * keeps the order of its bytes. So a message has left all queues, even those of routers, once the
- * member has responded to a heartbeat that entered the socket later. Every release gives that proof.
+ * member has responded to a heartbeat that entered the socket later.
  *
  * The class also tells a burst from a load that the link has just carried without delay.
  *

@@ -29,7 +29,7 @@ namespace perdure::detail {
 /* The time by which a group's idempotency keys expire: the median of its members' wall clocks.
  *
  * Members send each other their wall time, and advance these readings with their steady clocks. The
- * result only decides which times a new record states, so members of any release apply it alike.
+ * result only decides which times a new record states, so all members apply it alike.
  * Wall times are milliseconds since 1970.
  *
  * Invariant: in doubt, keys stay longer. A record dates its own key by the later of two possible

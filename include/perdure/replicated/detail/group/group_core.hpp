@@ -82,12 +82,12 @@ public:
     // -- opening, in this order
 
     /// @param reads       the schema versions of this program
-    /// @param forms_file  see released_members
+    /// @param forms_file  see unrecorded_versions
     void on_program(command_forms reads, bytes forms_file)
     {
         has_keys_ = reads.keys || std::ranges::any_of(reads.beside, &command_forms::keys);
         settings_ = negotiation_for(std::move(reads));
-        settings_.released().read_file(forms_file);
+        settings_.unrecorded().read_file(forms_file);
     }
     /// The opening restores the snapshot and replays the log into it.
     replica_core& recovering_replica() noexcept { return replica_; }
@@ -202,8 +202,11 @@ public:
     /// Whether this member accepts messages of that peer.
     bool listens_to(member_id peer) const
     {
-        return takes_part() && !replica_.is_other_group(identities_.group_of(peer));
+        return takes_part() && !refuses(peer) &&
+               !replica_.is_other_group(identities_.group_of(peer));
     }
+    /// Whether that peer runs a release that ignores the group's settings.
+    bool refuses(member_id peer) const { return identities_.is_refused(peer); }
     /// @returns false if the message is for a service of the runner.
     bool receive(member_id from, kind what, bytes body, time_point now)
     {
@@ -231,7 +234,7 @@ public:
         else if (what == kind::results_ask)
             results_.on_request(from, body, next_);
         else if (what == kind::announcement)
-            settings_.on_announcement(from, body, now);
+            on_announcement(from, body, now);
         else
             return false;
         return true;
@@ -292,7 +295,7 @@ public:
         quiescence_.on_idle(peer, at, now);
     }
     /// Call it before the observers, because an idle member takes no steps.
-    void refresh(time_point now) { quiescence_.refresh(now, settings_.all_back_off()); }
+    void refresh(time_point now) { quiescence_.refresh(now); }
 
     // -- the disk and the state
 
@@ -414,8 +417,7 @@ public:
             refresh(now);
             requests_.end_overdue(now, next_);
             if (!changes_.empty())
-                changes_.step(now, settings_.abilities(replica_.leader(now)).renews_configuration,
-                              next_);
+                changes_.step(now, next_);
             if (!beginning_.begun())
                 beginning_.step(now, next_);
             if (beginning_.begun())
@@ -482,7 +484,7 @@ public:
             if (auto const at = results_.differs(m.id); at != 0)
                 m.differs = at;
             m.reachable = m.reachable && !voters_.is_outdated(m.id);
-            m.older = m.id != options_.self && settings_.is_older(m.id);
+            m.older = m.id != options_.self && (settings_.is_older(m.id) || refuses(m.id));
             m.round_trip = measured.round_trip(m.id);
             m.late = measured.is_late(m.id, options_.consensus.election_timeout);
             m.caught_up = s.leader != 0 && !voters_.fault_of(m.id, now);
@@ -554,11 +556,6 @@ private:
         requests_.decide(todo, next_);
         if (negotiate(settings_, replica_, now))
             next_.deadline = now;
-        if (settings_.is_ready())
-            next_.forms_file = settings_.released().take_file();
-        if (settings_.take_news())
-            for (auto const& other : replica_.others().reports())
-                announce(other.id);
         results_.step(now, next_);
         is_quiescent_ = quiescence_.step(now, next_) && next_.deadline > now && !has_own_work();
         if (is_quiescent_ || options_.memory) // A budget does not count spare memory.
@@ -594,7 +591,7 @@ private:
     {
         if (!changes_.empty())
             return false;
-        // A closed log is whole after its last beginning, so that every release can open it.
+        // A closed log is whole after its last beginning, so the next opening needs no earlier one.
         if (replica_.log().rewrites() && now < closing_since_ + options_.patience)
             return false;
         // A leader first hands over, so that the others need not detect that it is gone.
@@ -626,12 +623,12 @@ private:
         if (m.from != from)
             return;
         identities_.set_group(from, m.group);
+        if (m.kind == message_kind::answer && !heartbeat_response::is_complete(m))
+            identities_.refuse(from);
         if (!listens_to(from))
             return;
         if (identities_.set_disk(from, m.disk))
             results_.forget(from);
-        if (group_message::channel_of(m.kind) == 0)
-            settings_.on_message(from);
         if (is_state_overloaded_ && entry_count(m) != 0)
             return;
         if (is_installing_ && m.kind == message_kind::learned && m.snapshot != 0)
@@ -640,6 +637,14 @@ private:
             replica_.receive(std::move(m), now);
         else
             beginning_.hear(m, now, next_);
+    }
+
+    void on_announcement(member_id from, bytes body, time_point now)
+    {
+        if (auto a = decode_announcement(body))
+            settings_.on_announcement(from, std::move(*a), now);
+        else
+            identities_.refuse(from);
     }
 
     void on_change(member_id from, bytes body, time_point now)

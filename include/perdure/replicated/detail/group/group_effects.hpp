@@ -62,7 +62,6 @@ struct group_effects {
     position trim = 0; ///< Remove the records up to this one; 0: none.
     /// Append these as one group, and call group_core::on_written().
     planned_records records;
-    std::vector<std::byte> forms_file; ///< Replace that file, unless this is empty.
     /// Read the next records into each of these, and call older_entries::on_read().
     std::vector<std::shared_ptr<entry_scan>> reads;
 
@@ -96,7 +95,6 @@ struct group_effects {
         consensus = {};
         idle.reset();
         records.clear();
-        forms_file.clear();
         reads.clear();
         changes.clear();
         differences.clear();

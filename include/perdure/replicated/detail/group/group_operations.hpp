@@ -58,7 +58,6 @@ public:
     log_index newest_snapshot() const override { return parts_.core.snapshots().newest(); }
     replicated_options const& options() const noexcept override { return parts_.options; }
     any_world const& world() const noexcept override { return parts_.world; }
-    bool is_recent(member_id who) const override { return parts_.core.settings().is_recent(who); }
 
     void open(state_engine& state, arriving<replicated_report>& who) override
     {

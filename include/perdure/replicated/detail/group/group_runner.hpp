@@ -134,7 +134,7 @@ public:
     /// See command_log::snapshot_taken.
     void on_saved(bool whole, std::span<log_index const> kept)
     {
-        exchange_->stored(core_.snapshots().saving(), whole);
+        exchange_->stored(whole);
         core_.on_saved(kept);
         if (parts_.disk_is_full()) // The log must write its new beginning before it can be trimmed.
             parts_.log->use_last_space();
@@ -283,8 +283,6 @@ private:
             if (ec)
                 core_.on_written(ec, 0, 0);
         }
-        if (!todo.forms_file.empty())
-            parts_.forms->write(todo.forms_file);
         for (auto const& scan : todo.reads)
             read(scan);
     }
@@ -375,7 +373,6 @@ private:
     {
         this->cancel_alarm();
         memory_.leave();
-        parts_.forms->stop();
         if (exchange_)
             exchange_->stop_fetching();
         operations_.end(why);
@@ -395,13 +392,10 @@ private:
     void close_log()
     {
         BOOST_ASSERT(!core_.takes_part()); // It would write to a closed log.
-        // Nothing may be written in the directory once its lock is gone.
-        parts_.forms->when_idle(this->on_loop([this] {
-            parts_.log->close(this->on_loop([this](error_code ec) {
-                core_.on_closed();
-                release_snapshots();
-                std::exchange(closed_, nullptr)(ec);
-            }));
+        parts_.log->close(this->on_loop([this](error_code ec) {
+            core_.on_closed();
+            release_snapshots();
+            std::exchange(closed_, nullptr)(ec);
         }));
     }
 
@@ -444,7 +438,7 @@ private:
             if (auto const database = database_.lock())
                 database->save_for_member();
             else
-                parts_.owner->save(a.may_be_ahead);
+                parts_.owner->save(true);
         });
         c.database = database_;
         auto const timeout = (std::max)(10 * parts_.options.consensus.election_timeout,
@@ -482,9 +476,6 @@ private:
                 core_.older().on_fetch(from, a->reaching, parts_.now());
                 exchange_->serve(from, *a);
             }
-        } else if (what == kind::snapshot_part) {
-            if (auto const p = group_message::decode_part(body))
-                exchange_->on_part(from, *p);
         } else if (what == kind::checked_part) {
             if (auto const p = group_message::decode_checked_part(body))
                 exchange_->on_part(from, *p);

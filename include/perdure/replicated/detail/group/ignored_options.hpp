@@ -15,8 +15,7 @@ namespace perdure::detail {
 /** Finds the values that a user has set, and that a member ignores or overwrites.
  *
  *  A group's options contain the whole options of its parts, so some values have two places, of
- *  which one counts. A value is reported if it is neither the default nor the one in use. Released
- *  programs set such values, so they cannot be refused.
+ *  which one counts. A value is reported if it is neither the default nor the one in use.
  */
 class ignored_options {
 public:

@@ -33,7 +33,7 @@ public:
 
     void scan(done_function done) override
     {
-        file_job([path = parts_.options.directory + released_members::file_name](
+        file_job([path = parts_.options.directory + unrecorded_versions::file_name](
                      auto& files, error_code& ec) { return read_small_file(files, path, ec); },
                  [this, done](error_code, std::vector<std::byte> const& forms_file) {
                      core_.on_program(forms_in(parts_.codec.types), forms_file);

@@ -14,7 +14,6 @@
 #include <perdure/replicated/detail/group/log/group_replay.hpp>
 #include <perdure/replicated/detail/group/network/link_share.hpp>
 #include <perdure/replicated/detail/group/shared_log/log_share.hpp>
-#include <perdure/replicated/detail/group/versions/forms_file.hpp>
 #include <perdure/replicated/detail/link/peer_engine.hpp>
 #include <perdure/replicated/options.hpp>
 #include <perdure/wal/basic_wal.hpp>
@@ -41,8 +40,7 @@ struct member_parts {
           codec(std::move(c)),
           log(std::make_unique<durable_log_of<basic_wal<World>>>(world,
                                                                  member_log_options(options))),
-          peers(make_group_peers(world, options, listener)),
-          forms(new_shared<forms_file<World>>(world, options.directory))
+          peers(make_group_peers(world, options, listener))
     {
         // Health and metrics must watch the certificates that shared connections really use.
         options.network.security = peers->options().security;
@@ -61,7 +59,6 @@ struct member_parts {
     durable_codec codec;
     std::unique_ptr<durable_log> log; ///< Null once the owner is gone.
     std::shared_ptr<peer_engine> peers;
-    std::shared_ptr<forms_file<World>> forms;
     group_core core{options, world.entropy()};
     group_replay replay{core.recovering_replica()};
     /// replica_core::as_of() when the state last had all entries that the replica had given out.

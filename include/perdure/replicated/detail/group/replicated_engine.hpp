@@ -41,8 +41,6 @@ public:
     virtual std::string address() const = 0;
     /// As configuration::group. It is final once the group has answered a command or a query.
     virtual std::uint64_t identity() const = 0;
-    /// Whether another member is connected, and runs a release after 0.3.
-    virtual bool is_recent(member_id) const = 0;
 
     // -- for named states in the same group
 

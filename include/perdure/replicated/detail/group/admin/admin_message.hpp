@@ -62,7 +62,7 @@ struct request {
     bool is_pack = false;                  ///< backup_part
     std::uint64_t offset = 0;              ///< backup_part
 
-    /// A status that first tests the group. Releases without probes only report their status.
+    /// A status that first tests the group.
     static request probe() { return {.who = 1}; }
     bool is_probe() const noexcept { return what == command::status && who != 0; }
 

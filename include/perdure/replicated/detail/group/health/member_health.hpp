@@ -6,7 +6,6 @@
 
 #include <perdure/durable/detail/problem_list.hpp>
 #include <perdure/durable/health.hpp>
-#include <perdure/replicated/detail/group/health/group_problems.hpp>
 #include <perdure/replicated/detail/group/health/group_status.hpp>
 #include <perdure/replicated/detail/group/member_parts.hpp>
 #include <perdure/replicated/detail/link/certificate_watch.hpp>
@@ -147,7 +146,7 @@ private:
         for (auto const& m : s.members) {
             // A member that waits to begin has not asked the others yet.
             if (!m.reachable && m.id != s.self && core_.beginning().begun() && !is_excused(m.id))
-                out.push_back(unreachable_problem(m, link_error(m.id)));
+                out.push_back(unreachable_problem(m));
             if (m.differs != 0)
                 out.push_back({.kind = problem_kind::member_differs,
                                .text = "differs from member " + std::to_string(m.id) +
@@ -156,6 +155,20 @@ private:
                                          "was restored from a copy",
                                .member = m.id});
         }
+    }
+
+    health_problem unreachable_problem(member_status const& m) const
+    {
+        auto const other = "member " + std::to_string(m.id) + " at " + m.address;
+        auto p = core_.refuses(m.id)
+                     ? make_problem(problem_kind::member_unreachable,
+                                    "refuses " + other + ", whose perdure is too old",
+                                    "upgrade that member", errc::unsupported_version)
+                     : make_problem(problem_kind::member_unreachable, "gets no answer from " + other,
+                                    "check that it runs, and the network between them",
+                                    link_error(m.id));
+        p.member = m.id;
+        return p;
     }
 
     health_problem pause_problem() const

@@ -23,7 +23,7 @@ struct change_request {
     log_index based_on = 0;
 
     /// A probe removes nobody, so it commits the same configuration again. That is the only entry
-    /// without effect that all releases can replay.
+    /// without effect.
     static change_request probe() { return {.what = kind::remove}; }
     bool is_probe() const noexcept { return what == kind::remove && who == 0; }
 };

@@ -11,7 +11,6 @@
 #include <perdure/replicated/detail/consensus/tail_recovery.hpp>
 #include <perdure/replicated/detail/group/group_effects.hpp>
 #include <perdure/replicated/detail/group/network/group_message.hpp>
-#include <perdure/replicated/detail/group/versions/released_members.hpp>
 #include <perdure/replicated/options.hpp>
 #include <perdure/time.hpp>
 
@@ -81,8 +80,8 @@ public:
         heartbeat_request const request{.round = round(), .sent_at = now, .has_damaged_tail = true};
         auto const heartbeat = request.into(as_new_disk(message_kind::ask));
         for (auto const id : std::exchange(to_ask_, {}))
-            if (id != options_.self) // Only perdure 0.4 reads the configuration.
-                send(id, with_configuration(heartbeat, tail_->members()), out);
+            if (id != options_.self)
+                send(id, heartbeat, out);
         if (!tail_->is_spare())
             unled_since_ = now;
         else if (now < unled_since_ + 4 * timeout() || tail_->proof())
@@ -122,8 +121,7 @@ public:
                    "`perdure-inspect alone`, or empty all directories to found a new group";
         std::string cause;
         for (auto const id : tail_->awaited_members())
-            cause += (cause.empty() ? "it waits for member " : ", ") + std::to_string(id) +
-                     (tail_->needs_upgrade(id) ? " (upgrade its perdure)" : "");
+            cause += (cause.empty() ? "it waits for member " : ", ") + std::to_string(id);
         if (cause.empty())
             cause = is_sole_voter(*tail_->lists()[0]) ? "no other voter has called"
                                                       : "too few intact disks vouch for it";
@@ -165,7 +163,7 @@ private:
 
     void on_response(message const& m, time_point now)
     {
-        tail_->on_response(m, now, overlooks_holes(m));
+        tail_->on_response(m, now);
         auto const response = heartbeat_response::of(m);
         bool const is_led = response.known_leader && response.since_quorum_contact <= timeout() &&
                             response.known_leader.member != options_.self;

@@ -32,15 +32,23 @@ public:
         auto const before = std::exchange(all_[peer].disk, disk);
         return before != 0 && before != disk;
     }
+    /// The peer's release is too old for this one. That holds until it disconnects.
+    void refuse(member_id peer) { all_[peer].is_refused = true; }
+    bool is_refused(member_id peer) const
+    {
+        auto const known = all_.find(peer);
+        return known != all_.end() && known->second.is_refused;
+    }
     void disconnected(member_id peer)
     {
         if (auto const known = all_.find(peer); known != all_.end())
-            known->second.group = 0;
+            known->second = {.disk = known->second.disk};
     }
 
 private:
     struct identity {
         std::uint64_t group = 0, disk = 0;
+        bool is_refused = false;
     };
     id_map<member_id, identity> all_;
 };

@@ -64,11 +64,10 @@ public:
             all_, [&](pending const& p) { return p.barrier > before && p.barrier <= ticket; });
     }
 
-    /// @param leader_renews  The leader can commit the same members again.
-    void step(time_point now, bool leader_renews, group_effects& out)
+    void step(time_point now, group_effects& out)
     {
         for (auto p = all_.begin(); p != all_.end();) {
-            auto const outcome = advance(*p, now, leader_renews, out);
+            auto const outcome = advance(*p, now, out);
             if (outcome)
                 out.changes.push_back({p->forwarded.number, *outcome});
             if (!outcome && now >= p->next_round) {
@@ -202,8 +201,7 @@ private:
     }
 
     /// @returns the outcome, if the request has one by now.
-    std::optional<error_code> advance(pending& p, time_point now, bool leader_renews,
-                                      group_effects& out)
+    std::optional<error_code> advance(pending& p, time_point now, group_effects& out)
     {
         auto const& request = p.forwarded.request;
         bool const is_late = now >= p.deadline;
@@ -216,7 +214,7 @@ private:
         if (is_current && request.role == member_role::joining)
             follow_promotion(p);
         bool const is_fenced = configuration != p.at_barrier || !changes_members(request) ||
-                               !leader_renews || p.has_begun;
+                               p.has_begun;
         if (is_current && is_fenced && is_in_effect(request, now)) {
             p.has_begun = changes_members(request);
             if (!changes_members(request) || request.is_probe() ||

@@ -25,10 +25,7 @@
  * kind:
  *
  *   1 consensus      a message of the replicas: message_codec.hpp
- *   2 snapshot_ask   8 index that it has to reach, 8 offset: send me your newest snapshot from there on
- *                    1: its state may hold effects of later entries. Without it, or with 0, it must not
- *                    1, if present: answer with a checked_part
- *   3 snapshot_part  8 index of the snapshot, 8 its size, 8 offset, and the bytes from there on
+ *   2 snapshot_ask   8 index that it has to reach, 8 offset, and twice a byte 1: send me your newest snapshot from there on
  *   4 change         8 number, 1 kind, 4 member, 1 role, 4 size of the address, and the address: asks the leader for a configuration change
  *                    8, if present: the index of the only configuration that it may change
  *   5 refusal        8 number of a configuration change that the leader refuses
@@ -37,7 +34,7 @@
  *   8 announcement   my schema versions, group and limits: see announcement in group_settings.hpp
  *   9 to 13, 30 to 32  between clients and members: client_message.hpp
  *   14 and 15        between perdure-ctl and members: admin_message.hpp
- *   16 checked_part  8 digest of the sender's file, 4 CRC-32C of the bytes, and the fields of a snapshot_part
+ *   16 checked_part  8 digest of the sender's file, 4 CRC-32C of the bytes, 8 index of the snapshot, 8 its size, 8 offset, and the bytes from there on
  *   17 snapshot_turn 1 request, wait or grant, 8 index at which my snapshot became due: see snapshot_turns
  *   18 held_entries, 19 tail_part  a long promise or sync in parts: see tail_exchange.hpp
  *   20 clock         8 my wall time: see group_clock.hpp
@@ -50,8 +47,7 @@ namespace perdure::detail::group_message {
 enum class kind : std::uint8_t {
     consensus = 1,
     snapshot_ask,
-    snapshot_part,
-    change,
+    change = 4,
     refusal,
     results,
     results_ask,
@@ -98,8 +94,7 @@ constexpr std::uint8_t channel_of(message_kind k) noexcept
 struct snapshot_ask {
     log_index reaching = 0;
     std::uint64_t offset = 0;
-    bool may_be_ahead = true; ///< See applied_state::whole.
-    bool wants_check = false; ///< Releases up to 0.3.0 ignore it.
+    static void fields(auto& io, auto& a) { io(a.reaching, a.offset); }
 };
 struct snapshot_part {
     log_index index = 0;
@@ -204,18 +199,12 @@ inline std::vector<std::byte> begin(kind k)
 
 inline std::vector<std::byte> encode(snapshot_ask const& a)
 {
-    auto bytes = encode_fields(kind::snapshot_ask, a.reaching, a.offset, a.may_be_ahead);
-    if (a.wants_check)
-        bytes.push_back(std::byte{1});
-    return bytes;
+    // 0.7.0 needs the last two bytes: the state may be fuzzy, and the answer is a checked_part.
+    return encode_fields(kind::snapshot_ask, a, true, true);
 }
 inline std::vector<std::byte> encode(checked_part const& p)
 {
     return encode_fields(kind::checked_part, p);
-}
-inline std::vector<std::byte> encode(snapshot_part const& p)
-{
-    return encode_fields(kind::snapshot_part, p);
 }
 inline std::vector<std::byte> encode(forwarded_change const& w)
 {
@@ -264,10 +253,7 @@ inline std::optional<snapshot_ask> decode_ask(std::span<std::byte const> bytes)
 {
     byte_reader in(bytes);
     snapshot_ask a;
-    a.reaching = in.u64();
-    a.offset = in.u64();
-    a.may_be_ahead = in.remaining() != 0 && in.u8() != 0;
-    a.wants_check = in.remaining() != 0 && in.u8() != 0;
+    field_reader{in}(a);
     return in.ok() ? std::optional(a) : std::nullopt;
 }
 inline std::optional<snapshot_turn> decode_turn(std::span<std::byte const> bytes)
@@ -283,11 +269,6 @@ inline std::optional<snapshot_turn> decode_turn(std::span<std::byte const> bytes
 inline bool is_valid(snapshot_part const& p)
 {
     return p.size != 0 && p.offset <= p.size && p.bytes.size() <= p.size - p.offset;
-}
-inline std::optional<snapshot_part> decode_part(std::span<std::byte const> bytes)
-{
-    auto const p = decode_fields<snapshot_part>(bytes);
-    return p && is_valid(*p) ? p : std::nullopt;
 }
 inline std::optional<checked_part> decode_checked_part(std::span<std::byte const> bytes)
 {

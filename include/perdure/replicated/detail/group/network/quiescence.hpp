@@ -65,12 +65,11 @@ public:
 
     /// Passes the news of the processes' heartbeats to the replica. Call it before the replica is
     /// used, because these heartbeats cause no step.
-    void refresh(time_point now, bool may_back_off)
+    void refresh(time_point now)
     {
         if (!is_possible())
             return;
-        replica_.set_shortest_timeout(may_back_off ? (std::max)(configured_, heartbeats_->backoff())
-                                                   : configured_);
+        replica_.set_shortest_timeout((std::max)(configured_, heartbeats_->backoff()));
         if (!published_ || published_ != point())
             return;
         for (auto const& r : replica_.others().reports())

@@ -68,7 +68,7 @@ struct linked_group {
  * while both lists name their group, and a new number counts as a new connection. The list uses
  * channel 0, so it arrives before a group's first message on that channel.
  *
- * The groups' identities precede each list, under a number that older releases skip. A group with
+ * The groups' identities precede each list, under a number that no group has. A group with
  * another identity counts as missing from the list.
  *
  * Two more such numbers carry the process_heartbeats and their responses.

@@ -25,8 +25,8 @@ namespace perdure::detail {
  *
  * Paxos needs a promise or a sync as a whole, but a slow link may not last that long. So a member
  * that asks for one first reports the entries that it holds: in its log, and from an interrupted
- * transfer. It gets only the others, and joins the message for its replica. Releases up to 0.5.0
- * report nothing, and so get whole messages.
+ * transfer. It gets only the others, and joins the message for its replica. Without a report, it gets
+ * the whole message.
  *
  * Invariant: a joined message equals the one that was split, because an index and a ballot identify
  * an entry. Any other outcome is a lost message, which the replicas repeat.
@@ -127,7 +127,7 @@ public:
         return has_grown ? size_of(t->second.received) : 0;
     }
 
-    /// The peer may return with another release.
+    /// The peer may return with another log.
     void on_disconnected(member_id peer)
     {
         reports_.erase(peer);

@@ -102,7 +102,7 @@ public:
         if (std::exchange(arriving_bytes_, message.size()) == message.size() || message.empty())
             return;
         auto const what = static_cast<group_message::kind>(message.front());
-        if (what == group_message::kind::checked_part || what == group_message::kind::snapshot_part)
+        if (what == group_message::kind::checked_part)
             patience_.on_progress(now);
     }
 
@@ -155,8 +155,8 @@ public:
         request_parts();
     }
     /// Two files of one index and size can differ, for example in the order of a hash map. `digest`
-    /// tells them apart. Releases up to 0.3.0 send none.
-    void on_part(member_id from, group_message::snapshot_part const& p, std::uint64_t digest = 0)
+    /// tells them apart.
+    void on_part(member_id from, group_message::snapshot_part const& p, std::uint64_t digest)
     {
         if (from != from_ && from == given_up_ && p.offset == 0)
             patience_.on_late_part();
@@ -192,10 +192,8 @@ public:
     void serve(member_id to, group_message::snapshot_ask const& a) { serve(to, a, true); }
 
     /// A snapshot was stored here. @param whole  see applied_state::whole.
-    void stored(log_index index, bool whole)
+    void stored(bool whole)
     {
-        if (whole)
-            whole_ = index;
         auto const database = calls_.database.lock();
         auto const offer = database ? database->take_offer() : nullptr;
         if (offer)
@@ -242,7 +240,7 @@ private:
                 group_message::checked_part const p{
                     of.digest.low, checksum, {of.position, of.raw_size, offset, *bytes}};
                 if (!ec)
-                    return calls_.send(to, a.wants_check ? encode(p) : encode(p.part));
+                    return calls_.send(to, encode(p));
                 readers_.erase_if([&](auto const& each) { return each.second.file == served; });
                 if (served_ && served_ != served)
                     return serve(to, a, may_wait);
@@ -268,8 +266,7 @@ private:
     }
     void request_part(std::uint64_t offset)
     {
-        calls_.send(from_, encode(group_message::snapshot_ask{
-                               .reaching = reaching_, .offset = offset, .wants_check = true}));
+        calls_.send(from_, encode(group_message::snapshot_ask{reaching_, offset}));
     }
 
     /// Only this wait has a timeout. The local disk has none.
@@ -350,11 +347,9 @@ private:
     {
         return served_ && is_suitable(served_->info, a);
     }
-    bool is_suitable(snapshot_info const& s, group_message::snapshot_ask const& a) const
+    static bool is_suitable(snapshot_info const& s, group_message::snapshot_ask const& a)
     {
-        bool const may_be_ahead = codec_.types.snapshots_may_be_ahead;
-        return s.position >= a.reaching && s.codec_version != checkpoint_version &&
-               (a.may_be_ahead || !may_be_ahead || s.position == whole_);
+        return s.position >= a.reaching && s.codec_version != checkpoint_version;
     }
 
     void open(member_id to, group_message::snapshot_ask const& a, bool may_wait)
@@ -419,7 +414,6 @@ private:
     std::shared_ptr<served_snapshot> served_; ///< For members that begin.
     id_map<member_id, reader> readers_;
     bool opening_ = false;
-    log_index whole_ = 0; ///< The last stored snapshot without effects of later entries.
     id_map<member_id, request> awaits_opening_; ///< They came while `opening_` was set.
     id_map<member_id, group_message::snapshot_ask> awaits_snapshot_; ///< No stored one is suitable.
 };

@@ -26,7 +26,7 @@ namespace perdure::detail {
  *
  * This is the mutual exclusion of Ricart and Agrawala, with the log's index as its clock. Two
  * turns at once cost only time, but a missing turn fills the disk. So silence counts as a grant,
- * which also covers released members, and a member holds up the others for at most `turn_max`.
+ * and a member holds up the others for at most `turn_max`.
  *
  * Invariant: a member that grants a request while it waits needs a new grant from that member.
  */

@@ -136,13 +136,13 @@ inline std::optional<group_settings> decode_group_settings(std::span<std::byte c
     return group_settings{std::move(*versions), limits};
 }
 
-/// The first message on each connection between members. perdure 0.2 sends none.
+/// The first message on each connection between members.
 struct announcement {
     command_forms reads{};
-    command_forms writes{}; ///< See released_members.hpp.
+    command_forms writes{}; ///< See unrecorded_versions.
     std::uint64_t group = 0;
-    std::optional<group_limits> limits{}; ///< perdure 0.3 sends only the first two fields.
-    bool has_proof = true;                ///< The sender knows that the group uses `writes`.
+    group_limits limits{};
+    bool has_proof = true; ///< The sender knows that the group uses `writes`.
 };
 
 /// The bytes after the message's kind.
@@ -152,13 +152,11 @@ inline std::vector<std::byte> encode(announcement const& a)
     byte_writer out(bytes);
     out.sized_bytes(encode(a.reads));
     out.sized_bytes(encode(a.writes));
-    if (a.limits) {
-        out.u64(a.group);
-        put_fields(out, *a.limits);
-        out.u8(a.has_proof ? 1 : 0);
-        if (a.limits->tombstones)
-            out.u8(1);
-    }
+    out.u64(a.group);
+    put_fields(out, a.limits);
+    out.u8(a.has_proof ? 1 : 0);
+    if (a.limits.tombstones)
+        out.u8(1);
     return bytes;
 }
 
@@ -171,13 +169,11 @@ inline std::optional<announcement> decode_announcement(std::span<std::byte const
     if (!reads || !writes)
         return std::nullopt;
     announcement a{.reads = std::move(*reads), .writes = std::move(*writes)};
-    if (in.remaining() != 0) {
-        a.group = in.u64();
-        a.limits = get_fields<group_limits>(in);
-        a.has_proof = in.boolean();
-        a.limits->tombstones = in.remaining() != 0 && in.u8() == 1;
-    }
-    if (!in.ok() || (a.limits && !a.limits->is_valid()))
+    a.group = in.u64();
+    a.limits = get_fields<group_limits>(in);
+    a.has_proof = in.boolean();
+    a.limits.tombstones = in.remaining() != 0 && in.u8() == 1;
+    if (!in.ok() || !a.limits.is_valid())
         return std::nullopt;
     return a;
 }
