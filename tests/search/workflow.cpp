@@ -39,8 +39,6 @@ public:
         out_.results_kept = deployed_.options.results_kept;
         out_.ids_kept = deployed_.options.ids_kept;
         out_.running_max = deployed_.options.running_max;
-        began_in_format_1_ = deployed_.options.format == 1;
-        out_.may_have_format_1.fill(began_in_format_1_);
         out_.has_fast_disk = !r.drew("slow_disk") && !r.drew("fill_disk") &&
                              cluster_.simulator().options().disk.sync_tail < 1ms;
         if (has_pool_) {
@@ -149,8 +147,7 @@ private:
         return out_.jobs.emplace_back(job{.number = static_cast<long>(number),
                                           .set = set,
                                           .id = text("job", shares_id ? number / 2 : number),
-                                          .program = std::move(program),
-                                          .may_have_format_1 = out_.may_have_format_1.at(set)});
+                                          .program = std::move(program)});
     }
 
     /// An action for a workflow with a script. It prefers those that have not ended, and the latest one.
@@ -292,29 +289,16 @@ private:
                 cluster_.mend_later(random, 5s, s.host().name + " gets version 2",
                                     [&s] { s.host().restart(); });
         });
-        if (began_in_format_1_ && run_.drew("format_2", 6))
-            cluster_.work("format_2", 2,
-                          [this](random_stream& random) { deploy_format_2(random); });
         if (run_.drew("deploy_mistake", 2))
             cluster_.work("deploy_mistake", 2,
                           [this](random_stream& random) { deploy_mistake(random); });
-    }
-
-    /// A rolling upgrade. Later calls check whether it is complete.
-    void deploy_format_2(random_stream& random)
-    {
-        if (std::exchange(deployed_.options.format, std::uint8_t{2}) == 2)
-            return callers_.ask_for_format(any_server(random), random.below(deployed_.sets));
-        for (auto const& s : servers_)
-            cluster_.mend_later(random, 5s, s.host().name + " gets format 2",
-                                [&s] { s.host().restart(); });
     }
 
     static bool is_open_wait(request const& r)
     {
         auto const& j = *r.of;
         return (r.how->what == verb::sleep || r.how->what == verb::signal) && !r.outcome &&
-               !j.saw_cancellation && !j.is_reborn && !j.may_have_format_1 &&
+               !j.saw_cancellation && !j.is_reborn &&
                std::ranges::none_of(j.signals, [&](auto const& s) {
                    return !s.second.fits && s.second.name == r.how->name;
                });
@@ -371,9 +355,8 @@ private:
                 !r.of->is_over && r.place < r.of->program.instructions.size()) {
                 auto const what = static_cast<program_change::kind>(random.below(5));
                 auto const is_typed = what == program_change::expects_another_type;
-                // Only a result has a type, and format 1 does not store it.
+                // Only a result has a type.
                 if (is_typed && (r.how->what != verb::step || r.outcome == request::failed ||
-                                 r.of->may_have_format_1 ||
                                  &r != &out_.at(r.of->requests.at({r.round, r.place, 0}))))
                     continue;
                 r.of->change = {what, r.round, is_typed ? r.place : random.below(r.place + 1)};
@@ -403,7 +386,6 @@ private:
     bool const has_pool_;
     script_writer writer_;
     callers callers_{run_, cluster_, out_, servers_};
-    bool began_in_format_1_ = false;
     int deadly_attempts_ = 0;
     long own_tasks_ = 0;
 };

@@ -63,8 +63,8 @@ public:
         for (auto left = one_of(random, {1, 2, 4}); left != 0; --left) {
             signal next{.name = wait.name};
             next.has_key = random.chance(0.5) && run_.has("signal_once");
-            next.fits = // Format 1 stores no types.
-                !(random.chance(0.2) && !next.has_key && !j.may_have_format_1 &&
+            next.fits =
+                !(random.chance(0.2) && !next.has_key &&
                   run_.has("other_signal_types", 0.3));
             auto const send = [this, &j, value = add_signal(j, next)](server& to) {
                 send_signal(to, j, value);
@@ -103,23 +103,9 @@ public:
                                 [this, &j, sent = out_.next_moment()](error_code ec, bool found) {
                                     if (ec)
                                         return;
-                                    out_.may_have_format_1.at(j.set) = false;
                                     found ? out_.hears_termination(j)
                                           : outside::hears_of_none(j, sent);
                                 }));
-        });
-    }
-
-    /// Only format 2 has async_terminate, so this call shows the format.
-    void ask_for_format(server& s, std::size_t set)
-    {
-        s.serve(set, [this, &s, set](flows& f) {
-            f.async_terminate(
-                "nobody", "",
-                s.handler<bool>("terminate nobody", [this, set](error_code ec, bool found) {
-                    require(!found, "a workflow that never began is terminated");
-                    out_.may_have_format_1.at(set) &= ec.failed();
-                }));
         });
     }
 

@@ -78,7 +78,6 @@ struct job {
     std::string id{};
     script program{};
     std::optional<program_change> change{};
-    bool may_have_format_1 = false; ///< Some of its rounds may follow the weaker rules.
 
     // -- the callers
     moment started = 0, cancelled = 0; ///< When the call was acknowledged.

@@ -25,8 +25,6 @@ inline void draw(run const& r, cluster& c, perdure::workflow_options& o)
     r.draw("results_kept.huge", o.results_kept, {most, most - 4090}, 0.1);
     r.draw("ids_kept", o.ids_kept, {0, 10, most});
     r.draw("check_replay", o.check_replay, {true});
-    if (r.has("format_1"))
-        o.format = 1;
     r.draw("running_max", o.running_max, {1, 3}, 2);
     r.draw("unique_keys", o.unique_keys, {true});
     r.draw("stop_timeout", o.stop_timeout, {5s, 10s}, 3); // Longer than any drawn attempt.

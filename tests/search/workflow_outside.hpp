@@ -49,8 +49,6 @@ public:
     std::size_t running_max = 0;
     bool gives_tasks_up = true; ///< The pool does, after it has lost a few of their workers.
     std::uint64_t life = 1;     ///< Grows whenever a server destroys its workflows.
-    /// For each set of workflows, until a call has shown that its journals have format 2.
-    std::array<bool, 2> may_have_format_1{};
     bool may_cut_off = false; ///< Machines may freeze, or lose their network or disk space.
     bool has_died = false;    ///< A process has ended without closing.
     bool has_moved = false;   ///< The workflows have had a second epoch.
@@ -68,13 +66,13 @@ public:
         j.round = std::max(j.round, round);
         // A workflow that is terminated at once never enters, and takes its signals with it.
         j.is_reborn |=
-            j.seeds.empty() && j.may_be_terminated && j.start_calls > 1 && may_start_again(j);
+            j.seeds.empty() && j.may_be_terminated && j.start_calls > 1 && may_start_again();
         if (j.is_reborn && j.seeds.empty())
             return false;
         if (j.seeds.try_emplace(round, seed).first->second == seed)
             return true;
         require(round == 0, "a replay has other random numbers; ", j.id);
-        require(may_start_again(j), "an id starts a second workflow; ", j.id);
+        require(may_start_again(), "an id starts a second workflow; ", j.id);
         j.is_reborn = true;
         return false;
     }
@@ -145,9 +143,7 @@ public:
                 "a workflow hears a value that nobody sent; ", name_of(r));
         auto& s = found->second;
         require(!s.is_refused, "a workflow hears a signal that was refused; ", name_of(r));
-        // Format 1 forgets the keys of signals with their round, and a wait that timed out keeps its signal.
-        require(!s.heard_in_round ||
-                    (j.may_have_format_1 && s.has_key && s.heard_in_round != r.round),
+        require(!s.heard_in_round,
                 s.has_key ? "a signal with a key" : "a signal", " counts twice",
                 s.heard_in_round == r.round ? "; " : ", in two rounds; ", name_of(r));
         s.heard_in_round = r.round;
@@ -156,7 +152,7 @@ public:
             }))
             j.woken = now();
         auto const older = j.unheard(s.name, s.sent);
-        require(older == 0 || (j.may_have_format_1 && has_timeouts(j)),
+        require(older == 0,
                 "a signal overtakes an older one; ", name_of(r), " skips ", older);
     }
 
@@ -165,7 +161,7 @@ public:
         if (!sees(r, request::failed) || r.of->is_reborn)
             return;
         auto const waiting = r.of->unheard(r.how->name, r.asked);
-        require(waiting == 0 || r.of->may_have_format_1,
+        require(waiting == 0,
                 "a wait times out, although its signal came before it; ", name_of(r), " skips ",
                 waiting);
     }
@@ -275,13 +271,13 @@ public:
             j.next_call = 0;
             ++progress_;
         }
-        require(!began || ++j.starts == 1 || may_start_again(j), "an id starts a second workflow; ",
+        require(!began || ++j.starts == 1 || may_start_again(), "an id starts a second workflow; ",
                 j.id);
     }
 
     void hears_termination(job& j)
     {
-        if (may_start_again(j))
+        if (may_start_again())
             return; // It may have hit a later workflow with this id.
         require(!j.terminated, "a workflow is terminated twice; ", j.id);
         require(j.may_be_terminated, "a workflow is terminated after its end; ", j.id);
@@ -308,7 +304,7 @@ public:
         if (result && result->error() == text("terminated: ", termination_reason))
             return require(j.may_be_terminated, "a workflow is terminated, although nobody asked; ",
                            j.id);
-        if (j.may_be_terminated && (!result || may_start_again(j)))
+        if (j.may_be_terminated && (!result || may_start_again()))
             return;
         require(!j.terminated, "a terminated workflow has another result; ", j.id);
         j.may_be_terminated = false; // So all its books must be right.
@@ -321,7 +317,7 @@ public:
             require(result->error() == error_if_left_alone(j), depends_on_process, j.id, ": ",
                     result->error());
         // A cancellation that passes to the next round may find that one ended.
-        if (result && j.cancelled != 0 && j.program.rounds == 1 && !j.change && !may_start_again(j))
+        if (result && j.cancelled != 0 && j.program.rounds == 1 && !j.change && !may_start_again())
             require(j.saw_cancellation || j.has_failed_late,
                     "an acknowledged cancellation has no effect; ", j.id);
         if (!result)
@@ -357,7 +353,7 @@ public:
                         "a signal is acknowledged after the end of its coroutine; ", j.id, " gets ",
                         value);
             auto const lost = j.result ? j.unheard(j.idle_signal) : 0;
-            require(lost == 0 || j.may_have_format_1,
+            require(lost == 0,
                     "an acknowledged signal is lost at the end of a workflow; ", j.id, " skips ",
                     lost);
             for (auto const& [where, number] : j.requests) {
@@ -413,18 +409,7 @@ private:
 
     bool is_calm() const { return !may_cut_off && !has_died && !has_moved; }
 
-    /// In format 1, only the member that is asked knows the ids whose results are forgotten, and it may lag.
-    bool may_start_again(job const& j) const
-    {
-        return jobs.size() >
-               (j.may_have_format_1 && is_group ? std::min(results_kept, ids_kept) : ids_kept);
-    }
-    static bool has_timeouts(job const& j)
-    {
-        return std::ranges::any_of(j.program.instructions, [](instruction const& i) {
-            return i.what == verb::signal && i.takes != 0s;
-        });
-    }
+    bool may_start_again() const { return jobs.size() > ids_kept; }
 
     /// A cancellation fails a workflow that has returned or begun again while its steps still run.
     static bool may_fail_late(job const& j)

@@ -53,7 +53,6 @@ public:
             tasks_.clear();
             site_.has_changed_program = deployed_.has_changed_program;
             version_ = deployed_.version;
-            format_ = deployed_.options.format;
             make_pool();
             open();
             return std::shared_ptr<void>(nullptr, [this](void*) {
@@ -91,11 +90,9 @@ public:
     handler(std::string const& operation,
             std::type_identity_t<std::function<void(error_code, Result)>> f)
     {
-        return host().handler<Result>(operation, [this, f = std::move(f), format = format_,
+        return host().handler<Result>(operation, [this, f = std::move(f),
                                                   of = generation_](error_code ec, Result result) {
             f(ec, std::move(result));
-            if (ec == errc::unsupported_version && format == 1)
-                return;
             if (!ec || ec == errc::result_forgotten || deployed_.group || of != generation_ ||
                 is_closing_)
                 return;
@@ -262,7 +259,6 @@ private:
     void open()
     {
         auto options = deployed_.options;
-        options.format = format_;
         options.on_event = [this](perdure::workflow_event const& e) {
             outside::current->has_moved |= e.epoch > 1;
             host().interrupt();
@@ -300,7 +296,6 @@ private:
     perdure::member_id id_;
     deployment const& deployed_;
     std::uint32_t version_ = 1;
-    std::uint8_t format_ = 2;
     std::unique_ptr<perdure::work_pool> pool_;
     std::set<long> tasks_; ///< Those for which the program waits.
     long pools_ = 0;       ///< That it has made.

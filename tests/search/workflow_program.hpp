@@ -189,8 +189,7 @@ inline perdure::workflow<long> interpret(perdure::steps& flow, long number, long
     auto const self = is_changed ? changed_program : right_program;
     require(round >= 0, not_parked, j.id, " begins again");
     if (auto const seed = flow.random(); !out.enters(j, round, seed)) {
-        // In format 1, a member that lags may not know that any id is forgotten.
-        if (!all.empty() && !(j.may_have_format_1 && out.is_group))
+        if (!all.empty())
             co_await flow(all.front().name, reborn_work, seed);
         co_return -1;
     }
@@ -256,11 +255,7 @@ inline perdure::workflow<long> interpret(perdure::steps& flow, long number, long
                                 if (!i.insists)
                                     throw;
                                 j.saw_cancellation = true;
-                                if (++tries == 1)
-                                    continue;
-                                require(j.may_have_format_1, "a workflow is cancelled twice; ",
-                                        j.id);
-                                throw;
+                                require(++tries == 1, "a workflow is cancelled twice; ", j.id);
                             }
                         }
                         require(out.unix_time() >= end, "a sleep ends early; ", j.id);

@@ -51,7 +51,7 @@ struct both_formats {
     }
 };
 
-/// One workflow in the engine, and in plain journals as older releases have them.
+/// One workflow in the engine, and in plain journals without a backlog.
 struct two_members {
     two_members() { apply({.what = operation::begin}); }
 

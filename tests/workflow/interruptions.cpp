@@ -381,7 +381,7 @@ TEST_CASE("workflow: a note of queued tasks holds for its round and epoch", "[wo
     notes.read(e, 9);
     for (unsigned number = 0; number != 7; ++number)
         CHECK(notes.stayed_queued("rent", number, 3) == (number % 2 == 1 || number == 2));
-    CHECK(!notes.stayed_queued("rent", 1, 4)); // An older release may have run that epoch.
+    CHECK(!notes.stayed_queued("rent", 1, 4)); // That epoch has no list.
 }
 
 TEST_CASE("workflow: an undo waits for the slow copy of its task", "[workflow][sim]")
@@ -410,13 +410,13 @@ TEST_CASE("work pool: tasks are served in the order of their arrival", "[workflo
 {
     detail::task_board board({}, 1);
     for (auto const* const function : {"b", "a", "b"})
-        board.add({.call = {.function = function}});
+        board.add({.key = function, .call = {.function = function}});
     std::string served;
     detail::worker_report report{.functions = {"a", "b"}};
     for (int i = 0; i != 3; ++i) {
         board.hear(7, report, {});
         board.hand_out({}, [&](member_id, detail::worker_task const& t) {
-            served += t.function;
+            served += t.key;
             report.lease = t.lease;
             return error_code();
         });

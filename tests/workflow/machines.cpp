@@ -145,7 +145,7 @@ TEST_CASE("workflow: the first one of a new group has the rules of format 2", "[
     s.machines.run_for(3s);
     CHECK(signalled);
     REQUIRE(out->effects.size() == 1);
-    CHECK(out->effects.begin()->first.starts_with("1@")); // Format 1 has no unique keys.
+    CHECK(out->effects.begin()->first.starts_with("1@"));
 }
 
 namespace {

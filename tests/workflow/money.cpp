@@ -6,8 +6,8 @@
 #include "support/catch.hpp"
 #include "support/simulated_group.hpp"
 #include "workflow/shop.hpp"
+#include <perdure/replicated/replicated.hpp>
 #include <perdure/simulation/cluster.hpp>
-#include <perdure/workflow/detail/runner_election.hpp>
 #include <perdure/workflow/replicated_workflows.hpp>
 #include <perdure/workflow/work_pool.hpp>
 #include <perdure/workflow/worker.hpp>
@@ -15,7 +15,6 @@
 #include <boost/asio/awaitable.hpp>
 #include <boost/asio/use_awaitable.hpp>
 
-#include <array>
 #include <chrono>
 #include <cstdint>
 #include <exception>
@@ -24,6 +23,7 @@
 #include <set>
 #include <stdexcept>
 #include <string>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -207,12 +207,48 @@ struct site : simulated_group<'1'> {
         worker does;
     };
 
-    explicit site(member_id members, std::array<std::uint8_t, 4> first_formats = {2, 2, 2, 2})
-        : size(members), formats(first_formats)
+    /// Stands in for a member that reads and writes only format 1. It runs no workflows.
+    using old_member = basic_replicated<detail::workflow_journals, detail::workflow_command, world>;
+
+    explicit site(member_id members, std::set<member_id> with_format_1 = {})
+        : size(members), old(std::move(with_format_1))
     {
         books = {};
-        install(size, [this](world const& w, replicated_options const& o) { return boot(w, o); });
+        install(size, [this](world const& w, replicated_options const& o) -> std::shared_ptr<void> {
+            if (old.contains(o.self))
+                return boot_old(w, o);
+            return boot(w, o);
+        });
         pass(3s);
+    }
+
+    static std::shared_ptr<old_member> boot_old(world const& w, replicated_options group)
+    {
+        group.directory = "orders";
+        group.storage.type = detail::journal_type;
+        auto m = std::make_shared<old_member>(w, group);
+        m->async_open([](error_code ec, replicated_report const&) { CHECK(!ec); });
+        return m;
+    }
+    /// Writes to the owner's journals, through member 1.
+    void store_format_1(detail::workflow_command const& c)
+    {
+        auto const [ec, applied] =
+            wait_for<detail::workflow_applied>(process_of<old_member>(1)->async_execute(c));
+        REQUIRE((!ec && applied.taken != 0));
+    }
+    void begin_format_1(std::string const& id, plan what, int n = 0)
+    {
+        store_format_1({.what = detail::workflow_command::kind::begin,
+                        .id = id,
+                        .journal = {.function = "order",
+                                    .version = 1,
+                                    .arguments = detail::to_archive(std::tuple(what, n))}});
+    }
+    void upgrade(member_id id)
+    {
+        old.erase(id);
+        restart(id);
     }
 
     std::shared_ptr<process> boot(world const& w, replicated_options group)
@@ -222,7 +258,6 @@ struct site : simulated_group<'1'> {
         workflow_options o{.directory = "orders", .results_kept = 4, .check_replay = true};
         o.wall_clock = [this] { return (machines.now() + 1s).count(); };
         o.storage.snapshot_every_bytes = 500;
-        o.format = formats[id];
         if (size == 1) {
             p->flows = std::make_shared<sim_workflows>(w, o);
         } else {
@@ -299,7 +334,7 @@ struct site : simulated_group<'1'> {
     }
 
     member_id size;
-    std::array<std::uint8_t, 4> formats;
+    std::set<member_id> old;
     error_code opened, error;
 };
 
@@ -471,12 +506,24 @@ TEST_CASE("workflow: it ends only after the steps that it has begun", "[workflow
 
 TEST_CASE("workflow: a loop that catches its cancellation gives the thread back", "[workflow][sim]")
 {
-    auto const format = GENERATE(std::uint8_t{1}, std::uint8_t{2});
-    site s(1, {0, format});
-    s.start(plan::nightly);
-    s.done(s.at().async_cancel("1"));
-    s.pass(1s);
-    CHECK(s.at().list().at(0).parked.empty() == (format == 2));
+    SECTION("in format 2")
+    {
+        site s(1);
+        s.start(plan::nightly);
+        s.done(s.at().async_cancel("1"));
+        s.pass(1s);
+        CHECK(s.at().list().at(0).parked.empty());
+    }
+    SECTION("in a round of format 1")
+    {
+        site s(3, {1, 2, 3});
+        s.begin_format_1("1", plan::nightly);
+        for (member_id id = 1; id <= 3; ++id)
+            s.upgrade(id);
+        s.done(s.owner(1).async_cancel("1"));
+        s.pass(1s);
+        CHECK_THAT(s.owner(s.leader()).list().at(0).parked, Catch::Contains("cancel"));
+    }
 }
 
 TEST_CASE("workflow: a signal or cancellation says true only if its coroutine can take it",
@@ -583,8 +630,7 @@ TEST_CASE("workflow: objects in one group have their own keys, and run without t
 TEST_CASE("workflow: it resumes if its process dies while the leader has closed its own",
           "[workflow][sim]")
 {
-    auto const format = static_cast<std::uint8_t>(GENERATE(1, 2));
-    site s(3, {0, format, format, format});
+    site s(3);
     auto const leader = s.leader();
     auto runner = leader % 3 + 1, last = runner % 3 + 1;
     s.at(leader).async_close([](error_code ec) { CHECK(!ec); });
@@ -601,21 +647,6 @@ TEST_CASE("workflow: it resumes if its process dies while the leader has closed 
     CHECK(books.paid == 200);
     CHECK(books.keys.size() == 1);
     CHECK(s.owner(last).status().leader == leader);
-}
-
-TEST_CASE("workflow: members do not probe under a leader whose release cannot answer", "[workflow]")
-{
-    using election = detail::runner_election;
-    detail::workflow_journals journals;
-    journals.apply({.what = detail::workflow_command::kind::lead});
-    replicated_status const group{.self = 2, .leader = 1};
-    election e;
-    auto const at = [&](std::chrono::seconds time, bool is_recent) {
-        return e.step(group, journals, {.is_leader_recent = is_recent}, time_point() + time);
-    };
-    CHECK(at(0s, false) == election::action::none);
-    CHECK(at(10s, false) == election::action::none);
-    CHECK(at(20s, true) == election::action::probe);
 }
 
 TEST_CASE("workflow: a step whose result cannot be saved fails", "[workflow][sim]")
@@ -663,67 +694,70 @@ TEST_CASE("workflow: a key gets a random part only if its id may have been used"
         CHECK(out->effects.size() == 2 * started);
         CHECK(out->effects.contains("1/note/0/1"));
     }
-    SECTION("by other workflows of the group, in format 1")
-    {
-        site s(3, {0, 1, 1, 1});
-        s.start(plan::once);
-        s.done(s.owner(2).async_start("1", order, plan::once, 0));
-        s.pass(1s);
-        CHECK(books.keys.size() == 2);
-    }
     SECTION("by a workflow that release 0.2 may have forgotten")
     {
-        site s(GENERATE(1U, 3U), {0, 1, 1, 1});
-        auto const has_plain_key = [&](std::string const& id) {
-            s.start(plan::once, 0, id);
-            s.result(5s, id);
-            return books.keys.contains(id + "/pay/0");
-        };
+        site s(3, {1, 2, 3});
         int const ended = GENERATE(3, 5); // The site keeps 4 results.
-        for (int i = 0; i != ended; ++i)
-            CHECK(has_plain_key(std::to_string(i)) == (s.size == 1 && i < 4));
-        for (member_id id = 1; id <= s.size; ++id) {
-            s.formats[id] = 2;
-            s.restart(id);
+        for (int i = 0; i != ended; ++i) {
+            s.begin_format_1(std::to_string(i), plan::once);
+            s.store_format_1(
+                {.what = detail::workflow_command::kind::end, .id = std::to_string(i), .kept = 4});
         }
-        for (member_id id = 1; id <= s.size; ++id) { // Each member has drawn the same conclusion.
-            if (s.size != 1)
-                s.hand_over();
+        for (member_id id = 1; id <= 3; ++id)
+            s.upgrade(id);
+        for (member_id id = 1; id <= 3; ++id) { // Each member has drawn the same conclusion.
+            s.hand_over();
             s.pass(3s);
-            CHECK(has_plain_key("new " + std::to_string(id)) == (ended == 3));
+            auto const name = "new " + std::to_string(id);
+            REQUIRE(s.done(s.owner(1).async_start(name, order, plan::once, 0)));
+            s.pass(1s);
+            CHECK(books.keys.size() == id);
+            CHECK(books.keys.contains(name + "/pay/0") == (ended == 3));
         }
     }
 }
 
-TEST_CASE("workflow: journals get format 2 when all members have it, and keep their keys",
+TEST_CASE("workflow: journals get format 2 when all members have it, and keep their keys and ids",
           "[workflow][sim]")
 {
-    site s(GENERATE(1U, 3U), {0, 1, 1, 1});
-    s.start(plan::paying, 1000);
-    s.pass(1s);
-    auto const keys = books.keys;
-    REQUIRE(keys.size() == 1);
-    for (member_id id = 1; id <= s.size; ++id) {
-        s.done(s.at(1).async_terminate("none", ""));
-        CHECK(s.error == errc::unsupported_version);
-        CHECK(s.error.what().find("workflow_options::format = 2") != std::string::npos);
-        s.formats[id] = 2;
-        s.restart(id);
+    site s(3, {1, 2, 3});
+    s.begin_format_1("1", plan::paying, 1000);
+    detail::workflow_entry const forgotten{.what = detail::workflow_entry::kind::signal,
+                                           .result = detail::to_archive(std::vector<std::uint64_t>{
+                                               xxh3_64("forgotten", 9)})};
+    s.store_format_1({.what = detail::workflow_command::kind::begin,
+                      .id = std::string(detail::ended_ids_journal),
+                      .journal = {.entries = {forgotten}}});
+    auto const starts = [&](char const* id) {
+        return s.done(s.owner(1).async_start(id, order, plan::batch, 0));
+    };
+    SECTION("member by member")
+    {
+        for (member_id id = 1; id <= 2; ++id) {
+            s.upgrade(id);
+            CHECK(!starts("2"));
+            CHECK(s.error == errc::unsupported_version);
+            CHECK_THAT(s.error.what(), Catch::Contains("until all members read"));
+        }
+        CHECK(books.keys.empty());
+        CHECK(s.process_of<site::old_member>(3)->state().format() == 1);
+        s.upgrade(3);
     }
-    if (s.size != 1)
-        s.hand_over();
+    SECTION("all at once, and the last one is late")
+    {
+        s.old.clear();
+        s.machines.crash("3");
+        s.machines.restart("1");
+        s.machines.restart("2");
+        s.pass(3s);
+        s.machines.restart("3");
+    }
+    CHECK(starts("2"));
+    CHECK(!starts("forgotten"));
+    CHECK(!s.error);
     s.pass(3s);
-    CHECK(books.keys == keys);
-    CHECK(s.done(s.at().async_terminate("1", "")));
-    for (int i = 0; i != 20; ++i) // Until there are snapshots.
-        s.start(plan::nightly, 0, "night " + std::to_string(i));
-    s.restart();
-    CHECK(!s.opened);
-    if (s.size == 1) {
-        s.formats[1] = 1;
-        s.restart();
-        CHECK(s.opened == errc::unsupported_version);
-    }
+    CHECK(books.keys == std::set<std::string>{"1/pay/0"});
+    CHECK(s.done(s.owner(1).async_terminate("1", "")));
 }
 
 TEST_CASE("workflow: errors of its calls name their remedies", "[workflow][sim]")

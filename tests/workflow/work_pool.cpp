@@ -408,24 +408,43 @@ TEST_CASE("work pool: a worker drains although its pool does not hang up", "[wor
 {
     farm f(1, 0);
     std::optional<world> here;
-    f.machines.add("older", [&](world const& w) { here = w; });
+    f.machines.add("mute", [&](world const& w) { here = w; });
     peer_link_options o{.self = detail::pool_member, .listen = "0.0.0.0:7300"};
     o.cluster = detail::pool_cluster("");
     o.welcomes_strangers = true;
     o.silence_max = 400ms;
-    basic_peer_link<world> older(*here, o);
-    older.open();
-    leaver w(f, f.machines.address("older").to_string() + ":7300");
+    basic_peer_link<world> mute(*here, o);
+    mute.open();
+    leaver w(f, f.machines.address("mute").to_string() + ":7300");
     f.machines.run_for(100ms);
     peer_message m;
-    REQUIRE(older.try_receive(m));
+    REQUIRE(mute.try_receive(m));
     w.drain();
     f.machines.run_for(100ms);
-    REQUIRE(older.try_receive(m));
+    REQUIRE(mute.try_receive(m));
     CHECK(detail::from_archive<detail::worker_report>(m.bytes, "the report").functions.empty());
     CHECK(!w.drained);
     REQUIRE(f.machines.run_until([&] { return w.drained.has_value(); }, 2s));
     CHECK(!*w.drained);
+}
+
+TEST_CASE("work pool: a worker that is too old gets no task", "[workflow][sim]")
+{
+    farm f(1, 0);
+    std::optional<world> here;
+    f.machines.add("old", [&](world const& w) { here = w; });
+    peer_link_options o{.self = 7, .peers = {{detail::pool_member, f.address()}}};
+    o.cluster = detail::pool_cluster("");
+    basic_peer_link<world> old(*here, o);
+    old.open();
+    f.machines.run_for(100ms);
+    auto const chief = f.chief.lock();
+    chief->flows.async_start("1", squares, up_to(3))(unheard);
+    detail::worker_report const report{.functions = {"square"}};
+    REQUIRE(!old.try_send(detail::pool_member, detail::to_archive(report)));
+    f.machines.run_for(1s);
+    CHECK(chief->pool->status().waiting == 3);
+    CHECK_THAT(chief->pool->status().refusal, Catch::Contains("too old"));
 }
 
 TEST_CASE("work pool: status and list() name the tasks that no worker knows", "[workflow][sim]")

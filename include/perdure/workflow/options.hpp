@@ -84,9 +84,6 @@ struct workflow_options {
     /// directories or groups use the same ids with one service. Without it, only a workflow whose
     /// id may also be that of another one in this directory or group gets the number.
     bool unique_keys = false;
-    /// The newest format of journals that this program reads and writes: 1 or 2. Keep 1 while you
-    /// may go back to an older release. A group uses 2 once all its members do.
-    std::uint8_t format = 2;
     /// How many attempts of steps and undos may run concurrently in this process; at least 1. The
     /// others wait in the order of their arrival, which counts neither as silence nor as an
     /// attempt. An attempt keeps its place until its function returns. Tasks of workers and
@@ -180,7 +177,6 @@ inline void validate(workflow_options const& o)
     require(!o.directory.empty(), "directory", "empty", "name a directory for the journals");
     require(o.results_kept != 0, "results_kept", 0, "at least 1, or nobody could ask for a result");
     require(o.stop_timeout.count() > 0, "stop_timeout", o.stop_timeout.count(), "more than 0 ms");
-    require(o.format == 1 || o.format == 2, "format", unsigned{o.format}, "1 or 2");
     require(o.running_max != 0, "running_max", 0, "at least 1, or no step could run");
 }
 

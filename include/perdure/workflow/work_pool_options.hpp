@@ -33,7 +33,7 @@ struct work_pool_options {
     /// Encrypts connections and authenticates workers: see tls.hpp. Set it on all sides or on none.
     std::shared_ptr<stream_security const> security{};
     /// Tells this service's pools from those of others, which may get their addresses one day. Only
-    /// workers with the same name can connect. Older releases have the empty one. At most 200 bytes.
+    /// workers with the same name can connect. At most 200 bytes.
     std::string name{};
 };
 

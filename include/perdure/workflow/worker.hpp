@@ -144,9 +144,7 @@ private:
             leave({});
     }
 
-    /* Sends the last report, which names no functions. The pool hangs up when it has taken it. Older pools only stop sending tasks, and would drop a
-     * result that arrives together with the end of the connection, so they get some time.
-     */
+    /// Sends the last report, which names no functions. The pool hangs up when it has taken it.
     void leave(worker_report r)
     {
         bool const has_result = r.lease != 0;
@@ -390,8 +388,7 @@ public:
 
     /** A graceful shutdown: takes no new task, finishes the one that runs, delivers its result and leaves the pool.
      *
-     *  When it completes, you can destroy the worker, and no other worker repeats its task because of that. To work again, call open() afterwards. With a
-     *  pool of an older release, it takes worker_options::silence_max longer.
+     *  When it completes, you can destroy the worker, and no other worker repeats its task because of that. To work again, call open() afterwards.
      *
      *  @par Completion signature        void(error_code)
      *  @par Errors                      asio::error::not_connected: the connection broke while the task ran, so the pool gives the task to another

@@ -413,7 +413,7 @@ public:
      *  code runs, and **nothing is undone**. Its result is the failure "terminated: " and `reason`.
      *
      *  @par Completion signature        void(error_code, bool): false: there is no such workflow
-     *  @par Errors                      unsupported_version: the journals still have format 1
+     *  @par Errors                      unsupported_version: a member cannot read the journals
      *  @par Per-operation cancellation  terminal, partial, total: the wait ends with
      *                                   `operation_aborted`, and the workflow may still end.
      */

@@ -24,7 +24,7 @@ enum class delivery : std::uint8_t {
 };
 
 /* A question about one entry, from a member that lacks the workflow's function, or an answer.
- * It travels through the log as a step of an impossible epoch, which no release adds to a journal.
+ * It travels through the log as a step of an impossible epoch, which changes no journal.
  */
 struct delivery_message {
     static constexpr std::string_view step_name{"\0delivery", 9};

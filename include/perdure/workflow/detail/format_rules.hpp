@@ -8,6 +8,9 @@
 
 namespace perdure::detail {
 
+/// The format of all new commands. Stored states, commands and rounds may have format 1.
+inline constexpr std::uint8_t journal_format = 2;
+
 /* All differences between the formats of journals; see docs/formats/workflow.md. Other code asks
  * for a rule, and compares format numbers only to find the newer one.
  *
@@ -20,10 +23,7 @@ struct format_rules {
     bool has_identities = false;
     /// The state knows which epochs are active or dead. Otherwise each journal counts the deaths.
     bool tracks_epochs = false;
-    /// All members understand probe and take_over. Otherwise older ones ignore a probe.
-    bool has_take_over = false;
-    bool has_terminate = false;
-    /// The state keeps the ids whose results it forgets. Otherwise the runner does: see ended_ids.
+    /// The state keeps the ids whose results it forgets. Otherwise ended_ids_journal does.
     bool remembers_ids = false;
     /// The idempotency keys of signals outlive their round.
     bool remembers_signal_keys = false;
@@ -42,8 +42,6 @@ constexpr format_rules rules_of(std::uint8_t format) noexcept
     return {.has_extensions = true,
             .has_identities = true,
             .tracks_epochs = true,
-            .has_take_over = true,
-            .has_terminate = true,
             .remembers_ids = true,
             .remembers_signal_keys = true,
             .orders_signals = true,

@@ -114,7 +114,7 @@ struct workflow_journal {
     std::vector<std::byte> arguments{};    ///< An archive of its arguments.
     std::vector<workflow_entry> entries{}; ///< The events since it began.
     /// Counts its restarts by continue-as-new; see steps::again. A workflow that needs unique keys
-    /// in format 1 counts from a random number, because every release puts the round into its keys.
+    /// in format 1 counts from a random number, because the round is part of its keys.
     std::uint32_t round = 0;
     /// How many processes have resumed it since one of its steps last ended. Format 2 does not
     /// raise it: see workflow_journals::fruitless.
@@ -221,29 +221,23 @@ struct workflow_command {
     {
         constexpr unsigned format_flag = 0x80, kept_flag = 0x40;
         auto const has_outcome = [this] { return what == kind::end || what == kind::terminate; };
-        auto const is_probing = [](std::uint32_t number) {
-            return number == static_cast<unsigned>(kind::probe) ||
-                   number == static_cast<unsigned>(kind::present);
-        };
         auto tag = static_cast<std::uint8_t>(what);
-        auto stored_epoch = epoch;
-        auto stored_round = round;
         if (detail::rules_of(format).has_extensions) {
             tag |= format_flag;
             if (kept != 0 && !has_outcome())
                 tag |= kept_flag;
-        } else if (is_probing(tag)) { // Older releases ignore the rest of an impossible epoch.
-            stored_round = std::exchange(tag, static_cast<std::uint8_t>(kind::rest));
-            stored_epoch = ~epoch;
         }
-        archive& tag& id& stored_epoch& stored_round;
+        archive& tag& id& epoch& round;
         if constexpr (std::remove_reference_t<decltype(archive)>::is_loading::value) {
-            bool const probes =
-                tag == static_cast<unsigned>(kind::rest) && is_probing(stored_round);
-            what = static_cast<kind>(probes ? stored_round : tag & ~(format_flag | kept_flag));
+            what = static_cast<kind>(tag & ~(format_flag | kept_flag));
             format = (tag & format_flag) == 0 ? 1 : 2;
-            epoch = probes ? ~stored_epoch : stored_epoch;
-            round = probes ? 0 : stored_round;
+            // Format 1 stores a probe and its answer as the rest of an impossible epoch.
+            if (format == 1 && what == kind::rest &&
+                (round == static_cast<unsigned>(kind::probe) ||
+                 round == static_cast<unsigned>(kind::present))) {
+                what = static_cast<kind>(std::exchange(round, 0));
+                epoch = ~epoch;
+            }
         }
         bool const has_journal = what == kind::begin || what == kind::again;
         bool const has_entry = what == kind::add || what == kind::attempt || what == kind::change;
@@ -426,7 +420,7 @@ private:
     static constexpr std::size_t deaths_kept = 16;
     static constexpr std::size_t indexed_min = 16; ///< Shorter journals keep no signal_index.
     static constexpr std::uint64_t signal_keys_kept = 1'000'000;
-    static constexpr std::size_t usual_results_kept = 10'000; ///< The default of older releases.
+    static constexpr std::size_t usual_results_kept = 10'000; ///< The default in format 1.
 
     detail::format_rules rules() const noexcept { return detail::rules_of(format_); }
     static bool is_extended(workflow_command const& c) noexcept
@@ -476,7 +470,7 @@ private:
             for (auto& e : j.entries)
                 e.type = 0;
         } else {
-            j.round = 0; // Its sender may have expected format 1.
+            j.round = 0; // A sender with 0.7.0 may have expected format 1.
         }
         j.unique_keys |= needs_unique_keys && rules().has_identities;
         return j;

@@ -105,9 +105,7 @@ protected:
         if (now_.steady >= former_epochs_end_)
             return false;
         auto const& active = journals_.active_epochs();
-        return rules_of(journals_.format()).tracks_epochs
-                   ? !active.empty() && *active.begin() < before
-                   : before > 1;
+        return !active.empty() && *active.begin() < before;
     }
 
     /// Decides what an idle or held step does next. Returns when to examine it again, if it is held.

@@ -161,8 +161,7 @@ public:
     void hand_out(time_point now, Send send)
     {
         std::erase_if(stops_, [&](auto const& s) {
-            auto const w = workers_.find(s.first);
-            return w == workers_.end() || !w->second.has(attempts_protocol) ||
+            return !workers_.contains(s.first) ||
                    send(s.first, worker_task{s.second, {}, std::string(stop_message)}) !=
                        errc::overloaded;
         });
@@ -270,8 +269,6 @@ private:
 
     static worker_task message(worker const& w, request const& r)
     {
-        if (!w.has(attempts_protocol))
-            return {w.lease, r.key, r.call.function, r.call.argument};
         return {w.lease, r.key, std::string(attempt_message),
                 archive_command_codec<task_attempt>::encode(r.call)};
     }

@@ -6,6 +6,7 @@
 
 #include <perdure/workflow/detail/journal.hpp>
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <string>
@@ -15,7 +16,7 @@
 // The messages between a work pool and its workers. docs/formats/workflow.md describes them.
 namespace perdure::detail {
 
-/// A worker names this among its functions if it understands the next three names.
+/// A worker names this among its functions, to show that it understands the next three names.
 inline constexpr std::string_view attempts_protocol{"\0attempts", 9};
 /// As the function of a worker_task: its argument is an archive of a task_attempt.
 inline constexpr std::string_view attempt_message{"\0attempt", 8};
@@ -42,7 +43,7 @@ inline std::string other_result_type(std::string const& function)
     return "the worker's '" + function + "' returns another type";
 }
 
-/// These errors are part of the protocol, because released workers report a misfit only by them.
+/// These errors are part of the protocol, because workers report a misfit only by them.
 inline task_misfit misfit_of(workflow_outcome const& o, std::string const& function)
 {
     if (!o.failed)
@@ -90,6 +91,14 @@ struct worker_report {
 
     void serialize(auto& archive, unsigned) { archive& functions& lease& outcome; }
 };
+
+/// Whether its sender could not run any task.
+inline bool is_too_old(worker_report const& r)
+{
+    return !r.functions.empty() && std::ranges::none_of(r.functions, [](std::string_view name) {
+        return name == attempts_protocol || name == alive_message;
+    });
+}
 
 } // namespace perdure::detail
 

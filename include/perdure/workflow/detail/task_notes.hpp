@@ -20,13 +20,13 @@ namespace perdure::detail {
  * tasks with a plain undo need that, because all others can be stopped.
  *
  * An epoch lists the tasks that it queues. It writes a second note before one of them reaches a
- * worker. A list holds for its own epoch only, because an older release may run the next one.
- * Notes are signals that no workflow waits for, so every release reads them.
+ * worker. A list holds for its own epoch only.
+ * Notes are signals that no workflow waits for.
  */
 struct task_note {
     static constexpr std::string_view signal_name{"\0tasks", 6};
 
-    std::uint64_t seed = 0;  ///< Of its round. Older releases pass notes on to the next round.
+    std::uint64_t seed = 0;  ///< Of its round. A stored round may hold notes of an earlier one.
     std::uint64_t epoch = 0; ///< This epoch has queued the tasks. 0: task `first` begins.
     std::string name{};
     std::uint32_t first = 0, end = 0; ///< The numbers of the tasks, without `end`.

@@ -23,7 +23,7 @@ namespace perdure::detail {
 /* Records that a coroutine has begun to wait for a sleep or a signal. Other entries record only
  * ends, so without it a wrong program could take any way after the last of them.
  *
- * A note is a signal that no workflow waits for, so every release reads it. Other entries may
+ * A note is a signal that no workflow waits for. Other entries may
  * overtake it, so it names its own position.
  */
 struct wait_note {
@@ -40,7 +40,7 @@ struct wait_note {
         void serialize(auto& archive, unsigned) { archive& number& time.until& time.length; }
     };
 
-    std::uint64_t seed = 0;      ///< Of its round. Older releases pass notes on to the next round.
+    std::uint64_t seed = 0;      ///< Of its round. A stored round may hold notes of an earlier one.
     std::uint32_t position = 0;  ///< The coroutine had received so many entries.
     std::vector<wait> awaited{}; ///< The sleeps and signals of its `co_await`.
     /// The steps and sleeps that had not ended: the highest number for each name.

@@ -104,7 +104,7 @@ public:
         resign();
         attempts_.close(now_.steady);
         // Other members need not wait for this one's attempts before they take over.
-        if (epoch != 0 && rules_of(journals_.format()).has_take_over && attempts_.has_attempts())
+        if (epoch != 0 && attempts_.has_attempts())
             out_.write(kind::probe, {.of = {.epoch = epoch}});
     }
 
@@ -679,7 +679,7 @@ private:
         if (t.why == purpose::failure && w->run->has_ended())
             return write_end(*w->run, {.failed = true, .error = error_too_large});
         write_ticket shortest{.why = purpose::result, .of = t.of, .is_shortest = true};
-        workflow_entry e; // Only older programs need the value in a signal's hand-over.
+        workflow_entry e; // A replay does not need the value in a signal's hand-over.
         if (t.why != purpose::signal_hand_over) {
             // The journal must say so before the undos begin, because a replay cannot know it.
             e = workflow_run::failure(t.why == purpose::next_round

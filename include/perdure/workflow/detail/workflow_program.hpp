@@ -33,9 +33,7 @@ namespace perdure::detail {
 struct workflow_program {
     std::shared_ptr<step_home> home = std::make_shared<step_home>();
     std::vector<workflow_function> functions;
-    std::uint8_t format = 1; ///< See workflow_options::format.
     bool unique_keys = false;
-    std::uint64_t results_kept = 0;
 
     void keep(own_state_type t) const
     {

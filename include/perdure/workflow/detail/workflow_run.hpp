@@ -111,7 +111,7 @@ public:
     /// Whether a cancellation has reached the coroutine, or has made the workflow fail after it.
     bool was_cancelled() const noexcept { return was_cancelled_; }
 
-    /// The entry that makes a workflow fail although its coroutine ended without an exception. Older programs park a workflow that has one.
+    /// The entry that makes a workflow fail although its coroutine ended without an exception.
     static workflow_entry failure(std::string error)
     {
         return {.name = std::string(failure_name), .failed = true, .error = std::move(error)};
@@ -264,7 +264,7 @@ public:
     std::size_t length() const noexcept { return steps_.reader_.length(); }
 
     /** Format 1: the entry that ends a wait by a signal that went to another one: to that of its number, which the workflow may have given up. From this entry on
-     *  signals go to whoever wants them first; journals without one keep to the numbers, as older programs do, which take the entry for the signal.
+     *  signals go to whoever wants them first; journals without one keep to the numbers.
      *  Nothing if none is needed, or it is on its way.
      */
     std::optional<workflow_entry> hand_over() const

@@ -12,6 +12,7 @@
 #include <perdure/workflow/detail/end_watchers.hpp>
 #include <perdure/workflow/detail/journal.hpp>
 #include <perdure/workflow/detail/workflow_program.hpp>
+#include <perdure/world/detail/explained.hpp>
 
 #include <algorithm>
 #include <cstddef>
@@ -67,15 +68,6 @@ public:
     std::uint64_t replacements() const noexcept { return replacements_; }
     workflow_program const& program() const noexcept { return *program_; }
 
-    /// Whether a new workflow of format 1 needs unique keys. Its sender decides, because members
-    /// with older releases cannot. It may not have seen the latest ids, so it does not compare them.
-    bool needs_unique_round() const
-    {
-        return !rules_of(journals.format()).has_identities &&
-               (program_->unique_keys || journals.may_have_lost_ids(program_->results_kept) ||
-                any_other([](workflow_journals const&) { return true; }));
-    }
-
     /// `digest`: of the result, if it is a change. `held` hears of the versions in a change.
     workflow_applied apply(workflow_command const& c, std::uint64_t& digest,
                            held_versions* held = nullptr)
@@ -124,7 +116,7 @@ public:
         ar >> journals >> count;
         for (std::string name; count != 0; --count) {
             ar >> name;
-            if (name == format_2 && rules_of(program_->format).has_extensions)
+            if (name == format_2)
                 journals.serialize_format_2(ar);
             else
                 to_change(name).load(ar);
@@ -177,8 +169,7 @@ public:
     }
 
 private:
-    /// A snapshot has the fields of format 2 under this name, among the program's own states. So
-    /// older releases refuse it as too new, and do not take it for damaged.
+    /// A snapshot has the fields of format 2 under this name, among the program's own states.
     static constexpr char const* format_2 = "perdure workflows/2";
 
     workflow_applied apply_to_journals(workflow_command const& c)
@@ -200,16 +191,9 @@ private:
     /// log, so all members give the same answer.
     bool is_shared(std::string const& id) const
     {
-        return any_other([&](workflow_journals const& other) { return other.may_have_had(id); });
-    }
-
-    /// Whether `f` is true for other journals of the group.
-    template <class F>
-    bool any_other(F const& f) const
-    {
         auto const fits = [&](any_state const& state) {
             auto const* const other = dynamic_cast<workflow_state const*>(&state);
-            return other && other != this && f(other->journals);
+            return other && other != this && other->journals.may_have_had(id);
         };
         any_state const& first = host ? *host : *this;
         return fits(first) || std::ranges::any_of(first.beside, [&](auto const& named) {
@@ -260,26 +244,23 @@ public:
     {
     }
 
-    /// Chooses the newest format that all members read.
+    /// Refuses the command unless all members read its format.
     void append_to(std::vector<std::byte>& record, command_forms const* readers,
                    std::uint16_t version) override
     {
         using kind = workflow_command::kind;
-        format_ = (std::max)(this->command->format, readers ? readers->apply : program->format);
-        if ((this->command->what == kind::terminate && !rules_of(format_).has_terminate) ||
-            (this->command->what == kind::take_over && !rules_of(format_).has_take_over))
-            throw boost::system::system_error(make_error_code(errc::unsupported_version),
-                                              "the journals have format 1");
+        if (readers && readers->apply < journal_format)
+            throw boost::system::system_error(explained(
+                errc::unsupported_version,
+                "the workflows, which wait until all members read journals of format 2; upgrade "
+                "each member, and start or remove those that are down"));
         if (auto const& change = this->command->change; this->command->what == kind::change)
             program->own_state(change.state).commands.at(change.command).check_change(change);
-        bool const converts = readers && this->command->what == kind::change;
-        if (format_ == this->command->format && !converts)
+        if (!readers || this->command->what != kind::change)
             return Command::append_to(record, readers, version);
         auto written = *this->command;
-        set_format(written, format_, *program);
-        if (converts)
-            program->write_for(written.change, *readers);
-        if (converts && this->becomes_decoded) // The state must get what a replay will read.
+        program->write_for(written.change, *readers);
+        if (this->becomes_decoded) // The state must get what a replay will read.
             this->command->change = written.change;
         auto const bytes = workflow_codec::encode(written);
         record.insert(record.end(), bytes.begin(), bytes.end());
@@ -288,8 +269,6 @@ public:
     {
         digest_ = 0;
         auto& state = static_cast<workflow_state&>(s);
-        if (auto const written = std::exchange(format_, std::uint8_t{0}); written != 0)
-            set_format(*this->command, written, state.program());
         std::get<1>(this->result) =
             state.apply(*this->command, digest_, this->archives ? this->archives->held : nullptr);
     }
@@ -299,14 +278,7 @@ public:
     workflow_program const* program = nullptr;
 
 private:
-    static void set_format(workflow_command& c, std::uint8_t format, workflow_program const& sender)
-    {
-        if (std::exchange(c.format, format) != format) // It may upgrade the journals.
-            c.kept = sender.results_kept;
-    }
-
     std::uint64_t digest_ = 0;
-    std::uint8_t format_ = 0; ///< The format that append_to() chose; 0 if it was decoded.
 };
 
 inline durable_types types_of_workflows(std::shared_ptr<workflow_program const> const& program)
@@ -314,10 +286,10 @@ inline durable_types types_of_workflows(std::shared_ptr<workflow_program const> 
     auto types = types_of<workflow_journals, workflow_command, workflow_codec>();
     types.new_state = [program](state_use) -> any_state* { return new workflow_state(program); };
     types.new_command = []() -> any_command* { return new of_workflows<journal_command>; };
-    types.apply_version = program->format; // Members negotiate it, and older releases refuse it.
+    types.apply_version = journal_format; // Members negotiate it.
     types.forms = [program] {
         auto forms = forms_of<workflow_journals, workflow_command, workflow_codec>();
-        forms.apply = program->format;
+        forms.apply = journal_format;
         forms.inside = program->forms();
         return forms;
     };
