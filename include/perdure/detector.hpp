@@ -26,7 +26,6 @@
 #include <perdure/detector/monitor.hpp>
 #include <perdure/detector/phi_accrual.hpp>
 #include <perdure/detector/prober.hpp>
-#include <perdure/detector/process_end.hpp>
 #include <perdure/detector/quality.hpp>
 #include <perdure/detector/quality_svg.hpp>
 #include <perdure/detector/replay.hpp>

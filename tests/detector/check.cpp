@@ -8,7 +8,6 @@
 #include <perdure/detector/heartbeats.hpp>
 #include <perdure/detector/monitor.hpp>
 #include <perdure/detector/prober.hpp>
-#include <perdure/detector/process_end.hpp>
 #include <perdure/simulation/cluster.hpp>
 #include <perdure/world/detail/run_on.hpp>
 
@@ -26,12 +25,9 @@
 #include <functional>
 #include <memory>
 #include <optional>
-#include <signal.h>
 #include <sstream>
 #include <stdexcept>
 #include <string>
-#include <sys/wait.h>
-#include <unistd.h>
 #include <utility>
 #include <vector>
 
@@ -391,36 +387,6 @@ TEST_CASE("check: whoever answers is asked in time, however many do not", "[dete
     CHECK(near >= 19);
     CHECK(far >= 60); // Four at a time, for a second each.
     CHECK(far <= 90);
-}
-
-TEST_CASE("process end: a killed process is known at once", "[detector][asio]")
-{
-    asio::io_context io(1);
-    auto const child = ::fork();
-    if (child == 0) {
-        ::pause();
-        ::_exit(0);
-    }
-    std::optional<error_code> ended, cancelled;
-    async_process_end(io.get_executor(), child, [&](error_code ec) { ended = ec; });
-    asio::cancellation_signal stop;
-    async_process_end(
-        io.get_executor(), child,
-        asio::bind_cancellation_slot(stop.slot(), [&](error_code ec) { cancelled = ec; }));
-    io.poll();
-    CHECK_FALSE(ended);
-    stop.emit(asio::cancellation_type::terminal);
-    io.poll();
-    CHECK(cancelled == asio::error::operation_aborted);
-    ::kill(child, SIGKILL);
-    io.run_for(10s);
-    CHECK(ended == error_code());
-    ::waitpid(child, nullptr, 0);
-    ended.reset();
-    async_process_end(io.get_executor(), child, [&](error_code ec) { ended = ec; });
-    io.restart();
-    io.run_for(10s);
-    CHECK(ended == error_code()); // It is not there any more.
 }
 
 TEST_CASE("heartbeats: three nodes with one set of options see one go", "[detector][sim]")

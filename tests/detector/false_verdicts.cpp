@@ -174,14 +174,12 @@ TEST_CASE("heartbeats: a long interval needs no other option", "[detector][sim]"
 {
     using node = basic_heartbeats<phi_accrual, simulation::world>;
     auto const interval = std::chrono::seconds(GENERATE(2, 20));
-    auto const follows = GENERATE(true, false);
     simulation::options faults;
     faults.network.loss = 0.01;
     simulation::cluster machines(1, faults);
     node::options_type o{
         .peers = {{1, {machines.address("1"), 7100}}, {2, {machines.address("2"), 7100}}},
-        .interval = interval,
-        .monitor = {.follow_interval = follows}};
+        .interval = interval};
     node* last = nullptr;
     for (o.node = 1; o.node <= 2; ++o.node) {
         machines.add(std::to_string(o.node), [&](simulation::world const& w) {
@@ -193,7 +191,7 @@ TEST_CASE("heartbeats: a long interval needs no other option", "[detector][sim]"
         machines.run_for(1s); // The second node misses the first heartbeat.
     }
     machines.run_for(900 * interval);
-    CHECK((last->counters().flaps == 0) == follows);
+    CHECK(last->counters().flaps == 0);
     machines.crash("1");
     machines.run_for(7 * interval);
     CHECK(last->status(1) == peer_status::down);
@@ -215,8 +213,6 @@ TEST_CASE("monitor: only default tolerances follow the interval, for each peer",
     CHECK(limit(3) == 6s);
     m.set_estimator_options({}, {});
     CHECK(limit(2) == 9s);
-    m.set_options({.follow_interval = false}, {});
-    CHECK(limit(2) == 1s);
     CHECK(m.check_invariants() == 0);
 
     CHECK(phi_accrual::for_interval({.acceptable_pause = 1s}, 2s).acceptable_pause == 1s);

@@ -19,43 +19,18 @@ using namespace perdure;
 using namespace std::chrono_literals;
 using followed_ring = basic_hash_ring<node_id>;
 
-TEST_CASE("follow_event: a ring loses nodes that are down, and keeps suspects", "[detector]")
-{
-    followed_ring ring{1, 2, 3};
-    auto const whole = ring.fingerprint();
-    CHECK(!follow_event(ring, {3, peer_change::up}));
-    CHECK(!follow_event(ring, {3, peer_change::suspect}));
-    CHECK(!follow_event(ring, {3, peer_change::restarted}));
-    CHECK(ring.fingerprint() == whole);
-
-    for (auto const back : {peer_change::up, peer_change::restarted}) {
-        CHECK(follow_event(ring, {3, peer_change::down}));
-        CHECK(!follow_event(ring, {3, peer_change::down}));
-        CHECK(!follow_event(ring, {3, peer_change::suspect})); // It replaced an unfetched "up".
-        CHECK(ring.fingerprint() == followed_ring{1, 2}.fingerprint());
-        CHECK(follow_event(ring, {3, back}));
-        CHECK(ring.fingerprint() == whole);
-    }
-
-    CHECK_THROWS_AS(follow_event(ring, {4, peer_change::up}, 0), std::invalid_argument);
-    CHECK(ring.fingerprint() == whole);
-    CHECK(follow_event(ring, {4, peer_change::up}, 2));
-    CHECK(ring.points_of(ring.index_of(node_id{4})) == 200);
-}
-
 TEST_CASE("follow_event: readers get a new ring only if it has changed", "[detector]")
 {
-    published<followed_ring> shared(followed_ring{1, 2, 3});
-    published<followed_ring>::reader view(shared);
+    published shared{failover_ring(followed_ring{1, 2, 3})};
+    decltype(shared)::reader view(shared);
     auto const* const first = &view.get();
     CHECK(!follow_event(shared, {2, peer_change::suspect}));
     CHECK(&view.get() == first);
 
     CHECK(follow_event(shared, {2, peer_change::down}));
-    CHECK(first->size() == 3);
-    CHECK(view.get().fingerprint() == followed_ring{1, 3}.fingerprint());
-    CHECK(follow_event(shared, {2, peer_change::up}, 2));
-    CHECK(view.get().points_count() == 400);
+    CHECK(!first->is_down(2));
+    CHECK(view.get().is_down(2));
+    CHECK(!follow_event(shared, {2, peer_change::down}));
 }
 
 TEST_CASE("follow_event: a failover_ring keeps its nodes and their weights", "[detector]")

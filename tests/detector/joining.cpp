@@ -443,7 +443,7 @@ TEST_CASE("join: the bytes of a message", "[detector][core][format]")
     CHECK(detail::decode_join_message(golden, {}, ec) == m);
     detail::decode_join_message(golden, authentication(test_key{3}), ec);
     CHECK(ec == errc::not_authentic);
-    decode_heartbeat(golden, {}, ec); // Earlier releases read only heartbeats.
+    decode_heartbeat(golden, {}, ec); // It is no heartbeat.
     CHECK(ec == errc::bad_magic);
     for (std::size_t i = 0; i != golden.size(); ++i) {
         detail::decode_join_message(std::span(golden).first(i), {}, ec);

@@ -187,30 +187,6 @@ TEST_CASE("pods: a repeated leave is one event, even if the program removes the 
     CHECK(downs == 1);
 }
 
-TEST_CASE("pods: a node of 0.6.0, which announces its leave once, can drain", "[detector][sim]")
-{
-    bench::simulated_fleet f(false);
-    REQUIRE(f.form(2));
-    auto const at = [&](char const* name) {
-        return asio::ip::udp::endpoint(f.machines.address(name), 7100);
-    };
-    auto const boot = f[2].sender().boot();
-    f.kill(2);
-    f.machines.add("old", [&](simulation::world const& w) {
-        simulation::datagram_socket socket(w);
-        std::array<std::byte, heartbeat_size_max> room{};
-        outgoing_datagram const leave{at("1"),
-                                      encode_heartbeat({0, 2, boot, 1000, 100ms, true}, {}, room)};
-        error_code ec;
-        socket.open({}, ec);
-        socket.try_send({&leave, 1}, ec);
-    });
-    f.machines.run_for(1min);
-    CHECK(f.measure(10s).datagrams >= 10);
-    f.machines.run_for(5min);
-    CHECK(f.measure(10s).datagrams <= 1);
-}
-
 TEST_CASE("pods: problems() names a deaf or mute node, silent seeds and refused joins",
           "[detector][sim]")
 {
@@ -234,7 +210,10 @@ TEST_CASE("pods: problems() names a deaf or mute node, silent seeds and refused 
     f.machines.heal();
     REQUIRE(f.until_agreed(5s));
 
-    f[1].set_monitor_options({.peers_max = 3});
+    f.common.monitor.peers_max = 3;
+    f.crash(1);
+    f.start(1);
+    REQUIRE(f.until_agreed(10s));
     f.start(5);
     f.machines.run_for(3s);
     CHECK(f.has_problem(1, "a node was refused"));

@@ -4,6 +4,7 @@
 // How well failures are detected: measured at run time and offline, computed, and asked for.
 
 #include "support/catch.hpp"
+#include "support/quality_meter.hpp"
 #include <perdure/detector/configure.hpp>
 #include <perdure/detector/exponential.hpp>
 #include <perdure/detector/fixed_timeout.hpp>
@@ -89,7 +90,7 @@ observed_quality watch(std::vector<traced_heartbeat> const& trace,
                        typename Estimator::options_type const& options)
 {
     monitor<Estimator> m({}, options);
-    quality_meter meter;
+    test::quality_meter meter;
     m.add_peer(7, start);
     auto const pass = [&](time_point until) {
         while (m.next_deadline() && *m.next_deadline() <= until) {
@@ -114,7 +115,7 @@ observed_quality watch(std::vector<traced_heartbeat> const& trace,
 TEST_CASE("quality_meter: a suspicion was a mistake if the same process is heard again",
           "[detector][core]")
 {
-    quality_meter m;
+    test::quality_meter m;
     CHECK(m.total(start + 1h) == observed_quality());
     m.handle_event(event(peer_change::suspect, 0s, 5s, peer_cause::never_heard));
     m.handle_event(event(peer_change::up, 10s, 0s, peer_cause::heartbeat));
@@ -140,7 +141,7 @@ TEST_CASE("quality_meter: a suspicion was a mistake if the same process is heard
 
 TEST_CASE("quality_meter: a suspicion was right if a new process is heard", "[detector][core]")
 {
-    quality_meter m;
+    test::quality_meter m;
     m.handle_event(event(peer_change::up, 0s, 0s, peer_cause::heartbeat));
     m.handle_event(event(peer_change::suspect, 30s, 2s));
     m.handle_event(event(peer_change::restarted, 60s, 32s, peer_cause::new_boot));
@@ -158,7 +159,7 @@ TEST_CASE("quality_meter: a suspicion was right if a new process is heard", "[de
 TEST_CASE("quality_meter: who knows of a failure has the detection time exactly",
           "[detector][core]")
 {
-    quality_meter m;
+    test::quality_meter m;
     m.handle_failure(7, start); // Not heard yet: nothing to detect.
     m.handle_event(event(peer_change::up, 0s, 0s, peer_cause::heartbeat));
     // Frozen: the same process comes back, and yet the suspicion was right.

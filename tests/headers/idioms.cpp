@@ -5,7 +5,6 @@
 // That script also checks that each public `async_` function appears below the comment that names its header.
 
 #include <perdure/detector/check.hpp>
-#include <perdure/detector/process_end.hpp>
 #include <perdure/replicated/client.hpp>
 #include <perdure/replicated/coordination.hpp>
 #include <perdure/replicated/etcd.hpp>
@@ -149,12 +148,11 @@ void shutdown_operations(asio::io_context& io)
     TRY(async_shutdown(io, shutdown_steps(), 1s, token));
 }
 
-// Tries detector/detector.hpp detector/check.hpp detector/process_end.hpp
+// Tries detector/detector.hpp detector/check.hpp
 void detector_operations(asio::io_context& io, detector& peers)
 {
     TRY(peers.async_wait_event(token));
     TRY(async_check(io, "tcp://127.0.0.1:1", {}, token));
-    TRY(async_process_end(io.get_executor(), 1, token));
 }
 
 // Tries retry/retry.hpp

@@ -138,7 +138,7 @@ public:
     {
         detector_.open();
         for (std::size_t i = 0; i != a.targets.size(); ++i) {
-            detector_.add_peer(i);
+            detector_.add_peer(i, a.interval);
             prober_.add(i, a.targets[i]);
         }
         wait();
@@ -151,7 +151,6 @@ private:
     {
         perdure::detector_options o;
         o.listener.listen = {asio::ip::address_v4::loopback(), 0}; // Nobody sends heartbeats here.
-        o.monitor.follow_interval = false;
         o.monitor.startup_grace = 2 * a.interval;
         o.monitor.down_after = a.interval;
         o.estimator.expected_interval = a.interval;

@@ -109,7 +109,7 @@ public:
     bool add_peer(node_id node) { return engine_->add_peer(node, {}); }
 
     /** The same for a node that you expect to hear every `interval`, such as prober::interval(). Its
-     *  tolerances follow that interval from the start; see monitor_options::follow_interval.
+     *  tolerances follow that interval from the start; see monitor_options.
      *  @throws std::invalid_argument if the interval is negative or longer than an hour.
      */
     bool add_peer(node_id node, std::chrono::nanoseconds interval) { return engine_->add_peer(node, interval); }
@@ -132,13 +132,6 @@ public:
             return;
         static_cast<detail::monitor_of<Estimator>&>(*engine_->monitor)
             .set_estimator_options(options, engine_->now());
-        engine_->settle();
-    }
-
-    /// Changes the monitor's options.
-    void set_monitor_options(monitor_options const& options)
-    {
-        engine_->monitor->set_options(options, engine_->now());
         engine_->settle();
     }
 

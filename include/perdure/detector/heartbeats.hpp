@@ -64,7 +64,7 @@ struct basic_heartbeats_options {
     node_id node = 0;       ///< This node's id.
     /// All nodes, unless they `join`. If this node is in the list, it listens at the address of its entry.
     std::vector<heartbeat_peer> peers{};
-    /// The time between two heartbeats of this node. Default tolerances follow it; see monitor_options::follow_interval.
+    /// The time between two heartbeats of this node. Default tolerances follow it; see monitor_options.
     std::chrono::microseconds interval = heartbeat_sender_options().interval;
     authentication keys{};     ///< The first key signs, and any of the keys is accepted.
     monitor_options monitor{}; ///< How peers are watched.
@@ -167,7 +167,6 @@ public:
     void leave() { roster_->leave(); }
 
     /// Replaces this node's description. Each peer gets it with an event `up`, whose `evidence.before` may be `up` too.
-    /// Nodes of releases up to 0.6 ignore it.
     /// @throws std::invalid_argument, without effect, if a part is too long.
     void describe(node_description const& d) { roster_->describe(detail::encode_description(d)); }
     /// A peer's newest description, even while the peer is down. It is empty if none has arrived, or the node is not watched.

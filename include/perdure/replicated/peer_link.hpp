@@ -242,18 +242,6 @@ public:
     /// Removes a peer and closes its connection. Later connections from it are refused, unless
     /// welcomes_strangers is set. Nothing happens if there is no such peer.
     void remove_peer(member_id peer) { mailbox_->remove_peer(peer); }
-    /// Replaces the list of peers. Peers that remain keep their connections.
-    /// @throws std::invalid_argument as add_peer() does, and then has no effect.
-    void set_peers(std::vector<member_address> const& peers)
-    {
-        for (auto const& p : peers)
-            detail::validate(p);
-        for (auto const& known : status())
-            if (std::ranges::find(peers, known.peer, &member_address::id) == peers.end())
-                remove_peer(known.peer);
-        for (auto const& p : peers)
-            add_peer(p);
-    }
 
     /// For every peer, in the order of their ids: whether it is connected, for how long, and if
     /// not, why.

@@ -494,7 +494,7 @@ TEST_CASE("peer_link: peers come and go", "[replicated][sim]")
     CHECK_FALSE(g.connected(3, 1));
     CHECK(g[1].try_send(3, "who?") == errc::unknown_member);
     g[1].add_peer(everybody[2]);
-    g[2].set_peers(everybody);
+    g[2].add_peer(everybody[2]);
     CHECK(g.c.run_until([&] { return g.all_connected(); }, 2s));
 
     g.c.crash("m3");
@@ -504,13 +504,12 @@ TEST_CASE("peer_link: peers come and go", "[replicated][sim]")
     g.c.run_for(5s);
     CHECK(!waited);
     g[1].remove_peer(3);
-    g[2].set_peers({everybody[0]});
+    g[2].remove_peer(3);
     g.c.run_for(1s);
     CHECK(waited == errc::unknown_member);
     CHECK(g[2].status().size() == 1);
     CHECK(g.connected(1, 2));
     CHECK_THROWS_AS(g[1].add_peer({4, "nowhere"}), std::invalid_argument);
-    CHECK_THROWS_AS(g[1].set_peers({everybody[2], {4, "nowhere"}}), std::invalid_argument);
     REQUIRE(g[1].status().size() == 1);
     CHECK(g[1].status().front().peer == 2);
 }

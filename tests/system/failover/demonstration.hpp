@@ -12,6 +12,7 @@
 #include "quorum_client.hpp"
 #include "report.hpp"
 #include "rot.hpp"
+#include "support/quality_meter.hpp"
 #include "timeline.hpp"
 #include "tree.hpp"
 #include "workload.hpp"
@@ -636,7 +637,7 @@ private:
     std::map<node_id, process> processes_;
     peers<World> peers_;
     perdure::detector detector_;
-    perdure::quality_meter meter_;
+    test::quality_meter meter_;
     ledger ledger_;
     quorum_client<World> client_;
     std::shared_ptr<coordinator<World>> coordinator_;

@@ -31,7 +31,6 @@ struct any_monitor {
 
     virtual bool add_peer(node_id, time_point now, std::chrono::microseconds interval) = 0;
     virtual bool remove_peer(node_id) = 0;
-    virtual void set_options(monitor_options const&, time_point now) = 0;
 
     virtual void handle_heartbeat(heartbeat const&, time_point now) = 0;
     virtual void handle_heartbeats(std::span<heartbeat const>, time_point now) = 0;
@@ -74,10 +73,6 @@ struct monitor_adapter final : monitor_of<Estimator> {
         return monitor.add_peer(node, now, interval);
     }
     bool remove_peer(node_id node) override { return monitor.remove_peer(node); }
-    void set_options(monitor_options const& o, time_point now) override
-    {
-        monitor.set_options(o, now);
-    }
     void set_estimator_options(typename Estimator::options_type const& o, time_point now) override
     {
         monitor.set_estimator_options(o, now);

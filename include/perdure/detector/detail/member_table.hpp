@@ -251,7 +251,6 @@ public:
     std::vector<node_id> take_forgotten() { return std::exchange(forgotten_, {}); }
     std::vector<node_id> take_redescribed() { return std::exchange(redescribed_, {}); }
     monitor_options const& options() const { return options_; }
-    void set_options(monitor_options const& o) { options_ = checked_options(o); }
     monitor_counters& counters() { return counters_; }
     monitor_counters const& counters() const { return counters_; }
     /// How often a node found no room.

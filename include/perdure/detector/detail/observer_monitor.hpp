@@ -26,7 +26,6 @@ struct observer_monitor final : any_monitor {
         return core.table().list(node, now);
     }
     bool remove_peer(node_id node) override { return core.table().remove(node); }
-    void set_options(monitor_options const& o, time_point) override { core.table().set_options(o); }
 
     // One node's opinion does not count, and lost datagrams only cause probes.
     void handle_heartbeat(heartbeat const&, time_point) override {}
