@@ -21,6 +21,7 @@
  * the mean detection time is the wanted one; all other options have their defaults.
  */
 
+#include "support/expect_chen.hpp"
 #include "support/measure.hpp"
 #include "support/summary.hpp"
 #include <perdure/detector/bertier.hpp>
@@ -156,7 +157,7 @@ struct judge_by final : judge {
             replay.handle_heartbeat({a.sequence, a.at, interval, true}, a.sent);
     }
     observed_quality quality() const override { return replay.quality(); }
-    quality_replay<Estimator> replay;
+    perdure::detail::quality_replay<Estimator> replay;
 };
 
 using judge_maker = std::function<std::unique_ptr<judge>()>;
@@ -369,7 +370,7 @@ expected_quality computed(scenario const& s, double detection, double delay_min,
     o.margin = to_time(detection) +
                std::chrono::duration_cast<std::chrono::nanoseconds>(s.loss * s.interval) -
                s.interval - n.delay_mean;
-    return expect_chen(o, n);
+    return bench::expect_chen(o, n);
 }
 
 // -- the scenarios -----------------------------------------------------------------------------

@@ -4,7 +4,8 @@
 // How well failures are detected: measured at run time and offline, computed, and asked for.
 
 #include "support/catch.hpp"
-#include "support/quality_meter.hpp"
+#include "support/expect_chen.hpp"
+#include "system/failover/quality_meter.hpp"
 #include <perdure/detector/configure.hpp>
 #include <perdure/detector/exponential.hpp>
 #include <perdure/detector/fixed_timeout.hpp>
@@ -204,7 +205,7 @@ TEST_CASE("replay_heartbeats: finds in a trace what a monitor with a meter finds
 
 TEST_CASE("quality_replay: imagines a crash after every sending slot", "[detector][core]")
 {
-    quality_replay<fixed_timeout> r({1s});
+    perdure::detail::quality_replay<fixed_timeout> r({1s});
     auto const hear = [&](std::uint64_t sequence, std::chrono::nanoseconds delay) {
         auto const sent = start + sequence * 300ms;
         r.handle_heartbeat({sequence, sent + delay, 300ms, true}, sent);
@@ -225,7 +226,7 @@ TEST_CASE("quality_replay: imagines a crash after every sending slot", "[detecto
 TEST_CASE("quality_replay: heartbeats that are too late to be news end no suspicion",
           "[detector][core]")
 {
-    quality_replay<chen> r({1s, 500ms, 32});
+    perdure::detail::quality_replay<chen> r({1s, 500ms, 32});
     for (std::uint64_t i = 0; i != 15; ++i) {
         auto const at = start + (i < 10 ? i * 1s : 9s + (i - 9) * 15s);
         r.handle_heartbeat({i, at, 1s, true}, at);
@@ -280,7 +281,7 @@ TEST_CASE("expect_chen: the table of known answers", "[detector][core]")
         // The least margin stands for the table's first row, which has none.
         o.margin =
             std::max(1ns, std::chrono::nanoseconds(std::llround((r.detection - 1.02) * 1e9)));
-        auto const e = expect_chen(o, n);
+        auto const e = bench::expect_chen(o, n);
         CHECK_THAT(e.detection_time.count(), WithinAbs(r.detection, 1e-8));
         CHECK_THAT(e.mistake_recurrence.count(), WithinRel(r.recurrence, 1e-3));
         CHECK_THAT(e.mistake_duration.count(), WithinRel(r.duration, 2e-3));
@@ -302,7 +303,7 @@ TEST_CASE("configure_chen: what it promises is what a replay finds", "[detector]
     auto longer = found.options;
     longer.interval += longer.interval / 50;
     longer.margin = 980ms - longer.interval;
-    CHECK(expect_chen(longer, n).mistake_recurrence < 60s);
+    CHECK(bench::expect_chen(longer, n).mistake_recurrence < 60s);
 
     auto const seed = Catch::rngSeed();
     CAPTURE(seed);
@@ -310,7 +311,7 @@ TEST_CASE("configure_chen: what it promises is what a replay finds", "[detector]
     std::uniform_real_distribution<double> share;
     auto options = found.options;
     options.window = 1000;
-    quality_replay<chen> r(options);
+    perdure::detail::quality_replay<chen> r(options);
     for (std::uint64_t i = 0; i != 300'000; ++i) {
         auto const sent = start + i * options.interval;
         if (share(random) >= 0.1)
@@ -343,7 +344,7 @@ TEST_CASE(
     CHECK(found.expected.mistake_recurrence >= 168h);
     auto known = n;
     known.longer_than = [](observed_quality::duration d) { return std::exp(-d.count() / 0.001); };
-    auto const e = expect_chen(found.options, known);
+    auto const e = bench::expect_chen(found.options, known);
     CHECK(e.mistake_recurrence >= found.expected.mistake_recurrence);
     CHECK(e.mistake_duration <= found.expected.mistake_duration);
     CHECK(configure_chen({}, known).options.interval >= found.options.interval);
@@ -362,7 +363,7 @@ TEST_CASE(
               configure_chen({0s, 1h, 1s}, n);
           }).starts_with("wanted_quality::detection_time is 0 ns"));
     CHECK(refused([&] {
-              expect_chen({1s, 0s, 1}, n);
+              bench::expect_chen({1s, 0s, 1}, n);
           }).starts_with("chen_options::margin is 0 ns"));
 }
 

@@ -121,7 +121,7 @@ private:
     void add(replica_effects const&) {}
     void add(detail::replica_invariants const&) {}
     void add(detail::byte_arena const&) {}
-    void add(detail::member_connections const&) {} // A bare replica has none.
+    void add(detail::member_connections const&) {} // The exploration reports none.
     void add(std::map<log_index, log_entry> const&) {}
 
     // A structured binding names all members of a struct, or does not compile.

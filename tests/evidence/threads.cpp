@@ -343,18 +343,11 @@ TEST_CASE("threads: a work pool and its worker", "[asio]")
     perdure::worker does(loop.get_executor(), {.pool = pool.address()});
     does.add("square", square);
     run_on_loop(loop, [&] { does.open(); });
-    using codec = perdure::archive_command_codec<int>;
-    CHECK(count_from_threads([&](int n) {
-              auto const outcome = finish<perdure::detail::workflow_outcome>(
-                  pool.async_run(std::to_string(n), "square", codec::encode(n)));
-              return codec::decode(outcome.result) == n * n;
-          }) == calls);
     CHECK(count_from_threads([&](int) {
               finish(does.async_drain());
               return true;
           }) == calls);
     loop.join();
-    CHECK(pool.tasks() == 0);
 }
 
 TEST_CASE("threads: constructors and address() leave queued calls to the loop", "[asio]")

@@ -9,7 +9,6 @@
 #include <perdure/replicated/coordination.hpp>
 #include <perdure/replicated/etcd.hpp>
 #include <perdure/replicated/found_group.hpp>
-#include <perdure/workflow/work_pool.hpp>
 #include <perdure/workflow/worker.hpp>
 #include <perdure/world/detail/any_datagrams.hpp>
 #include <perdure/world/detail/any_streams.hpp>
@@ -301,8 +300,8 @@ void transaction_operations(transactions& money, transaction_part const& part)
 
 workflow<int> order(steps&);
 
-// Tries workflow/workflows.hpp workflow/work_pool.hpp workflow/worker.hpp
-void workflow_operations(workflows& flows, work_pool& pool, worker& helper)
+// Tries workflow/workflows.hpp workflow/worker.hpp
+void workflow_operations(workflows& flows, worker& helper)
 {
     TRY(flows.async_open(token));
     TRY(flows.async_start("id", order)(token));
@@ -315,7 +314,6 @@ void workflow_operations(workflows& flows, work_pool& pool, worker& helper)
     TRY(flows.async_apply<account>(1L)(token));
     TRY(flows.async_query<account>(&account::balance)(token));
     TRY(flows.async_close(token));
-    TRY(pool.async_run("key", "function", {}, token));
     TRY(helper.async_drain(token));
 }
 

@@ -239,10 +239,6 @@ private:
         if (!has_pool_)
             return;
         often("destroy_pool", 2, at_any_step(&server::reopen_with_pool));
-        often("own_task", 3, [this](random_stream& random) {
-            auto& s = any_server(random);
-            s.host().post([&s, n = ++own_tasks_] { s.run_task(n); });
-        });
         cluster_.fault("drain", 3, [this](random_stream& random) {
             auto& c = crews_[random.below(crews_.size())];
             c.host().post([&c, choice = random()] { c.drain(choice / 2, choice % 2 == 0); });
@@ -387,7 +383,6 @@ private:
     script_writer writer_;
     callers callers_{run_, cluster_, out_, servers_};
     int deadly_attempts_ = 0;
-    long own_tasks_ = 0;
 };
 
 void workflows(run const& r)

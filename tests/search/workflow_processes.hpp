@@ -50,7 +50,6 @@ public:
         : site_(std::move(s)), id_(id), deployed_(deployed)
     {
         host().install([this](machine&) {
-            tasks_.clear();
             site_.has_changed_program = deployed_.has_changed_program;
             version_ = deployed_.version;
             make_pool();
@@ -114,23 +113,6 @@ public:
         pool_.reset();
         make_pool();
         open();
-        auto const check = [this, old = tasks_] {
-            for (auto const n : old)
-                require(!tasks_.contains(n), "a destroyed pool keeps its caller; task ", n);
-        };
-        // A freeze may outlast the first wait.
-        host().post_after(100ms, [this, check] { host().post_after(100ms, check); });
-    }
-
-    /// A coroutine of the program gives a task to the pool.
-    void run_task(long n)
-    {
-        perdure::asio::co_spawn(
-            host().world().get_executor(), await_task(n),
-            [this, n, done = host().handler<>(text("task ", n))](std::exception_ptr const&) {
-                tasks_.erase(n);
-                done({});
-            });
     }
 
     void close_and_reopen(duration pause)
@@ -201,23 +183,6 @@ private:
             require(e.code() == perdure::asio::error::no_descriptors,
                     "a pool does not open: ", e.code());
             host().post_after(100ms, [this, number] { open_pool(number); });
-        }
-    }
-
-    perdure::asio::awaitable<void> await_task(long n)
-    {
-        tasks_.insert(n); // Not earlier, because the pool may be replaced before this starts.
-        auto const key = text("own task ", n);
-        auto const argument = perdure::archive_command_codec<long>::encode(n);
-        try {
-            auto const outcome =
-                co_await pool_->async_run(key, "twice", argument, perdure::asio::use_awaitable);
-            require(outcome.failed ? outside::current->gives_tasks_up
-                                   : perdure::workflow_result(outcome).get<long>() == 2 * n,
-                    "a task has another result; ", n);
-        } catch (boost::system::system_error const& e) {
-            require(e.code() == perdure::asio::error::operation_aborted,
-                    "a task fails: ", e.code());
         }
     }
 
@@ -297,7 +262,6 @@ private:
     deployment const& deployed_;
     std::uint32_t version_ = 1;
     std::unique_ptr<perdure::work_pool> pool_;
-    std::set<long> tasks_; ///< Those for which the program waits.
     long pools_ = 0;       ///< That it has made.
     std::array<workflow_set, 2> sets_;
     std::uint64_t generation_ = 0;
@@ -352,7 +316,6 @@ private:
                                       : worker->add(name, work);
         };
         add_work("work");
-        worker->add("twice", twice);
         for (std::size_t place = 0; place != script_writer::length_max; ++place)
             add_work(text("work", place));
         worker->open();

@@ -146,15 +146,6 @@ inline std::string work_of_another_type(perdure::step_info const&, long)
     return {};
 }
 
-/// A task that a program gives to its pool, without a workflow.
-inline perdure::asio::awaitable<long> twice(perdure::step_info info, long n)
-{
-    world::timer timer(info.service<site>().host->world());
-    timer.expires_after(n % 4 * 500ms);
-    co_await timer.async_wait(perdure::asio::use_awaitable);
-    co_return 2 * n;
-}
-
 /// Begins one step, task or change.
 inline perdure::step<long> begin_step(perdure::steps& flow, instruction const& i, long number)
 {

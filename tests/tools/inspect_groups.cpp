@@ -5,6 +5,7 @@
 #include <perdure/durable/detail/directory/state_directory.hpp>
 #include <perdure/replicated/coordination.hpp>
 #include <perdure/replicated/detail/consensus/log.hpp>
+#include <perdure/replicated/detail/consensus/planned_records.hpp>
 #include <perdure/replicated/replicated.hpp>
 #include <perdure/world/posix_files.hpp>
 
@@ -275,8 +276,9 @@ void successive_leaders()
                         .kind = perdure::detail::entry_kind::configuration,
                         .from = {},
                         .bytes = perdure::detail::shared_bytes(encode(members))});
-        std::vector<std::vector<std::byte>> records;
-        entries.take_records(4096, records);
+        perdure::detail::planned_records planned;
+        planned.take(entries, 4096, 0);
+        auto const records = planned.encoded();
 
         auto const name = "leader" + std::to_string(id);
         boost::asio::io_context io;

@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: BSL-1.0
 
 #include "support/catch.hpp"
+#include "support/run_task.hpp"
 #include <perdure/retry/detail/retried.hpp>
 #include <perdure/simulation/cluster.hpp>
 #include <perdure/workflow/work_pool.hpp>
@@ -230,29 +231,6 @@ TEST_CASE("work pool: what cannot be sent fails its task, what passes is waited 
     CHECK(board.tasks() == 0);
 }
 
-TEST_CASE("work pool: who waits hears of its end, and does not keep it", "[workflow][sim]")
-{
-    simulation::cluster machines(1);
-    std::optional<world> here;
-    machines.add("boss", [&](world const& w) { here = w; });
-    auto pool = std::make_unique<work_pool>(*here, work_pool_options{.listen = "0.0.0.0:7300"});
-    pool->open();
-    auto const kept = std::make_shared<int>();
-    std::exception_ptr error;
-    auto const wait = [](work_pool& p, std::shared_ptr<int> owned) -> asio::awaitable<void> {
-        co_await p.async_run("1", "f", std::vector<std::byte>(), asio::use_awaitable);
-        ++*owned;
-    };
-    asio::co_spawn(here->get_executor(), wait(*pool, kept),
-                   [&](std::exception_ptr const& e) { error = e; });
-    machines.run_for(1s);
-    CHECK(kept.use_count() == 2);
-    pool.reset();
-    machines.run_for(1s);
-    CHECK(detail::code_of_attempt(error) == asio::error::operation_aborted);
-    CHECK(kept.use_count() == 1);
-}
-
 TEST_CASE("work pool: a step outlives the pool that it was given to", "[workflow][sim]")
 {
     farm f(1, 0);
@@ -371,10 +349,9 @@ TEST_CASE("work pool: draining ends whatever happens to the pool", "[workflow][s
     farm f(1, 0);
     leaver w(f, f.address());
     f.machines.run_for(100ms);
-    std::optional<workflow_outcome> outcome;
-    f.chief.lock()->pool->async_run(
-        "key", "echo", detail::to_archive(long_echo),
-        [&](error_code, workflow_outcome o) { outcome = std::move(o); });
+    std::optional<workflow_result> outcome;
+    test::run_task(*f.chief.lock()->pool, "echo", detail::to_archive(long_echo),
+                   [&](workflow_result const& r) { outcome = r; });
     REQUIRE(f.machines.run_until([] { return begun == 1; }, 1s));
     w.drain();
     auto const drained = [&] {
@@ -385,7 +362,7 @@ TEST_CASE("work pool: draining ends whatever happens to the pool", "[workflow][s
     {
         CHECK(!drained());
         REQUIRE(outcome);
-        CHECK(workflow_result(*outcome).get<std::string>() == "key " + long_echo);
+        CHECK(outcome->get<std::string>() == "key " + long_echo);
         w.drain();
         CHECK(!drained());
         w.hand.lock()->does.open();
@@ -466,7 +443,7 @@ TEST_CASE("work pool: status and list() name the tasks that no worker knows", "[
     REQUIRE(f.machines.run_until([] { return begun == 1; }, 1s));
     CHECK(printed(chief->pool->status()) == "1 workers, 3 tasks, 2 waiting");
     CHECK(chief->flows.list().at(0).obstacles.empty());
-    chief->pool->async_run("key", "cube", {}, [](error_code, workflow_outcome const&) {});
+    test::run_task(*chief->pool, "cube", {}, [](workflow_result const&) {});
     CHECK(chief->pool->status().unknown == std::map<std::string, std::size_t>{{"cube", 1}});
 }
 
@@ -484,9 +461,8 @@ TEST_CASE("work pool: a worker does not serve another service at its pool's addr
         auto p =
             std::make_shared<work_pool>(w, work_pool_options{.listen = address(), .name = name});
         p->open();
-        p->async_run(
-            "key", "twice", archive_command_codec<long>::encode(1),
-            [&](error_code ec, workflow_outcome const& o) { results += !ec && !o.failed; });
+        test::run_task(*p, "twice", archive_command_codec<long>::encode(1),
+                       [&](workflow_result const& r) { results += !r.failed(); });
         pool = p;
         return p;
     });
@@ -531,9 +507,8 @@ TEST_CASE("work pool: a worker connects again if two addresses have led to one p
     begun = 0;
     int results = 0;
     for (int i = 0; i != 300; ++i)
-        pool.async_run(
-            std::to_string(i), "square", archive_command_codec<long>::encode(5),
-            [&](error_code ec, workflow_outcome const& o) { results += !ec && !o.failed; });
+        test::run_task(pool, "square", archive_command_codec<long>::encode(5),
+                       [&](workflow_result const& r) { results += !r.failed(); });
     std::size_t fewest = 2;
     for (auto const end = machines.now() + 70s; machines.now() < end; machines.run_for(200us))
         fewest = std::min(fewest, pool.workers() + other.workers());

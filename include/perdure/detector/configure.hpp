@@ -179,20 +179,6 @@ private:
 
 } // namespace detail
 
-/** Computes the quality that the model `chen` achieves with these options on that network.
- *
- *  Throws std::invalid_argument, naming the parameter that is out of range. O(margin / interval).
- *  The comment at the top of this file cites the source of the formulas.
- */
-inline expected_quality expect_chen(chen_options const& options, heartbeat_network const& network)
-{
-    detail::require_network(network);
-    chen const checked(options);
-    detail::mistake_formulas const formulas(network, options.interval, options.margin);
-    return {network.delay_mean + options.margin + options.interval, formulas.recurrence(),
-            formulas.length()};
-}
-
 /** Finds the longest heartbeat interval, and the margin, with which the model `chen` achieves the
  *  required quality.
  *

@@ -23,6 +23,8 @@
 
 namespace perdure {
 
+namespace detail {
+
 /** Measures how well a model would have judged one peer, from the heartbeats of one boot.
  *
  *  Every suspicion that a later heartbeat ends is a mistake, as it would be for a `monitor`. For
@@ -106,6 +108,8 @@ private:
     std::uint64_t sequence_ = 0;
 };
 
+} // namespace detail
+
 /** How well a model would have judged the peers of a trace, all together.
  *
  *  Each boot of a peer is judged separately; heartbeats of a boot that another has replaced are
@@ -118,7 +122,7 @@ observed_quality replay_heartbeats(std::span<traced_heartbeat const> trace,
                                    typename Estimator::options_type const& options)
 {
     struct run {
-        std::optional<quality_replay<Estimator>> judged{};
+        std::optional<detail::quality_replay<Estimator>> judged{};
         std::optional<std::uint64_t> left_in{}; // the sequence number with which it last left
         bool is_replaced = false;
     };

@@ -12,7 +12,9 @@
 #include <perdure/world/detail/explained.hpp>
 #include <perdure/world/detail/owned_engine.hpp>
 
+#include <boost/asio/async_result.hpp>
 #include <boost/asio/awaitable.hpp>
+#include <boost/asio/deferred.hpp>
 #include <boost/asio/post.hpp>
 
 #include <algorithm>

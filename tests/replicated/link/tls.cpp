@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: BSL-1.0
 
 #include "support/catch.hpp"
+#include "support/run_task.hpp"
 #include "support/temporary_directory.hpp"
 #include <perdure/replicated/client.hpp>
 #include <perdure/replicated/detail/group/network/group_message.hpp>
@@ -374,10 +375,8 @@ TEST_CASE("tls: a work pool needs a member's role, and its workers that or a wor
         worker.add("double", doubled);
         worker.open();
         std::optional<long> result;
-        pool.async_run("key", "double", codec::encode(21),
-                       [&](error_code, perdure::detail::workflow_outcome const& o) {
-                           result = codec::decode(o.result);
-                       });
+        test::run_task(pool, "double", codec::encode(21),
+                       [&](perdure::workflow_result const& r) { result = r.get<long>(); });
         run_until([&] { return result || pool.status().refusal.ends_with("perdure:worker"); });
         CHECK(result.value_or(0) == (role == "client" || role == "operator" ? 0 : 42));
     }

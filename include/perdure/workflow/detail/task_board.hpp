@@ -48,7 +48,6 @@ public:
         bool once = false;
         std::set<member_id> failed_on{}; ///< These workers get it only if no other one can.
         bool is_held = false;            ///< It waits for proceed(), as a once() task always does.
-        bool awaits_program = false;     ///< A task_misfit does not fail it.
     };
     struct event {
         enum class kind : std::uint8_t {
@@ -293,8 +292,7 @@ private:
         auto const took = now - leases_.at(w.lease).since;
         auto const t = take_back(w);
         auto const& what = t->second.what;
-        auto const misfit =
-            what.awaits_program ? misfit_of(outcome, what.call.function) : task_misfit::none;
+        auto const misfit = misfit_of(outcome, what.call.function);
         if (misfit == task_misfit::not_begun || (misfit == task_misfit::service && !what.once)) {
             t->second.begun -= misfit == task_misfit::not_begun ? 1U : 0U;
             t->second.misfits[who] = std::move(outcome.error);

@@ -1,8 +1,8 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-#ifndef PERDURE_TESTS_SUPPORT_QUALITY_METER_HPP
-#define PERDURE_TESTS_SUPPORT_QUALITY_METER_HPP
+#ifndef PERDURE_TESTS_SYSTEM_FAILOVER_QUALITY_METER_HPP
+#define PERDURE_TESTS_SYSTEM_FAILOVER_QUALITY_METER_HPP
 
 #include <perdure/detector/event.hpp>
 #include <perdure/detector/heartbeat.hpp>
