@@ -8,6 +8,7 @@
 #include "workflow/shop.hpp"
 #include <perdure/replicated/replicated.hpp>
 #include <perdure/simulation/cluster.hpp>
+#include <perdure/workflow/detail/workflow_state.hpp>
 #include <perdure/workflow/replicated_workflows.hpp>
 #include <perdure/workflow/work_pool.hpp>
 #include <perdure/workflow/worker.hpp>

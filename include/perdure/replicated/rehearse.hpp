@@ -352,15 +352,15 @@ inline rehearsal_report rehearse(durable_types const& types, durable_options opt
     auto const& entries = member.log();
     // The last entries may not be committed yet, but most likely they will be.
     for (auto i = next; is_member && i <= entries.length() && !ec && !all.refused(); ++i) {
-        auto const& e = entries[i];
-        if (e.kind == entry_kind::lost && i > entries.chosen())
+        auto const e = entries.at(i);
+        if (e.kind() == entry_kind::lost && i > entries.chosen())
             break;
-        if (e.kind == entry_kind::lost)
+        if (e.kind() == entry_kind::lost)
             all.refuse(i, "is lost here");
-        else if (e.kind == entry_kind::configuration)
-            point.members = decode_configuration(e.bytes.view(), ec);
-        else if (point.take(e.from))
-            all.apply(i, e.bytes.view());
+        else if (e.kind() == entry_kind::configuration)
+            point.members = decode_configuration(e.bytes(), ec);
+        else if (point.take(e.from()))
+            all.apply(i, e.bytes());
     }
     return all.finish();
 }
