@@ -7,6 +7,7 @@
 #include "arguments.hpp"
 #include "session.hpp"
 #include <perdure/detail/valid_text.hpp>
+#include <perdure/durable/detail/problem_list.hpp>
 #include <perdure/durable/health.hpp>
 #include <perdure/replicated/status.hpp>
 

@@ -448,7 +448,7 @@ TEST_CASE("replica: a hole that the only other voter can fill costs no vote", "[
         records[records.size() - 2 - random.below(3)].clear();
         auto const own = g.kept(damaged), other = g.kept(intact);
         auto hole = own.length(); // The last one.
-        while (hole != 0 && own[hole].kind != detail::entry_kind::lost)
+        while (hole != 0 && own.at(hole).kind() != detail::entry_kind::lost)
             --hole;
         if (hole <= other.chosen() || hole > other.length())
             continue;
@@ -484,7 +484,7 @@ TEST_CASE("replica: an earlier leader's entry fills no hole", "[replicated][core
     g.crash(intact);
     g.heal();
     g.at(damaged).records.at(record).clear();
-    REQUIRE(g.kept(damaged)[g.kept(stale).length()].kind == detail::entry_kind::lost);
+    REQUIRE(g.kept(damaged).at(g.kept(stale).length()).kind() == detail::entry_kind::lost);
     REQUIRE(g.kept(damaged).tells_all() == knows_commit);
     g.start(damaged);
     g.start(stale);
@@ -509,7 +509,7 @@ TEST_CASE("replica: an entry that fills a hole stays in memory until it is store
     g.run_for(timeout);
     g.crash(id);
     g.at(id).records.at(record).clear();
-    REQUIRE(g.kept(id)[hole].kind == detail::entry_kind::lost);
+    REQUIRE(g.kept(id).at(hole).kind() == detail::entry_kind::lost);
     g.options().disk_min = timeout;
     g.start(id);
     REQUIRE(g.run(2s, [&] { return g.core(id).log().base() >= hole; }));
