@@ -28,11 +28,11 @@ using perdure::detail::decode_log_point;
 using perdure::detail::decode_log_record;
 using perdure::detail::decode_message;
 using perdure::detail::encode_durable_record;
-using test::encode_log_record;
 using perdure::detail::encode_message;
 using perdure::detail::log_point;
 using perdure::detail::message;
 using perdure::detail::shared_bytes;
+using test::encode_log_record;
 
 namespace {
 

@@ -64,8 +64,7 @@ public:
             signal next{.name = wait.name};
             next.has_key = random.chance(0.5) && run_.has("signal_once");
             next.fits =
-                !(random.chance(0.2) && !next.has_key &&
-                  run_.has("other_signal_types", 0.3));
+                !(random.chance(0.2) && !next.has_key && run_.has("other_signal_types", 0.3));
             auto const send = [this, &j, value = add_signal(j, next)](server& to) {
                 send_signal(to, j, value);
             };

@@ -49,9 +49,9 @@ public:
     std::size_t running_max = 0;
     bool gives_tasks_up = true; ///< The pool does, after it has lost a few of their workers.
     std::uint64_t life = 1;     ///< Grows whenever a server destroys its workflows.
-    bool may_cut_off = false; ///< Machines may freeze, or lose their network or disk space.
-    bool has_died = false;    ///< A process has ended without closing.
-    bool has_moved = false;   ///< The workflows have had a second epoch.
+    bool may_cut_off = false;   ///< Machines may freeze, or lose their network or disk space.
+    bool has_died = false;      ///< A process has ended without closing.
+    bool has_moved = false;     ///< The workflows have had a second epoch.
 
     moment next_moment() { return ++clock_; }
     /// Grows whenever a workflow advances.
@@ -143,8 +143,7 @@ public:
                 "a workflow hears a value that nobody sent; ", name_of(r));
         auto& s = found->second;
         require(!s.is_refused, "a workflow hears a signal that was refused; ", name_of(r));
-        require(!s.heard_in_round,
-                s.has_key ? "a signal with a key" : "a signal", " counts twice",
+        require(!s.heard_in_round, s.has_key ? "a signal with a key" : "a signal", " counts twice",
                 s.heard_in_round == r.round ? "; " : ", in two rounds; ", name_of(r));
         s.heard_in_round = r.round;
         if (precedes(r.reached, s.sent) && std::ranges::all_of(j.requests, [this](auto const& one) {
@@ -152,8 +151,7 @@ public:
             }))
             j.woken = now();
         auto const older = j.unheard(s.name, s.sent);
-        require(older == 0,
-                "a signal overtakes an older one; ", name_of(r), " skips ", older);
+        require(older == 0, "a signal overtakes an older one; ", name_of(r), " skips ", older);
     }
 
     void sees_timeout(request& r)
@@ -161,9 +159,8 @@ public:
         if (!sees(r, request::failed) || r.of->is_reborn)
             return;
         auto const waiting = r.of->unheard(r.how->name, r.asked);
-        require(waiting == 0,
-                "a wait times out, although its signal came before it; ", name_of(r), " skips ",
-                waiting);
+        require(waiting == 0, "a wait times out, although its signal came before it; ", name_of(r),
+                " skips ", waiting);
     }
 
     void sees_return(job& j, long result, std::string const& idle_signal)
@@ -353,9 +350,8 @@ public:
                         "a signal is acknowledged after the end of its coroutine; ", j.id, " gets ",
                         value);
             auto const lost = j.result ? j.unheard(j.idle_signal) : 0;
-            require(lost == 0,
-                    "an acknowledged signal is lost at the end of a workflow; ", j.id, " skips ",
-                    lost);
+            require(lost == 0, "an acknowledged signal is lost at the end of a workflow; ", j.id,
+                    " skips ", lost);
             for (auto const& [where, number] : j.requests) {
                 auto const& r = at(number);
                 if (r.how->what == verb::change) {

@@ -262,7 +262,7 @@ private:
     deployment const& deployed_;
     std::uint32_t version_ = 1;
     std::unique_ptr<perdure::work_pool> pool_;
-    long pools_ = 0;       ///< That it has made.
+    long pools_ = 0; ///< That it has made.
     std::array<workflow_set, 2> sets_;
     std::uint64_t generation_ = 0;
     bool is_closing_ = false, is_closed_ = false, is_leaving_ = false, has_left_ = false;

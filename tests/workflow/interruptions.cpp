@@ -428,8 +428,7 @@ TEST_CASE("work pool: a worker returns to tasks that it has left for another", "
 {
     detail::task_board board({}, 1);
     for (auto const* const key : {"a", "b", "c"})
-        board.add(
-            {.key = key, .call = {.function = "f"}, .failed_on = {2}});
+        board.add({.key = key, .call = {.function = "f"}, .failed_on = {2}});
     std::string served;
     detail::worker_report report{.functions = {"f"}};
     auto const hand_out = [&] {

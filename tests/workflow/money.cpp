@@ -723,9 +723,9 @@ TEST_CASE("workflow: journals get format 2 when all members have it, and keep th
 {
     site s(3, {1, 2, 3});
     s.begin_format_1("1", plan::paying, 1000);
-    detail::workflow_entry const forgotten{.what = detail::workflow_entry::kind::signal,
-                                           .result = detail::to_archive(std::vector<std::uint64_t>{
-                                               xxh3_64("forgotten", 9)})};
+    detail::workflow_entry const forgotten{
+        .what = detail::workflow_entry::kind::signal,
+        .result = detail::to_archive(std::vector<std::uint64_t>{xxh3_64("forgotten", 9)})};
     s.store_format_1({.what = detail::workflow_command::kind::begin,
                       .id = std::string(detail::ended_ids_journal),
                       .journal = {.entries = {forgotten}}});

@@ -66,9 +66,9 @@ struct contact {
     bool is_connected = false;
     bool is_distrusted = false; ///< The trouble is with a certificate.
 
-    std::uint64_t asked = 0;  ///< The number of this look's request; 0: it is not sent yet.
-    bool is_settled = false;  ///< This look need not wait for it.
-    bool is_missing = false;  ///< Nothing listens there, or its process lacks the group.
+    std::uint64_t asked = 0; ///< The number of this look's request; 0: it is not sent yet.
+    bool is_settled = false; ///< This look need not wait for it.
+    bool is_missing = false; ///< Nothing listens there, or its process lacks the group.
 };
 
 /// The tool's connections to all members of a group. Its functions run the loop until they are done.

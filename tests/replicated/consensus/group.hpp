@@ -400,8 +400,8 @@ public:
     log_index chosen_part(detail::replicated_log const& l) const
     {
         auto i = std::min<log_index>(l.length(), chosen_.size());
-        while (i > l.base() &&
-               (l.at(i).kind() == detail::entry_kind::lost || l.proposed(i) != chosen_[i - 1].proposed))
+        while (i > l.base() && (l.at(i).kind() == detail::entry_kind::lost ||
+                                l.proposed(i) != chosen_[i - 1].proposed))
             --i;
         return i;
     }

@@ -27,7 +27,6 @@ using perdure::detail::command_source;
 using perdure::detail::decode_log_point;
 using perdure::detail::decode_log_record;
 using perdure::detail::decode_message;
-using test::encode_log_record;
 using perdure::detail::encode_message;
 using perdure::detail::entry_kind;
 using perdure::detail::log_entry;
@@ -37,6 +36,7 @@ using perdure::detail::message;
 using perdure::detail::message_kind;
 using perdure::detail::replicated_log;
 using perdure::detail::shared_bytes;
+using test::encode_log_record;
 
 namespace {
 
@@ -63,8 +63,9 @@ std::string text(replicated_log const& log)
 {
     std::string all;
     for (auto i = log.base() + 1; i <= log.length(); ++i)
-        all +=
-            (log.at(i).kind() == entry_kind::lost ? "?" : std::to_string(log.at(i).proposed().round)) + " ";
+        all += (log.at(i).kind() == entry_kind::lost ? "?"
+                                                     : std::to_string(log.at(i).proposed().round)) +
+               " ";
     return all;
 }
 

@@ -220,8 +220,7 @@ TEST_CASE("group core: a spare follower gets batches, unless somebody needs it",
     }
 }
 
-TEST_CASE("group options: the commands in flight fit the limit of messages",
-          "[replicated][core]")
+TEST_CASE("group options: the commands in flight fit the limit of messages", "[replicated][core]")
 {
     constexpr std::size_t mib = 1 << 20;
     replicated_options o{.directory = "member", .self = 1, .members = {{1, "a:1"}, {2, "b:1"}}};

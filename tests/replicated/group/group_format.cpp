@@ -16,9 +16,9 @@ using namespace perdure;
 using perdure::detail::decode_log_point;
 using perdure::detail::decode_log_record;
 using perdure::detail::decode_message;
-using test::encode_log_record;
 using perdure::detail::encode_message;
 using perdure::detail::shared_bytes;
+using test::encode_log_record;
 namespace group = perdure::detail::group_message;
 
 namespace {

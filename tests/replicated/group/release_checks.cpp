@@ -12,8 +12,8 @@
 #include <vector>
 
 using namespace perdure;
-using test::encode_log_record;
 using perdure::detail::log_record;
+using test::encode_log_record;
 
 namespace {
 

@@ -251,10 +251,7 @@ private:
         return all;
     }
     /// The availability as the events so far tell it, beside the model's.
-    void say_live()
-    {
-        timeline_.say(live_availability(forecast_, seen_until(world_.now())));
-    }
+    void say_live() { timeline_.say(live_availability(forecast_, seen_until(world_.now()))); }
 
     asio::awaitable<void> tell_recovery(node_id id)
     {
@@ -572,8 +569,9 @@ private:
                                      : ", counted at the system calls");
         std::printf("  refused by epoch      %llu requests of an older map\n",
                     static_cast<unsigned long long>(refused_));
-        std::printf("  sent again            %llu writes that had taken effect; they had no second one\n",
-                    static_cast<unsigned long long>(repeated_));
+        std::printf(
+            "  sent again            %llu writes that had taken effect; they had no second one\n",
+            static_cast<unsigned long long>(repeated_));
         std::printf("  records lost          %llu of one log, replaced from the other owners\n",
                     static_cast<unsigned long long>(records_lost_));
         print_times("  detection times      ", detection_times_);
@@ -644,8 +642,9 @@ private:
     std::shared_ptr<workload<World>> workload_;
 
     perdure::time_point began_{}, first_fault_{}, rolling_began_{}, last_fault_{}, ended_{};
-    std::vector<std::chrono::nanoseconds> detection_times_;   // until it is suspected
-    std::vector<std::chrono::nanoseconds> replacement_times_; // until it is down, and others take over
+    std::vector<std::chrono::nanoseconds> detection_times_; // until it is suspected
+    std::vector<std::chrono::nanoseconds>
+        replacement_times_; // until it is down, and others take over
     std::vector<double> recoveries_;
     double joined_share_ = 0;
     std::uint64_t puts_ = 0, syncs_ = 0, refused_ = 0, repeated_ = 0, records_lost_ = 0;

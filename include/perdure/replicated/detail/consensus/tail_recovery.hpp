@@ -155,8 +155,7 @@ public:
         for (auto const* const list : all)
             for (auto const& m : list->members)
                 if (auto const* const r = intact(*list, m.id);
-                    r ? r->stored_commit < all[0]->index
-                      : m.disk != 0 && !has_responded(m.id))
+                    r ? r->stored_commit < all[0]->index : m.disk != 0 && !has_responded(m.id))
                     awaited.insert(m.id);
         return awaited;
     }

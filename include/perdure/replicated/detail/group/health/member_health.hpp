@@ -164,9 +164,9 @@ private:
                      ? make_problem(problem_kind::member_unreachable,
                                     "refuses " + other + ", whose perdure is too old",
                                     "upgrade that member", errc::unsupported_version)
-                     : make_problem(problem_kind::member_unreachable, "gets no answer from " + other,
-                                    "check that it runs, and the network between them",
-                                    link_error(m.id));
+                     : make_problem(
+                           problem_kind::member_unreachable, "gets no answer from " + other,
+                           "check that it runs, and the network between them", link_error(m.id));
         p.member = m.id;
         return p;
     }

@@ -213,8 +213,8 @@ private:
             p.at_barrier = configuration;
         if (is_current && request.role == member_role::joining)
             follow_promotion(p);
-        bool const is_fenced = configuration != p.at_barrier || !changes_members(request) ||
-                               p.has_begun;
+        bool const is_fenced =
+            configuration != p.at_barrier || !changes_members(request) || p.has_begun;
         if (is_current && is_fenced && is_in_effect(request, now)) {
             p.has_begun = changes_members(request);
             if (!changes_members(request) || request.is_probe() ||

@@ -68,8 +68,7 @@ inline group_limits limits_of(replicated_options const& o)
     auto const others = (std::min)(message, o.consensus.message_bytes) + 4096;
     auto const& s = o.storage.sessions;
     return {s.clients, s.keys, static_cast<std::uint64_t>(s.keys_for.count()),
-            (std::max)(o.consensus.command_bytes_max, message - (std::min)(message, others)),
-            true};
+            (std::max)(o.consensus.command_bytes_max, message - (std::min)(message, others)), true};
 }
 
 /** The schema versions that a group writes next, given all programs of its members.
