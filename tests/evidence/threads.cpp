@@ -6,6 +6,7 @@
 #include "replicated/coordination/etcd_stand_in.hpp"
 #include "support/catch.hpp"
 #include "support/temporary_directory.hpp"
+#include <perdure/backup.hpp>
 #include <perdure/detector/detector.hpp>
 #include <perdure/durable.hpp>
 #include <perdure/replicated.hpp>
@@ -109,7 +110,7 @@ int count_from_threads(std::function<bool(int)> const& f)
     return right;
 }
 
-perdure::replicated_options perdure::detail::lone_member(std::string directory)
+perdure::replicated_options lone_member(std::string directory)
 {
     return {.directory = std::move(directory), .self = 1, .members = {{1, "127.0.0.1:0"}}};
 }
@@ -220,8 +221,7 @@ TEST_CASE("threads: a group, its client, coordination and workflows", "[asio]")
 {
     temporary_directory const directory;
     perdure::loop_thread loop;
-    perdure::replicated<total, int> member(loop.get_executor(),
-                                           perdure::detail::lone_member(directory / "g"));
+    perdure::replicated<total, int> member(loop.get_executor(), lone_member(directory / "g"));
     perdure::coordination shared(member, "locks");
     perdure::replicated_workflows in_group(member, "flows");
     perdure::workflows alone(loop.get_executor(), {.directory = directory / "w"});
@@ -302,10 +302,9 @@ TEST_CASE("threads: replicated transactions and their participants", "[asio]")
     temporary_directory const directory;
     perdure::loop_thread loop;
     using account = perdure::replicated_transactional<total, int>;
-    account a(loop.get_executor(), perdure::detail::lone_member(directory / "a"));
-    account b(loop.get_executor(), perdure::detail::lone_member(directory / "b"));
-    perdure::replicated_transactions money(loop.get_executor(),
-                                           perdure::detail::lone_member(directory / "t"));
+    account a(loop.get_executor(), lone_member(directory / "a"));
+    account b(loop.get_executor(), lone_member(directory / "b"));
+    perdure::replicated_transactions money(loop.get_executor(), lone_member(directory / "t"));
     move_from_threads(money, a, b);
     loop.join();
     CHECK(a.state().value == -calls);
@@ -487,8 +486,7 @@ TEST_CASE("threads: the end of a loop_thread leaves no caller waiting", "[asio]"
 {
     temporary_directory const directory;
     perdure::loop_thread loop;
-    perdure::replicated<total, int> member(loop.get_executor(),
-                                           perdure::detail::lone_member(directory / "g"));
+    perdure::replicated<total, int> member(loop.get_executor(), lone_member(directory / "g"));
     finish(member.async_open());
     auto never = member.async_changed(1'000'000'000, asio::use_future);
     std::atomic<int> acknowledged = 0;
