@@ -5,6 +5,7 @@
 // and of its close. Each handler must run once, and the directory must be free afterwards.
 
 #include "support/catch.hpp"
+#include <perdure/backup.hpp>
 #include <perdure/durable.hpp>
 #include <perdure/replicated.hpp>
 #include <perdure/replicated/coordination.hpp>
