@@ -47,10 +47,12 @@ changing a log that nobody has open; without --apply they say what they would do
   repair DIR --from DIR2 the same, with what it lost from another copy of the log, as a standby has it
   cut DIR                drops the records behind --position N; the files are copied first
   alone DIR              a member of a group whose majority is lost for good goes on alone; the log is copied first
+moving files at once:
+  merge DIR SECOND       moves the segments of a log's second directory, which perdure 0.7 could have, into DIR
+                         --mode salvage gives up a second directory that is lost, with all its records
 
   --json                 one JSON object a line
   --mode M               strict, tail (as a program would open it), point_in_time, salvage
-  --second-directory D   the log's second directory, if no manifest names it or if it has moved
 
 Exit codes: 0 clean, 1 a torn tail that opening drops, or files that differ, 2 corruption, 3 the system reported an error, something is in
 use, or this tool cannot read it (encrypted, or of a newer version), 64 wrong usage.
@@ -68,7 +70,7 @@ struct option {
 };
 
 inline constexpr std::string_view all_commands =
-    " verify stat dump tail backup compare restore convert repair cut alone ";
+    " verify stat dump tail backup compare restore convert repair cut alone merge ";
 inline constexpr std::string_view a_record = "the number of a record, as dump prints it";
 inline constexpr std::string_view a_time =
     "a time such as 2026-12-22T15:04:05Z, '2026-12-22 15:04' by this machine's clock, or the "
@@ -76,8 +78,6 @@ inline constexpr std::string_view a_time =
 inline constexpr option options[] = {
     {"--json", all_commands},
     {"--mode", all_commands, "strict, tail, point_in_time or salvage"},
-    {"--second-directory", " verify stat dump tail backup restore convert repair cut alone ",
-     "the log's second directory"},
     {"--shared-log", " backup ", "the directory of the member's shared log"},
     {"--from", " dump ", a_record},
     {"--to", " dump ", a_record},
@@ -107,7 +107,6 @@ struct arguments {
     bool json = false, hex = false, follow = false, apply = false;
     std::map<std::string_view, std::uint64_t> numbers;
     std::optional<std::string> from; // Another copy.
-    std::optional<std::string> second_directory;
     std::optional<std::string> shared_log;
     std::string log_keys;
     std::optional<asked_time> time;
@@ -156,8 +155,6 @@ struct arguments {
             time = read_asked_time(value);
         else if (o.name == "--from" && command == "repair")
             from = value;
-        else if (o.name == "--second-directory")
-            second_directory = value;
         else if (o.name == "--shared-log")
             shared_log = value;
         else if (o.name == "--log-keys")

@@ -4,7 +4,7 @@
 #ifndef PERDURE_TOOLS_INSPECT_LOG_DIRECTORY_HPP
 #define PERDURE_TOOLS_INSPECT_LOG_DIRECTORY_HPP
 
-#include <perdure/wal/detail/format/log_directories.hpp>
+#include <perdure/wal/detail/format/directory_source.hpp>
 #include <perdure/wal/detail/read/log_lock.hpp>
 #include <perdure/wal/detail/read/log_reader.hpp>
 #include <perdure/wal/detail/recover/recovery.hpp>
@@ -41,8 +41,7 @@ inline bool is_gone(error_code const& ec)
  */
 class log_directory {
 public:
-    /// @param second  the log's second directory, or empty
-    log_directory(std::string path, std::string second) : in_(std::move(path), std::move(second)) {}
+    explicit log_directory(std::string path) : path_(std::move(path)) {}
 
     /// Again: no effect.
     void load(error_code& ec)
@@ -85,9 +84,9 @@ public:
         return ec || now.segments != segments_ || now.written != written_;
     }
 
-    std::string const& path() const { return in_.first; }
+    std::string const& path() const { return path_; }
     /// The same log, not loaded yet.
-    log_directory anew() const { return {in_.first, in_.second}; }
+    log_directory anew() const { return log_directory(path_); }
 
     // A segment source.
     std::vector<perdure::detail::stored_segment> const& segments() const { return segments_; }
@@ -95,7 +94,7 @@ public:
                      error_code& ec)
     {
         if (!file_.is_open() || open_ != sequence) {
-            file_ = in_.open(files_, sequence, perdure::open_mode::read, ec);
+            file_ = open(sequence, ec);
             if (ec)
                 return 0;
             open_ = sequence;
@@ -141,20 +140,18 @@ private:
     }
     std::vector<perdure::detail::stored_segment> list(error_code& ec)
     {
-        ec = {};
-        std::vector<perdure::detail::stored_segment> all;
-        for (auto const& directory : {in_.first, in_.second})
-            if (!ec && !directory.empty())
-                for (auto const& entry : files_.list(directory, ec))
-                    if (auto const n = perdure::wal_format::segment_sequence(entry.name);
-                        n && *n != 0 && !entry.is_directory)
-                        all.push_back({*n, entry.size});
-        std::ranges::stable_sort(all, {}, &perdure::detail::stored_segment::sequence);
-        return all;
+        perdure::detail::directory_source source(files_, path_);
+        source.list(ec);
+        return source.segments();
+    }
+    files::file open(std::uint64_t sequence, error_code& ec)
+    {
+        return files_.open(perdure::detail::segment_path(path_, sequence), perdure::open_mode::read,
+                           ec);
     }
     std::uint64_t written_of(perdure::detail::stored_segment const& s, error_code& ec)
     {
-        auto file = in_.open(files_, s.sequence, perdure::open_mode::read, ec);
+        auto file = open(s.sequence, ec);
         std::vector<std::byte> buffer(64 * 1024);
         for (std::uint64_t end = s.size; !ec && end != 0;) {
             auto const wanted = std::min<std::uint64_t>(buffer.size(), end);
@@ -168,7 +165,7 @@ private:
     }
 
     files files_;
-    perdure::detail::log_directories in_;
+    std::string path_;
     bool loaded_ = false, settled_ = false, in_use_ = false;
     position removed_before_ = 0;
     perdure::detail::end_note end_;

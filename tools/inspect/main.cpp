@@ -7,6 +7,7 @@
 #include "copying.hpp"
 #include "damaged_tail.hpp"
 #include "from_s3.hpp"
+#include "merging.hpp"
 #include "output.hpp"
 #include "shared_log.hpp"
 #include <perdure/durable/detail/commands/record.hpp>
@@ -16,6 +17,7 @@
 #include <perdure/wal/basic_wal.hpp>
 #include <perdure/wal/closed_log_copy.hpp>
 #include <perdure/wal/detail/read/log_tail.hpp>
+#include <perdure/wal/detail/recover/second_directory.hpp>
 
 #include <boost/asio/io_context.hpp>
 
@@ -46,7 +48,7 @@ public:
     int run()
     {
         auto const& c = args_.command;
-        bool const two = c == "backup" || c == "restore" || c == "convert" || c == "compare";
+        bool const two = c == "backup" || c == "restore" || c == "convert" || c == "compare" || c == "merge";
         if (args_.paths.size() != (two ? 2u : 1u))
             throw bad_usage{c + " takes " +
                             (c == "compare" ? "two files"
@@ -70,10 +72,14 @@ public:
                 std::cerr << "perdure-inspect: " << loss << '\n';
             return ec ? failed(args_.paths[0], ec) : losses.empty() ? clean : corruption;
         }
-        if (!find(args_.paths[0], args_.second_directory, at_))
+        if (!find(args_.paths[0], at_))
+            return input_output;
+        if (c == "merge")
+            return merge();
+        if (!is_merged(args_.shared_log ? args_.shared_log : at_.log))
             return input_output;
         if (args_.shared_log &&
-            (!at_.binding || shared_log_id({*args_.shared_log, at_.second}) != at_.binding->log))
+            (!at_.binding || shared_log_id(log_directory(*args_.shared_log)) != at_.binding->log))
             throw bad_usage{args_.paths[0] + " is no member of a shared log in " +
                             *args_.shared_log};
         if (args_.shared_log)
@@ -102,10 +108,6 @@ public:
             return restore();
         if (!at_.log)
             throw bad_usage{c + " is for logs, and there is none in " + args_.paths[0]};
-        // The manifest of a copied directory names the original's second directory.
-        if (args_.apply && !args_.second_directory && !at_.second.empty())
-            throw bad_usage{"this also changes " + at_.second +
-                            "; confirm with --second-directory"};
         if (c == "dump")
             return dump();
         if (c == "tail")
@@ -123,23 +125,42 @@ public:
 
 private:
     // Finds the parts of a directory, or says why this tool cannot read all of them.
-    bool find(std::string const& directory, std::optional<std::string> const& second, places& found)
+    bool find(std::string const& directory, places& found)
     {
         error_code ec;
         found = find_places(directory, ec);
-        found.second = second.value_or(found.second);
         if (ec)
             failed(directory, ec);
         else if (is_unfinished(directory))
             std::cerr << "perdure-inspect: " << directory
                       << " is an unfinished copy; make it again\n";
-        else if (!found.second.empty() && (files().list(found.second, ec), ec))
-            std::cerr << "perdure-inspect: the second directory of " << directory << ", "
-                      << found.second << ": " << ec.message()
-                      << "; mount it, or name it with --second-directory\n";
         else
             return true;
         return false;
+    }
+
+    bool is_merged(std::optional<std::string> const& log)
+    {
+        if (!log)
+            return true;
+        files fs;
+        auto const notes = perdure::detail::log_lock<files>::peek(fs, *log);
+        if (perdure::detail::check_merged(fs, *log, notes, packing()) !=
+            boost::system::errc::operation_not_supported)
+            return true;
+        std::cerr << "perdure-inspect: " << *log << ": " << perdure::detail::merge_advice << '\n';
+        return false;
+    }
+
+    int merge()
+    {
+        if (!at_.log || at_.binding)
+            throw bad_usage{args_.paths[0] + " has no log of its own; name the log's directory"};
+        if (args_.mode && args_.mode != recovery_mode::salvage)
+            throw bad_usage{"merge has no other mode than salvage"};
+        auto const merged = log_merger(*at_.log, args_.paths[1]).run(args_.mode.has_value());
+        out_.item("merge", {{"done", merged.what}, {"segments", merged.segments}});
+        return clean;
     }
 
     // Two files of perdure::rehearse: each line has a position, and what the command or the state came to.
@@ -344,7 +365,6 @@ private:
                                            : "of another log"},
                    {"of", m->of == manifest::kind::member ? "a group member" : "a durable state"},
                    {"type", m->type},
-                   {"second", m->second_directory},
                    {"marks", m->history.size()}});
         return lost ? corruption : clean;
     }
@@ -523,7 +543,7 @@ private:
         using perdure::detail::log_tail;
         using clock = std::chrono::steady_clock;
         auto const tail_from = [&](position p) {
-            return log_tail({*at_.log, at_.second}, packing(), {}, p,
+            return log_tail(*at_.log, packing(), {}, p,
                             perdure::detail::tail_records::written);
         };
         auto tail = tail_from(from);
@@ -759,11 +779,10 @@ private:
         for (int n = 1; to.empty() || std::filesystem::exists(to); ++n)
             to = *at_.log + ".copy" + std::to_string(n);
         fs.create_directories(to, ec);
-        for (auto const& from : {*at_.log, at_.second})
-            if (!ec && !from.empty())
-                for (auto const& entry : fs.list(from, ec))
-                    if (!ec && !entry.is_directory && !exists(to + '/' + entry.name))
-                        copy_file(from + '/' + entry.name, to + '/' + entry.name, ec);
+        if (!ec)
+            for (auto const& entry : fs.list(*at_.log, ec))
+                if (!ec && !entry.is_directory)
+                    copy_file(*at_.log + '/' + entry.name, to + '/' + entry.name, ec);
         if (!ec)
             fs.sync_directory(to, ec);
         if (ec)
@@ -782,7 +801,7 @@ private:
         return !ec;
     }
 
-    // Released versions do not see from the manifest that the history has changed: docs/formats/backup.md.
+    // The state gets another history than the one that its backups have.
     void forget_backups()
     {
         auto const file = std::filesystem::path(*at_.log).parent_path() / "backups";
@@ -810,7 +829,6 @@ private:
         boost::asio::io_context io;
         perdure::wal_options o;
         o.directory = *at_.log;
-        o.second_directory = at_.second;
         o.mode = mode;
         o.verify_everything = true;
         o.owner = "perdure-inspect";
@@ -898,7 +916,7 @@ private:
     {
         error_code ec;
         places other;
-        if (!find(named_path(*args_.from), std::nullopt, other))
+        if (!find(named_path(*args_.from), other) || !is_merged(other.log))
             return input_output;
         if (!other.log)
             return failed(*args_.from, perdure::errc::segment_missing);
@@ -908,13 +926,11 @@ private:
         o.packing = packing_of_log();
         o.read_only = !args_.apply;
         o.directory = *at_.log;
-        o.second_directory = at_.second;
         std::random_device random;
         perdure::closed_log_copy<files> mine(files(), o, random());
         o.packing = packing();
         o.read_only = true;
         o.directory = *other.log;
-        o.second_directory = other.second;
         perdure::closed_log_copy<files> theirs(files(), o, random());
         auto const before = mine.open(ec);
         if (ec)

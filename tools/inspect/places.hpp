@@ -46,14 +46,13 @@ inline std::string named_path(std::string path)
 struct places {
     std::optional<std::string> log;
     std::optional<std::string> snapshots;
-    std::string second; ///< The log's second directory. Empty if it has none.
     /// The state whose directory this is, or whose log.
     std::optional<state_directory> state;
     std::optional<manifest> identity;
     /// Of a member whose records are in a shared log. `log` is then that one, if it is known.
     std::optional<perdure::detail::log_binding> binding;
 
-    log_directory open_log() const { return log_directory(*log, second); }
+    log_directory open_log() const { return log_directory(*log); }
 
     /// Whether one of its parts is in this directory, or below it.
     bool lies_in(std::string const& directory) const
@@ -62,7 +61,7 @@ struct places {
             return std::filesystem::weakly_canonical(std::filesystem::absolute(path)).string() +
                    '/';
         };
-        for (auto const& part : {log.value_or(""), snapshots.value_or(""), second,
+        for (auto const& part : {log.value_or(""), snapshots.value_or(""),
                                  state ? state->root() : std::string()})
             if (!part.empty() && real(part).starts_with(real(directory)))
                 return true;
@@ -117,8 +116,6 @@ inline places find_places(std::string const& directory, error_code& ec)
         p.identity = p.state->read_identity(fs, log ? above : ec).manifest;
     if (!ec && !log && !snapshots)
         p.binding = perdure::detail::log_place::find(fs, directory, ec).binding;
-    if (p.identity && !p.binding)
-        p.second = p.identity->second_directory;
     return p;
 }
 
@@ -174,8 +171,7 @@ inline void copy_identity(state_directory const& from, state_directory const& to
                               ec);
     if (ec || !found.manifest || found.manifest->log != log)
         return;
-    found.manifest->second_directory.clear(); // The copy has all segments in one directory.
-    if (next <= found.manifest->end.durable)  // It ends earlier on purpose.
+    if (next <= found.manifest->end.durable) // It ends earlier on purpose.
         found.manifest->end = {};
     to.write_manifest(fs, *found.manifest, !found.has_commands_file, ec);
 }

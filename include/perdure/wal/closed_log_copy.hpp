@@ -8,8 +8,10 @@
 #include <perdure/wal/detail/read/log_cursor.hpp>
 #include <perdure/wal/detail/read/log_keys.hpp>
 #include <perdure/wal/detail/recover/recovery.hpp>
+#include <perdure/wal/detail/recover/second_directory.hpp>
 #include <perdure/wal/detail/repair/found_log.hpp>
 #include <perdure/wal/detail/write/log_files.hpp>
+#include <perdure/world/detail/explained.hpp>
 
 #include <algorithm>
 #include <cstdint>
@@ -52,7 +54,7 @@ public:
           options_(std::move(options)),
           salt_(salt),
           found_(files_, options_, salt),
-          source_(files_, {options_.directory, options_.second_directory}),
+          source_(files_, options_.directory),
           cursor_({})
     {
         options_.mode = recovery_mode::salvage;
@@ -70,11 +72,6 @@ public:
     {
         lock_.take_for_reading(files_, options_.directory, ec);
         auto const notes = ec ? detail::lock_notes() : lock_.read(ec);
-        detail::second_directory second;
-        if (!ec)
-            second = detail::second_directory(files_, options_.directory, options_.second_directory,
-                                              notes, ec);
-        source_ = detail::directory_source<Files>(files_, {options_.directory, second.to_read()});
         if (!ec)
             source_.list(ec);
         if (ec)
@@ -85,7 +82,8 @@ public:
                                                    options_.packing, options_.type, &found_,
                                                    notes.removed_before, false, notes.end});
         log_ = recovery_->run();
-        second.judge(recovery_mode::salvage, log_);
+        if (detail::refuse_unmerged(notes, log_))
+            log_.error = detail::explained(log_.error, log_.report.detail);
         ec = source_.shortage() ? source_.shortage() : log_.error;
         cursor_ = detail::log_cursor(log_.chain, options_.packing);
         return log_.report;
@@ -180,8 +178,7 @@ public:
         // The other copy may have a higher limit. Readers take a record above its segment's limit for damage.
         options_.record_bytes_max =
             (std::max)(options_.record_bytes_max, found_.record_bytes_max());
-        detail::log_files<Files> disk({options_.directory, options_.second_directory},
-                                      options_.packing);
+        detail::log_files<Files> disk(options_.directory, options_.packing);
         disk.fill_from(found_);
         auto const log = disk.open(files_, options_, {{salt_, ~salt_}, salt_ + 1}, 0, ec);
         if (!ec && log.lacks != 0)

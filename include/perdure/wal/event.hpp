@@ -20,7 +20,6 @@ enum class wal_event_kind : std::uint8_t {
     disk_stalled,  ///< A write or sync has taken longer than wal_options::stall_after; it goes on.
     disk_answered, ///< The one that stalled is done.
     no_space,      ///< Space, file descriptors or memory lack; see `cause`. Appending works again once that has passed.
-    continued,     ///< A write or sync failed, and all that was not durable stands in a new segment.
     failed,        ///< A write or sync failed: the log takes no more.
 };
 
@@ -30,7 +29,6 @@ constexpr std::string_view to_string(wal_event_kind k) noexcept
     case wal_event_kind::disk_stalled: return "disk stalled";
     case wal_event_kind::disk_answered: return "disk answered";
     case wal_event_kind::no_space: return "no space";
-    case wal_event_kind::continued: return "continued in a new segment";
     case wal_event_kind::failed: return "failed";
     }
     return "unknown";
@@ -42,7 +40,7 @@ struct wal_event {
     position durable = 0;            ///< Everything up to here is on disk.
     std::chrono::nanoseconds took{}; ///< Of a stall: how long the write or sync has taken so far.
     error_code cause{};              ///< Of a failure or lack of space: what the system said.
-    std::string directory{};         ///< Of a continuation: where the new segment is; of lack of space: where.
+    std::string directory{};         ///< Of lack of space: where.
     std::uint64_t bytes = 0;         ///< Of lack of space: how many were needed.
     friend bool operator==(wal_event const&, wal_event const&) = default;
 };

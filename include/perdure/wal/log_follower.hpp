@@ -221,7 +221,7 @@ private:
             me->read_from = me->reader.next_position();
             auto& world = me->view.world();
             // This step owns the reader, and outlives the job.
-            auto job = [reader = &me->reader, directory = me->view.directories()](
+            auto job = [reader = &me->reader, directory = me->view.directory()](
                            detail::any_files& files, error_code& read_ec) {
                 detail::directory_source source(files, directory);
                 while (detail::earlier_damage::advance(*reader, source, read_ec))

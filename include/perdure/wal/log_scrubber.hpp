@@ -138,7 +138,7 @@ private:
                 return finish(ec);
             auto& world = me->view.world();
             // This step owns the pass, and outlives the job.
-            auto job = [pass = &me->pass, directory = me->view.directories()](
+            auto job = [pass = &me->pass, directory = me->view.directory()](
                            detail::any_files& files, error_code& read_ec) {
                 detail::directory_source source(files, directory);
                 return pass->read(source, chunk, read_ec);

@@ -42,8 +42,6 @@ struct log_tailer_options {
     log_packing packing{};
     /// A log with another wal_options::type is refused. Empty: any log is read.
     std::string type{};
-    /// The log's wal_options::second_directory, if it has one.
-    std::string second_directory{};
 };
 
 /// @throws std::invalid_argument that names the field, its value and the rule.
@@ -172,14 +170,14 @@ private:
 
         core(detail::any_world w, log_tailer_options o)
             : world(std::move(w)),
-              tail(directories_of(o), std::move(o.packing), std::move(o.type), o.from),
+              tail(directory_of(o), std::move(o.packing), std::move(o.type), o.from),
               poll_interval(o.poll_interval)
         {
         }
-        detail::log_directories directories_of(log_tailer_options const& o) const
+        std::string directory_of(log_tailer_options const& o) const
         {
             auto files = world.blocking_files();
-            return {absolute_path(files, o.directory), absolute_path(files, o.second_directory)};
+            return absolute_path(files, o.directory);
         }
 
         asio::any_io_executor executor() const noexcept { return world.get_executor(); }

@@ -55,8 +55,6 @@ void collect_log(metric_set& m, auto const& c, auto const& sync_times, std::stri
     collect_latency(m, "perdure_log_sync_duration_seconds",
                     "The time to write and sync a group of records.", sync_times, l);
     m.counter("perdure_log_segments_total", "Segment files that were started.", c.segments, l);
-    m.counter("perdure_log_failures_total", "Failed writes and syncs that the log survived.",
-              c.failures, l);
 }
 
 } // namespace detail

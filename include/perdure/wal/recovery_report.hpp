@@ -168,12 +168,6 @@ struct recovery_report {
 
 namespace detail {
 
-/// Whether the log may have records in a second directory that is missing. `detail` explains it.
-inline bool lacks_second_directory(recovery_report const& r) noexcept
-{
-    return r.proof == recovery_proof::lost_file && r.segment.empty() && !r.detail.empty();
-}
-
 /// Whether no crash explains the end of a log that has opened, and nothing says how much it lacks.
 inline bool lacks_end(recovery_report const& r) noexcept
 {

@@ -211,7 +211,7 @@ private:
     void write_identity(std::uint64_t salt, error_code& ec)
     {
         auto& m = manifest_->state;
-        m.forget_segments();
+        m.end = {}; // The log is written anew.
         m.epochs = epochs_file::forked(manifest_->epochs, done_.records.last + 1, salt);
         state_directory const to(draft_.root());
         to.copy_epochs(files_, m.epochs, ec);

@@ -77,8 +77,6 @@ public:
         since_ = world_.now();
         auto places = world_.blocking_files();
         parts_.options.directory = absolute_path(places, parts_.options.directory);
-        if (auto const& second = parts_.options.log.second_directory; !second.empty())
-            parts_.manifest.second_directory = absolute_path(places, second);
         advance();
     }
 

@@ -29,13 +29,9 @@ public:
         std::uint64_t found = 0;                        ///< The records from the primary so far.
     };
 
-    /// Fails with segment_missing if the second directory is missing. A repair would give up its
-    /// records, although the disk may only be unmounted, and the primary may lack them.
     damaged_log(Files const& files, wal_options const& options, std::uint64_t salt, error_code& ec)
         : log_(files, options, salt), report_(log_.open(ec))
     {
-        if (!ec && lacks_second_directory(report_))
-            ec = errc::segment_missing;
     }
 
     wal_format::log_id id() const noexcept { return log_.id(); }

@@ -57,8 +57,7 @@ struct manifest {
 
     kind of = kind::alone;
     wal_format::log_id log{};
-    std::string type{};             ///< durable_options::type
-    std::string second_directory{}; ///< Of the log. Empty if there is none.
+    std::string type{}; ///< durable_options::type
     std::vector<listed_command> commands{};
     std::vector<history_mark> history{};
     /// The newest segment with records, and the last record of its first group: see history_witness.
@@ -109,13 +108,6 @@ struct manifest {
         return newest_segment >= end.sequence && last >= end.durable ? end : end_note();
     }
 
-    /// For a copy, whose log is written anew in one directory.
-    void forget_segments() noexcept
-    {
-        second_directory.clear();
-        end = {};
-    }
-
     friend bool operator==(manifest const&, manifest const&) = default;
 };
 
@@ -140,7 +132,7 @@ std::vector<std::byte> encode(Manifest const& m)
     out.u64(m.log.high);
     out.u64(m.log.low);
     out.sized_text(m.type);
-    out.sized_text(m.second_directory);
+    out.sized_text(""); // The place of a second directory.
     out.sized_text(text_of_commands(m.commands));
     out.u32(static_cast<std::uint32_t>(m.history.size()));
     for (auto const& mark : m.history) {
@@ -182,7 +174,7 @@ Manifest decode(std::span<std::byte const> bytes, error_code& ec)
     m.log.high = in.u64();
     m.log.low = in.u64();
     m.type = in.sized_text(in.remaining());
-    m.second_directory = in.sized_text(in.remaining());
+    in.sized_text(in.remaining()); // A second directory. The log's lock file decides about it.
     m.commands = commands_in(in.sized_text(in.remaining()));
     auto const marks = in.u32();
     if (marks > manifest::marks_max ||

@@ -58,9 +58,8 @@ public:
 
     static constexpr std::string_view moved_name = "moved";
 
-    /// @param second  wal_options::second_directory of the state's log
-    explicit state_directory(std::string root, std::string second = {}, bool has_database = false)
-        : root_(std::move(root)), second_(std::move(second)), has_database_(has_database)
+    explicit state_directory(std::string root, bool has_database = false)
+        : root_(std::move(root)), has_database_(has_database)
     {
     }
 
@@ -70,14 +69,13 @@ public:
     std::string database() const { return root_ + "/database"; }
     std::string path(std::string_view name) const { return root_ + '/' + std::string(name); }
 
-    /// The place for a newer copy. It has no second directory, because the old log still uses that.
+    /// The place for a newer copy.
     state_directory copy() const { return state_directory(root_ + "/copy"); }
 
-    /// The options with this directory's paths.
+    /// The options with this directory's path.
     wal_options log_options(wal_options o) const
     {
         o.directory = log();
-        o.second_directory = second_;
         return o;
     }
 
@@ -220,7 +218,7 @@ public:
     template <class Files>
     bool has_log(Files& files, error_code& ec) const
     {
-        // The lock file has the log's identity, even if all segments are in the second directory.
+        // The lock file has the log's identity, even if all segments are gone.
         for (auto const& e : files.list(log(), ec))
             if (e.name.ends_with(wal_format::segment_suffix) ||
                 (e.name == wal_format::lock_name && e.size != 0))
@@ -279,7 +277,6 @@ public:
     {
         BOOST_ASSERT(m.history.empty());
         extend(m.commands, read_identity(files, ec).commands);
-        m.second_directory = second_;
         if (!ec)
             copy().copy_epochs(files, m.epochs, ec);
         if (!ec)
@@ -359,7 +356,7 @@ public:
                                     salt + 20, ec);
         if (ec)
             return out;
-        log_files<Files> locked({log(), second_}, options.packing);
+        log_files<Files> locked(log(), options.packing);
         auto const front = open_to_cut(files, locked, options, salt + 5, ec).front;
         if (!ec)
             forget_backups(files, ec);
@@ -587,45 +584,10 @@ private:
             remove_files(
                 files, log(), [](std::string const& name) { return name != wal_format::lock_name; },
                 ec);
-        if (!ec && owns_second_directory(files, ec))
-            remove_files(
-                files, second_,
-                [](std::string const& name) {
-                    return name.starts_with(wal_format::segment_prefix);
-                },
-                ec);
         if (!ec)
             empty(files, snapshots(), ec);
         if (!ec && !database_entries(files, ec).empty())
             empty(files, database(), ec);
-    }
-
-    /// Whether the second directory has only segments of the log that the copy replaces.
-    template <class Files>
-    bool owns_second_directory(Files& files, error_code& ec) const
-    {
-        if (second_.empty())
-            return false;
-        // A released version writes no manifest, and its copy shares the second directory.
-        auto const of_copy = copy().read_identity(files, ec).manifest;
-        if (ec || !of_copy)
-            return false;
-        std::vector<std::byte> page(wal_format::page_bytes);
-        for (auto const& e : files.list(second_, ec)) {
-            if (ec || e.name == wal_format::lock_name)
-                return false;
-            if (!wal_format::segment_sequence(e.name))
-                continue;
-            error_code unreadable;
-            bool damaged = false;
-            auto segment = files.open(second_ + '/' + e.name, open_mode::read, ec);
-            if (ec || segment.read_at(0, page, unreadable) != page.size())
-                continue;
-            auto const header = wal_format::decode_header(page, damaged, unreadable);
-            if (!unreadable && header.log != of_copy->log)
-                return false;
-        }
-        return !is_missing(ec) && !ec;
     }
 
     /// Oldest first.
@@ -723,7 +685,7 @@ private:
         auto found = read_identity(files, ec);
         if (ec || !found.manifest)
             return;
-        found.manifest->forget_segments();
+        found.manifest->end = {}; // The log is written anew there.
         files.create_directories(to.root(), ec);
         if (!ec)
             to.write_manifest(files, *found.manifest, true, ec);
@@ -742,7 +704,7 @@ private:
         return std::nullopt;
     }
 
-    std::string root_, second_;
+    std::string root_;
     bool has_database_;
 };
 

@@ -160,7 +160,6 @@ private:
     {
         replay_facts const f{.next = disk_->newest_snapshot,
                              .log = {records().first_position(), records().next_position()},
-                             .mode = disk_->options.mode,
                              .can_fetch = can_fetch(),
                              .is_second_scan = is_second_scan_,
                              .has_lost_snapshots =

@@ -8,7 +8,6 @@
 #include <perdure/error.hpp>
 #include <perdure/wal/basic_wal.hpp>
 #include <perdure/wal/detail/format/directory_source.hpp>
-#include <perdure/wal/detail/format/log_directories.hpp>
 #include <perdure/wal/detail/read/earlier_damage.hpp>
 #include <perdure/wal/detail/read/log_reader.hpp>
 #include <perdure/wal/detail/write/log_view.hpp>
@@ -20,6 +19,7 @@
 #include <cstdint>
 #include <optional>
 #include <span>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -36,7 +36,7 @@ namespace perdure::detail {
 class record_cursor {
 public:
     record_cursor(basic_wal<any_world> const& log, position from)
-        : reader_({}, from, view_of(log).packing()), directories_(view_of(log).directories())
+        : reader_({}, from, view_of(log).packing()), directory_(view_of(log).directory())
     {
     }
 
@@ -45,7 +45,7 @@ public:
     {
         auto const view = view_of(log);
         auto const next = reader_.next_position();
-        directories_ = view.directories();
+        directory_ = view.directory();
         auto chain = view.durable_chain(next);
         if (chain.empty())
             return;
@@ -60,7 +60,7 @@ public:
     template <class F>
     void read(any_files& files, F const& visit, error_code& ec)
     {
-        directory_source source(files, directories_);
+        directory_source source(files, directory_);
         std::uint64_t bytes = 0, unpacked = 0;
         while (bytes < piece_bytes_ && unpacked < piece_bytes_max &&
                earlier_damage::advance(reader_, source, ec)) {
@@ -98,7 +98,7 @@ private:
     }
 
     log_reader reader_;
-    log_directories directories_;
+    std::string directory_;
     std::optional<log_end> known_end_;
     std::uint64_t piece_bytes_ = piece_bytes_min;
 };

@@ -25,7 +25,6 @@ struct replay_verdict {
 struct replay_facts {
     position next = 1; ///< The first command that the loaded state lacks.
     log_extent log{};
-    recovery_mode mode = recovery_mode::tail; ///< As the program has chosen it.
     bool can_fetch = false;                   ///< durable_options::lost_ranges is set.
     bool is_second_scan = false; ///< perdure has chosen salvage: a snapshot may cover the damage.
     bool has_lost_snapshots = false; ///< The directory has snapshots, but none has loaded.
@@ -55,11 +54,6 @@ inline replay_verdict judge_scan(recovery_report const& found, replay_facts cons
     if (f.is_second_scan && !found.lost.empty() && found.lost.back().last >= f.next)
         return refusal_of_gap();
     // The lost commands cannot be counted, so neither a snapshot nor lost_ranges can replace them.
-    // Only the program knows whether there were any, so its own salvage may give them up.
-    if (lacks_second_directory(found)) {
-        bool const gives_up = !f.can_fetch && f.mode == recovery_mode::salvage && f.log.next != 1;
-        return gives_up ? replay_verdict() : replay_verdict{errc::segment_missing, found.detail};
-    }
     if (lacks_end(found))
         return {errc::acknowledged_data_lost,
                 "the end of the log is lost, and a state skips no commands in any "
@@ -83,7 +77,7 @@ inline replay_verdict judge_manifest(manifest const& stored, scanned_end const& 
         return {errc::acknowledged_data_lost,
                 "the manifest names a log, but " + directory +
                     " has none: mount it, or remove the manifest to begin anew"};
-    // A released version may have replaced the log, and left the manifest.
+    // perdure 0.3 may have replaced the log, and left the manifest.
     if (stored.log == log.id && stored.is_ahead_of(log.newest_segment, log.last))
         return {errc::acknowledged_data_lost,
                 "the manifest says that position " + std::to_string(stored.end.durable) +

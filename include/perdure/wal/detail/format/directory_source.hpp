@@ -5,25 +5,32 @@
 #define PERDURE_WAL_DETAIL_FORMAT_DIRECTORY_SOURCE_HPP
 
 #include <perdure/detail/shortage.hpp>
-#include <perdure/wal/detail/format/log_directories.hpp>
+#include <perdure/wal/detail/format/layout.hpp>
 #include <perdure/wal/detail/format/segment_source.hpp>
+#include <perdure/world/files.hpp>
 
-#include <algorithm>
 #include <cstdint>
 #include <limits>
 #include <span>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
 namespace perdure::detail {
 
-/// The segments of a log's directories.
+inline std::string segment_path(std::string const& directory, std::uint64_t sequence,
+                                std::string_view suffix = wal_format::segment_suffix)
+{
+    return directory + '/' + wal_format::segment_name(sequence, suffix);
+}
+
+/// The segments of a log's directory.
 template <class Files>
 class directory_source {
 public:
-    directory_source(Files& files, log_directories directories)
-        : files_(&files), directories_(std::move(directories))
+    directory_source(Files& files, std::string directory)
+        : files_(&files), directory_(std::move(directory))
     {
     }
 
@@ -39,12 +46,17 @@ public:
     {
         segments_.clear();
         unfinished_.clear();
-        list(directories_.first, ec);
-        if (ec || directories_.second.empty())
-            return;
-        list(directories_.second, ec);
-        std::sort(segments_.begin(), segments_.end(),
-                  [](auto const& a, auto const& b) { return a.sequence < b.sequence; });
+        auto const entries = files_->list(directory_, ec);
+        if (ec)
+            failed_in_ = directory_;
+        for (auto const& entry : entries) {
+            if (entry.is_directory)
+                continue;
+            if (auto const n = wal_format::segment_sequence(entry.name); n && *n != 0)
+                segments_.push_back({*n, entry.size});
+            else if (wal_format::segment_sequence(entry.name, wal_format::unfinished_suffix))
+                unfinished_.push_back(directory_ + '/' + entry.name);
+        }
     }
 
     std::vector<stored_segment> const& segments() const noexcept { return segments_; }
@@ -60,7 +72,7 @@ public:
         if (is_shortage(ec))
             shortage_ = ec;
         if (ec && failed_in_.empty())
-            failed_in_ = log_directories::path(directories_.first, sequence);
+            failed_in_ = segment_path(directory_, sequence);
         return n;
     }
 
@@ -83,29 +95,14 @@ private:
     bool open(std::uint64_t sequence, error_code& ec)
     {
         if (!file_.is_open() || open_ != sequence) {
-            file_ = directories_.open(*files_, sequence, open_mode::read, ec);
+            file_ = files_->open(segment_path(directory_, sequence), open_mode::read, ec);
             open_ = sequence;
         }
         return file_.is_open();
     }
 
-    void list(std::string const& directory, error_code& ec)
-    {
-        auto const entries = files_->list(directory, ec);
-        if (ec)
-            failed_in_ = directory;
-        for (auto const& entry : entries) {
-            if (entry.is_directory)
-                continue;
-            if (auto const n = wal_format::segment_sequence(entry.name); n && *n != 0)
-                segments_.push_back({*n, entry.size});
-            else if (wal_format::segment_sequence(entry.name, wal_format::unfinished_suffix))
-                unfinished_.push_back(directory + '/' + entry.name);
-        }
-    }
-
     Files* files_;
-    log_directories directories_;
+    std::string directory_;
     std::vector<stored_segment> segments_;
     std::vector<std::string> unfinished_;
     typename Files::file file_;

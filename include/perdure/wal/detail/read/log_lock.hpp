@@ -28,7 +28,7 @@ namespace perdure::detail {
 /// The durable contents of a log's lock file; see docs/formats/wal.md.
 struct lock_notes {
     std::optional<wal_format::log_id> log;
-    std::uint64_t second_token = 0; ///< See second_directory. 0: the log has never had one.
+    std::uint64_t second_token = 0; ///< See second_directory.hpp. 0: the log has never had one.
     bool uses_second = false;       ///< Segments may be in the second directory.
     position removed_before = 0;    ///< See recovery_options.
     end_note end{};
@@ -59,14 +59,6 @@ public:
         lock(fs, directory, open_mode::read, ec);
         if (ec != errc::locked && !is_shortage(ec))
             ec = {};
-    }
-
-    /// Whether somebody has the lock of another directory. If it is this one, it is us.
-    static bool is_taken(Files& fs, std::string const& directory)
-    {
-        error_code ec;
-        log_lock().lock(fs, directory, open_mode::read_write, ec);
-        return ec == errc::locked;
     }
 
     /// The notes of a log that may be in use. A missing or unreadable file has the defaults.
@@ -170,7 +162,7 @@ private:
     static constexpr std::size_t end_offset = 960;
     static constexpr std::string_view magic = "PERDLCK\n";
 
-    // Older releases and other hosts see only the file's lock.
+    // Other hosts see only the file's lock.
     void lock(Files& fs, std::string const& directory, open_mode mode, error_code& ec)
     {
         directory_.reset();

@@ -11,6 +11,7 @@
 #include <perdure/wal/detail/read/head_scan.hpp>
 #include <perdure/wal/detail/read/log_lock.hpp>
 #include <perdure/wal/detail/read/log_reader.hpp>
+#include <perdure/wal/detail/recover/second_directory.hpp>
 
 #include <algorithm>
 #include <array>
@@ -41,9 +42,9 @@ namespace perdure::detail {
 class log_tail {
 public:
     /// Without `from`, it begins with the oldest segment.
-    log_tail(log_directories directories, log_packing packing, std::string type,
+    log_tail(std::string directory, log_packing packing, std::string type,
              std::optional<position> from, tail_records records = tail_records::durable)
-        : in_(std::move(directories)),
+        : directory_(std::move(directory)),
           packing_(std::move(packing)),
           type_(std::move(type)),
           records_(records)
@@ -105,8 +106,8 @@ private:
     void read(Files& files, bool is_thorough, error_code& ec)
     {
         // The writer notes its facts afterwards, so the note is read first.
-        auto const notes = log_lock<Files>::peek(files, in_.first);
-        directory_source<Files> source(files, in_);
+        auto const notes = log_lock<Files>::peek(files, directory_);
+        directory_source<Files> source(files, directory_);
         is_outdated_ = is_outdated_ || !head_ || head_->has_successor() ||
                        notes.end.sequence != noted_ || (notes.log && notes.log != log_);
         noted_ = notes.end.sequence;
@@ -114,6 +115,8 @@ private:
             source.list(ec);
             is_outdated_ = is_outdated_ || source.segments() != listed_;
         }
+        if (!ec && is_outdated_)
+            ec = check_merged(files, directory_, notes, packing_);
         if (!ec && is_outdated_)
             survey(source, ec);
         if (ec || !head_)
@@ -288,19 +291,21 @@ private:
 
     error_code explain(error_code const& ec) const
     {
+        if (ec == boost::system::errc::operation_not_supported)
+            return explained(ec, '\'' + directory_ + "': " + merge_advice);
         if (ec == errc::log_truncated)
-            return truncated_error(in_.first, cut_at_, passed_.at);
+            return truncated_error(directory_, cut_at_, passed_.at);
         if (ec == errc::position_out_of_range && next_position() < first_)
-            return trimmed_error(in_.first, next_position(), first_);
+            return trimmed_error(directory_, next_position(), first_);
         if (ec == errc::position_out_of_range)
-            return beyond_end_error(in_.first, next_position(), head_->last() + 1);
+            return beyond_end_error(directory_, next_position(), head_->last() + 1);
         if (ec == errc::acknowledged_data_lost)
-            return explained(ec, '\'' + in_.first + "': the log cannot be read from position " +
+            return explained(ec, '\'' + directory_ + "': the log cannot be read from position " +
                                      std::to_string(next_position()) + " on");
-        return explained(ec, '\'' + in_.first + '\'');
+        return explained(ec, '\'' + directory_ + '\'');
     }
 
-    log_directories in_;
+    std::string directory_;
     log_packing packing_;
     std::string type_;
     tail_records records_;

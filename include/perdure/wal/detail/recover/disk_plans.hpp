@@ -13,7 +13,6 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
-#include <memory>
 #include <optional>
 #include <vector>
 
@@ -42,8 +41,6 @@ struct opened_log {
 
 using footer_bytes = std::array<std::byte, wal_format::frame_bytes + wal_format::footer_bytes>;
 
-struct group_plan;
-
 /// What became of a group_job. The group comes back, with its memory.
 struct write_result {
     group_builder group;
@@ -54,8 +51,6 @@ struct write_result {
     bool failed = false;  ///< More than a shortage.
     bool removed = false; ///< After a shortage: group_plan::trimmed has left the log,
     error_code removal;   ///< and this error has left some of its files.
-    /// A continuation that a shortage has kept from beginning. It still has the group.
-    std::shared_ptr<group_plan> postponed;
     std::vector<chain_segment> begun; ///< If that was to be done: see group_plan::begins.
     bool may_count = false;  ///< A write found no space, and neither did the erasure of its seal.
     bool lacks_next = false; ///< There was no space for the next segment.
@@ -64,8 +59,7 @@ struct write_result {
 /// What is to be written of a group, and where.
 struct group_plan {
     group_builder group;
-    group_builder link;                ///< Empty unless the segment has none yet.
-    std::vector<group_builder> before; ///< Of a continuation: what was not durable yet.
+    group_builder link; ///< Empty unless the segment has none yet.
     std::optional<wal_format::segment_header> next;
     footer_bytes footer{};
     std::uint64_t at = 0;
@@ -83,14 +77,9 @@ struct group_plan {
         bool packs = false;
     };
     sealing seal;
-    /// What was written since the last sync, if that is kept for a continuation. Shared with whoever
-    /// made the plan, and touched only where the group is written, while it is.
-    std::shared_ptr<std::vector<group_builder>> unsynced;
-    bool keeps = false; ///< This group comes to it.
     bool sync = false;
     bool is_idle_seal = false;
     bool is_in_a_run = false; ///< Synced groups follow each other without a pause.
-    bool gives_up = false; ///< The segment in use has failed, and gets no footer.
     /// The log has no segment to write to, because there was no space when it was opened. It gets one, and the group comes back
     /// to be planned.
     bool begins = false;

@@ -105,7 +105,7 @@ public:
     /// The segment in which the log continues; closed if it could not be made.
     file segment;
 
-    /// Creates the first directory, and locks the log.
+    /// Creates the directory, and locks the log.
     void take(Files& fs, error_code& ec)
     {
         fs_ = &fs;
@@ -123,14 +123,7 @@ public:
             ec == boost::system::errc::permission_denied)
             out.report.detail = lock_path() + ": " + ec.message() +
                                 "; wal_options::read_only opens a log without writing";
-        if (failed(lock_path(), ec))
-            return;
-        auto const& second = o_.second_directory;
-        if (!o_.read_only && !second.empty() && log_lock<Files>::is_taken(fs, second)) {
-            ec = make_error_code(boost::system::errc::invalid_argument);
-            out.report.detail = "the second directory, " + second +
-                                ", is the first one by another name, or another log's";
-        }
+        failed(lock_path(), ec);
     }
 
     /// Recovers the log in memory. `out.chain` then has the records that are readable in place.
@@ -207,7 +200,6 @@ private:
     static constexpr std::uint64_t sequence_limit = std::uint64_t{1} << 62;
 
     std::string lock_path() const { return log_lock<Files>::path(o_.directory); }
-    log_directories const& directories() const noexcept { return maker_->directories(); }
 
     // Returns whether `ec` is an error, and describes it in the report unless that already has a
     // detail.
@@ -223,11 +215,8 @@ private:
         notes_ = lock_->read(ec);
         if (failed(lock_path(), ec))
             return;
-        second_ = second_directory(*fs_, o_.directory, o_.second_directory, notes_, ec);
-        if (failed(o_.second_directory, ec))
-            return;
-        maker_->make_in({o_.directory, second_.to_read()});
-        directory_source<Files> source(*fs_, directories());
+        maker_->make_in(o_.directory);
+        directory_source<Files> source(*fs_, o_.directory);
         source.list(ec);
         if (!ec && !o_.read_only)
             sync_unproven(source, ec);
@@ -242,10 +231,7 @@ private:
                              salvage_.found, notes_.removed_before, salvage_.drops_uncertain,
                              notes_.end, salvage_.lists_noted_loss});
         auto& log = reading_->log();
-        // The loss of the second directory leaves nothing to salvage.
-        is_salvaged_ =
-            o_.mode == recovery_mode::salvage && log.report.outcome == recovery_outcome::damaged;
-        second_.judge(o_.mode, log);
+        refuse_unmerged(notes_, log);
         auto copied = std::move(out.report.set_aside); // An earlier try made these copies.
         out.report = log.report;
         out.report.set_aside = std::move(copied);
@@ -257,7 +243,8 @@ private:
         if (log.readable.empty()) {
             ec = make_error_code(boost::system::errc::no_such_file_or_directory);
             out.report.detail = "there is no log in " + o_.directory + " to be read";
-        } else if (is_salvaged_) {
+        } else if (o_.mode == recovery_mode::salvage &&
+                   log.report.outcome == recovery_outcome::damaged) {
             ec = errc::read_only;
             out.report.detail = "what salvage saves has to be written; mode point_in_time reads up "
                                 "to the damage";
@@ -299,25 +286,25 @@ private:
         out.sequence_max = made.header.sequence;
         out.lacks = 0;
         tidy(log);
-        maker_->make_in({o_.directory, second_.to_write()});
         if (!log.chain.empty() && out.report.outcome != recovery_outcome::clean)
             // The written part stays cached, because it is read next.
             release_unwritten(log.chain.back().header.sequence, log.chain.back().used_bytes);
     }
 
-    // Marks the second directory, makes the new segment and updates the lock file: all or nothing.
+    // Makes the new segment and updates the lock file: all or nothing.
     chain_segment commit(recovered_log const& log, std::uint64_t now_ms, error_code& ec)
     {
         chain_segment made;
+        drop_second_directory(ec);
+        if (ec)
+            return made;
         auto notes = notes_;
         notes.log = out.log;
         notes.removed_before = 0; // The new segment's seals have the front.
-        second_.claim(*fs_, entropy_.salt, notes, ec);
-        if (!failed(o_.second_directory, ec))
-            made = make_segment(log, now_ms, ec);
+        made = make_segment(log, now_ms, ec);
         // The identity is written last, because an identity without segments means that the log was
         // lost.
-        if (!ec && (notes != notes_ || notes.uses_second)) {
+        if (!ec && notes != notes_) {
             lock_->write(notes, ec);
             // New notes that stay in the lock file need their files.
             if (failed(lock_path(), ec) && !restore_notes()) {
@@ -327,18 +314,29 @@ private:
                 return made;
             }
         }
-        if (!ec)
-            return made;
-        withdraw_segment(log);
-        second_.unclaim(*fs_, notes);
+        if (ec)
+            withdraw_segment(log);
         return made;
+    }
+
+    // The clean close proves that the log needs no second directory, and a new segment ends that
+    // proof.
+    void drop_second_directory(error_code& ec)
+    {
+        if (!notes_.uses_second)
+            return;
+        auto notes = notes_;
+        notes.uses_second = false;
+        lock_->write(notes, ec);
+        if (!failed(lock_path(), ec))
+            notes_ = notes;
     }
 
     // The next segment may have begun long after the last record, if the log was closed meanwhile.
     // A segment whose last seal cannot be read only stays longer.
     void read_times(std::vector<chain_segment>& chain)
     {
-        directory_source<Files> source(*fs_, directories());
+        directory_source<Files> source(*fs_, o_.directory);
         for (auto& s : chain) {
             std::array<std::byte, seal_frame_bytes> bytes{};
             error_code ec;
@@ -434,8 +432,8 @@ private:
         notes_.removed_before = front;
         reading_->source().use(*fs_); // An open file would keep its space.
         for (auto const sequence : older)
-            directories().remove(*fs_, sequence, ec);
-        directories().sync(*fs_, ec);
+            fs_->remove(maker_->path(sequence), ec);
+        fs_->sync_directory(o_.directory, ec);
         return !ec;
     }
 
@@ -448,9 +446,9 @@ private:
         if (!unused)
             return false;
         error_code ec;
-        directories().remove(*fs_, *unused, ec);
+        fs_->remove(maker_->path(*unused), ec);
         if (!ec)
-            directories().sync(*fs_, ec);
+            fs_->sync_directory(o_.directory, ec);
         return !ec;
     }
 
@@ -485,7 +483,7 @@ private:
     {
         auto const& newest = log.readable.back();
         log_mark const end{newest.used_bytes, newest.positions.last, newest.digest};
-        file f = directories().open(*fs_, newest.header.sequence, open_mode::read_write, ec);
+        file f = fs_->open(maker_->path(newest.header.sequence), open_mode::read_write, ec);
         if (!ec)
             write_again(f, newest.header, log.proven, end, ec);
         return end;
@@ -497,7 +495,7 @@ private:
     {
         if constexpr (requires(file f) { f.release_unwritten(0); }) {
             error_code ec;
-            file f = directories().open(*fs_, sequence, open_mode::read_write, ec);
+            file f = fs_->open(maker_->path(sequence), open_mode::read_write, ec);
             if (!ec)
                 f.release_unwritten(from);
         }
@@ -507,10 +505,9 @@ private:
     // them.
     void sync_unproven(directory_source<Files>& source, error_code& ec)
     {
-        auto const& in = directories();
         auto const& segments = source.segments();
         for (auto i = segments.rbegin(); i != segments.rend(); ++i) {
-            file f = in.open(*fs_, i->sequence, open_mode::read_write, ec);
+            file f = fs_->open(maker_->path(i->sequence), open_mode::read_write, ec);
             if (!ec)
                 f.sync(sync_mode::all, ec);
             if (ec) {
@@ -520,9 +517,9 @@ private:
             if (begins_with_link(source, *i))
                 break;
         }
-        in.sync(*fs_, ec);
+        fs_->sync_directory(o_.directory, ec);
         if (ec)
-            out.report.detail = "syncing " + in.first + ": " + ec.message();
+            out.report.detail = "syncing " + o_.directory + ": " + ec.message();
     }
 
     static bool begins_with_link(directory_source<Files>& source, stored_segment const& s)
@@ -550,7 +547,7 @@ private:
     // trimmed.
     void copy_aside(std::uint64_t sequence, error_code& ec)
     {
-        file from = directories().open(*fs_, sequence, open_mode::read, ec);
+        file from = fs_->open(maker_->path(sequence), open_mode::read, ec);
         file to;
         std::string name;
         for (int n = 0; n != 100 && !ec; ++n) {
@@ -605,14 +602,14 @@ private:
     // fails.
     void tidy(recovered_log const& log)
     {
-        auto const& in = directories();
         error_code ec;
         for (auto const sequence : log.obsolete)
-            in.remove(*fs_, sequence, ec);
+            fs_->remove(maker_->path(sequence), ec);
         for (auto const sequence : log.aside)
             for (int n = 0; n != 100; ++n) {
                 auto const name = broken_name(sequence, n);
-                in.rename(*fs_, sequence, name, ec);
+                fs_->rename(maker_->path(sequence), o_.directory + '/' + name,
+                            rename_mode::no_replace, ec);
                 if (ec == boost::system::errc::file_exists)
                     continue;
                 if (!ec)
@@ -620,7 +617,7 @@ private:
                 break;
             }
         if (!log.obsolete.empty() || !log.aside.empty())
-            in.sync(*fs_, ec);
+            fs_->sync_directory(o_.directory, ec);
     }
 
     wal_options o_;
@@ -630,10 +627,8 @@ private:
     salvage_settings salvage_;
     Files* fs_ = nullptr; // Of the step that runs.
     lock_notes notes_;
-    second_directory second_;
     std::shared_ptr<log_reading<Files>> reading_;
     served served_;
-    bool is_salvaged_ = false; // Only a new segment makes the records after the damage readable.
     bool is_left_ = false;     // A write() that failed has left its segment, so the evidence stays.
     bool is_postponed_ = false; // An earlier write() has left the log without a segment.
 };

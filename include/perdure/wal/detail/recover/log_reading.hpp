@@ -27,7 +27,7 @@ struct record_copies {
     position last = 0; ///< The other positions up to this one are gaps.
 };
 
-/* One recovery of a log's directories. It changes no file, and lasts for several file jobs, one at
+/* One recovery of a log's directory. It changes no file, and lasts for several file jobs, one at
  * a time.
  *
  * Salvage takes unreadable bytes for lost. A shortage is no such loss, and is an error here.

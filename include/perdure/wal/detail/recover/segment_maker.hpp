@@ -5,7 +5,7 @@
 #define PERDURE_WAL_DETAIL_RECOVER_SEGMENT_MAKER_HPP
 
 #include <perdure/detail/shortage.hpp>
-#include <perdure/wal/detail/format/log_directories.hpp>
+#include <perdure/wal/detail/format/directory_source.hpp>
 #include <perdure/wal/detail/recover/opening.hpp>
 #include <perdure/wal/detail/recover/segment_frames.hpp>
 #include <perdure/world/files.hpp>
@@ -26,32 +26,18 @@ class segment_maker {
 public:
     using file = typename Files::file;
 
-    segment_maker(log_directories directories, log_packing const& packing)
-        : directories_(std::move(directories)), directory_(directories_.first), packer_(packing)
+    segment_maker(std::string directory, log_packing const& packing)
+        : directory_(std::move(directory)), packer_(packing)
     {
     }
 
-    log_directories const& directories() const noexcept { return directories_; }
-    /// The directory for new segments.
     std::string const& directory() const noexcept { return directory_; }
     std::string path(std::uint64_t sequence,
                      std::string_view suffix = wal_format::segment_suffix) const
     {
-        return log_directories::path(directory_, sequence, suffix);
+        return segment_path(directory_, sequence, suffix);
     }
-    void make_in(log_directories directories)
-    {
-        directories_ = std::move(directories);
-        directory_ = directories_.first;
-    }
-    /// Switches to the second directory. Returns false if there is none.
-    bool move_on()
-    {
-        if (directories_.second.empty())
-            return false;
-        directory_ = directories_.second;
-        return true;
-    }
+    void make_in(std::string directory) { directory_ = std::move(directory); }
 
     group_packer& packer() noexcept { return packer_; }
     /// Whether the sync of that segment's name has failed. It cannot be made again.
@@ -152,7 +138,6 @@ public:
     bool was_withdrawn(std::uint64_t sequence) const noexcept { return sequence == withdrawn_; }
 
 private:
-    log_directories directories_;
     std::string directory_;
     group_packer packer_;
     std::uint64_t unproven_ = 0; // A segment whose name may not be durable, and the error.

@@ -24,9 +24,9 @@ namespace perdure::detail {
 template <class Files>
 class chain_copy final : public repair_copy {
 public:
-    chain_copy(Files& files, log_directories directories, std::vector<chain_segment> chain,
+    chain_copy(Files& files, std::string directory, std::vector<chain_segment> chain,
                position front, log_packing const& packing)
-        : source_(files, std::move(directories)), cursor_(std::move(chain), packing), front_(front)
+        : source_(files, std::move(directory)), cursor_(std::move(chain), packing), front_(front)
     {
     }
 
@@ -69,12 +69,12 @@ template <class World, asio::completion_token_for<void(error_code, std::vector<s
     return view.world().async_file_job(
         [question = std::move(question), is_open = engine.is_open(),
          chain = view.durable_chain(engine.front()), front = engine.front(),
-         directories = view.directories(),
+         directory = view.directory(),
          packing = view.packing()](any_files& files, error_code& ec) {
             ec = errc::closed;
             if (!is_open)
                 return std::vector<std::byte>();
-            detail::chain_copy<any_files> copy(files, directories, chain, front, packing);
+            detail::chain_copy<any_files> copy(files, directory, chain, front, packing);
             return answer_repair(copy, question, ec);
         },
         std::forward<Token>(token));

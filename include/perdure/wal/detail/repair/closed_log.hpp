@@ -78,10 +78,8 @@ void write_log(Files& files, wal_options const& options, wal_format::log_id id, 
     log.front = first;
     log.next_link.last = first - 1;
 
-    detail::log_directories const directories(options.directory);
-    auto const path = detail::log_directories::path(options.directory, 1);
-    auto const draft =
-        detail::log_directories::path(options.directory, 1, wal_format::unfinished_suffix);
+    auto const path = segment_path(options.directory, 1);
+    auto const draft = segment_path(options.directory, 1, wal_format::unfinished_suffix);
     files.create_directories(options.directory, ec);
     if (ec)
         return;
@@ -119,7 +117,7 @@ void write_log(Files& files, wal_options const& options, wal_format::log_id id, 
     if (!ec)
         files.rename(draft, path, rename_mode::no_replace, ec);
     if (!ec)
-        directories.sync(files, ec);
+        files.sync_directory(options.directory, ec);
     if (ec)
         files.remove(draft, ignored);
 }
@@ -165,7 +163,7 @@ void copy_end(Files& files, wal_options const& options, opened_log const& log, p
     write_log(
         files, copy, log.log, from, salt,
         [&](auto&& add, error_code& failed) {
-            directory_source<Files> source(files, {options.directory, options.second_directory});
+            directory_source<Files> source(files, options.directory);
             log_reader reader(log.chain, from, options.packing);
             while (reader.advance(source, failed))
                 reader.visit(
@@ -189,7 +187,7 @@ template <world_file_operations Files>
 position_range copy_log_end(Files& files, wal_options const& options, position from,
                             std::string const& to, std::uint64_t salt, error_code& ec)
 {
-    detail::log_files<Files> disk({options.directory, options.second_directory}, options.packing);
+    detail::log_files<Files> disk(options.directory, options.packing);
     auto const log = detail::open_to_cut(files, disk, options, salt, ec);
     if (ec)
         return {};
@@ -215,7 +213,7 @@ template <world_file_operations Files>
 position_range cut_log(Files& files, wal_options const& options, position last,
                        std::string const& aside, std::uint64_t salt, error_code& ec)
 {
-    detail::log_files<Files> disk({options.directory, options.second_directory}, options.packing);
+    detail::log_files<Files> disk(options.directory, options.packing);
     auto const log = detail::open_to_cut(files, disk, options, salt, ec);
     if (!ec && last + 1 < log.front)
         ec = errc::position_out_of_range;

@@ -102,7 +102,7 @@ public:
         active.digest = packed.finish(active.digest, active.positions.last, 1, 0);
         auto const bytes = packed.bytes();
         if (!ec)
-            disk_.write(active.used_bytes, {&bytes, 1}, ec);
+            disk_.write(active.used_bytes, bytes, ec);
         if (!ec)
             disk_.sync(ec);
         if (ec) {

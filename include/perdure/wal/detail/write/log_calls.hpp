@@ -145,7 +145,7 @@ position log_calls<World>::replay(position from, record_visitor& visitor, error_
     unproven_end const unproven(log.locked()->writing());
     log_reader reader(log.chain(), from, log.packing());
     auto files = log.world().blocking_files();
-    directory_source source(files, log.directories());
+    directory_source source(files, log.directory());
     while (reader.advance(source, ec))
         reader.visit([&](position p, std::span<std::byte const> r) { visitor.visit(p, r); });
     unproven.judge(reader, ec);
@@ -162,7 +162,7 @@ position log_calls<World>::replay_backward(position from, record_visitor& visito
     unproven_end const unproven(log.locked()->writing());
     backward_reader reader(log.chain(), from, log.front(), log.packing());
     auto files = log.world().blocking_files();
-    directory_source source(files, log.directories());
+    directory_source source(files, log.directory());
     auto const visit = [&](position p, std::span<std::byte const> r) {
         return visitor.visit(p, r);
     };
@@ -198,11 +198,6 @@ template <class World>
 wal_options const& log_view<World>::options() const noexcept
 {
     return log_state<World>::of(engine).options;
-}
-template <class World>
-log_directories log_view<World>::directories() const
-{
-    return log_state<World>::of(engine).directories();
 }
 template <class World>
 log_packing const& log_view<World>::packing() const noexcept

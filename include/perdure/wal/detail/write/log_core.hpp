@@ -115,7 +115,7 @@ public:
         keeping_.open(log.front);
         sealed_front_ = log.front;
         if (!options_->read_only && !writing_.is_begun())
-            lack_space(log.shortage, log.lacks, options_->directory);
+            lack_space(log.shortage, log.lacks);
     }
     /// Refuses new records. Those already collected are still written. Returns why the call is
     /// refused.
@@ -173,11 +173,10 @@ public:
     /// The result of writing a group.
     enum class outcome : std::uint8_t {
         written,
-        again,     ///< Now there is a segment to write to: plan() it.
-        elsewhere, ///< The segment in use has failed: plan_elsewhere().
-        no_space,  ///< A shortage: nothing of it was written.
-        failed,    ///< An unknown part of it was written.
-        dropped,   ///< The log was closed meanwhile, and nobody waits.
+        again,    ///< Now there is a segment to write to: plan() it.
+        no_space, ///< A shortage: nothing of it was written.
+        failed,   ///< An unknown part of it was written.
+        dropped,  ///< The log was closed meanwhile, and nobody waits.
     };
     outcome written(error_code const& ec, write_result& r, time_point now)
     {
@@ -189,8 +188,6 @@ public:
             writing_.begin(std::move(r.begun));
             return outcome::again;
         }
-        if (r.failed && !is_closed && may_continue())
-            return outcome::elsewhere;
         end_work(now);
         writing_.land(r);
         if (r.rotated)
@@ -204,27 +201,17 @@ public:
                 end_shortage();
             if (r.synced)
                 sync_times_.add(now - began_);
-            if (flight().continues)
-                add_event(wal_event_kind::continued, flight().cause, {}, segment_directory());
             return outcome::written;
         }
         if (is_closed)
             return outcome::dropped;
         return r.failed || cause_ || !is_shortage(ec) ? outcome::failed : outcome::no_space;
     }
-    /// The same group, with all that is not durable, in a new segment.
-    group_plan plan_elsewhere(error_code const& cause, write_result r, std::uint64_t salt,
-                              std::uint64_t now_ms)
-    {
-        BOOST_ASSERT(working_ && writes());
-        return writing_.plan_elsewhere(cause, std::move(r), front_to_seal(), salt, now_ms);
-    }
     /// Reports the shortage for which the group waits, or was given up.
     void gave_up(error_code const& cause)
     {
         lacks_space_for_records_ = lacks_space_for_records_ || flight().records != 0;
-        lack_space(cause, flight().wants,
-                   writing_.counters().failures == 0 ? options_->directory : segment_directory());
+        lack_space(cause, flight().wants);
     }
     /// A failed write or sync is final: the system may have dropped the bytes and report success next.
     void fail(error_code const& cause)
@@ -524,22 +511,11 @@ private:
         return !cause_;
     }
 
-    bool may_continue() const
-    {
-        return options_->after_failure == after_failure::continue_elsewhere && !cause_ &&
-               !writing_.flight().continues && writing_.is_begun();
-    }
-    std::string const& segment_directory() const
-    {
-        return options_->second_directory.empty() ? options_->directory
-                                                  : options_->second_directory;
-    }
-
-    void lack_space(error_code const& cause, std::uint64_t bytes, std::string const& in)
+    void lack_space(error_code const& cause, std::uint64_t bytes)
     {
         lacked_ = bytes;
         shortage_ = cause;
-        add_event(wal_event_kind::no_space, cause, {}, in, bytes);
+        add_event(wal_event_kind::no_space, cause, {}, options_->directory, bytes);
     }
     void end_shortage() noexcept
     {

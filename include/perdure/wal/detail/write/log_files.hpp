@@ -33,8 +33,8 @@ class log_files {
 public:
     using file = typename Files::file;
 
-    explicit log_files(log_directories directories, log_packing packing = {})
-        : packing_(std::move(packing)), segments_(std::move(directories), packing_)
+    explicit log_files(std::string directory, log_packing packing = {})
+        : packing_(std::move(packing)), segments_(std::move(directory), packing_)
     {
     }
     log_files(log_files const&) = delete;
@@ -109,12 +109,7 @@ public:
         return ec ? std::vector<chain_segment>() : finish_opening().chain;
     }
 
-    /// The free bytes where the next segment is made.
-    std::uint64_t free_space(Files& fs)
-    {
-        std::lock_guard lock(next_mutex_);
-        return fs.free_space(segments_.directory());
-    }
+    std::uint64_t free_space(Files& fs) const { return fs.free_space(segments_.directory()); }
     /// Makes the next segment ready, unless it is. An earlier one that was never used gives way.
     void prepare(Files& fs, wal_format::segment_header const& header, error_code& ec)
     {
@@ -172,23 +167,6 @@ public:
         return true;
     }
 
-    /// New segments are made in the second directory from now on, if there is one.
-    void move_on()
-    {
-        std::lock_guard lock(next_mutex_);
-        if (segments_.move_on())
-            next_ = {};
-    }
-
-    /// Begins the segment that was prepared, and leaves the one in use, which has failed, as it is.
-    void give_up_active()
-    {
-        std::lock_guard lock(next_mutex_);
-        error_code ignored;
-        active_.close(ignored);
-        go_on_in(std::move(next_), next_header_);
-    }
-
     /** Cuts off the end: goes on in a new segment, and removes what is cut off.
      *
      *  `plan.chain` becomes what the log then is; with an error it is unchanged.
@@ -206,8 +184,7 @@ public:
         plan.failed = ec.failed();
         if (ec)
             return;
-        auto const& directories = segments_.directories();
-        directory_source<Files> source(fs, directories);
+        directory_source<Files> source(fs, segments_.directory());
         log_truncation<directory_source<Files>> cut(source, plan.chain, plan.front, packing_);
         auto const log = cut.run(plan.last, plan.given, ec);
         chain_segment made;
@@ -232,8 +209,8 @@ public:
             fs.remove(segments_.path(next_sequence_), ignored);
         next_ = {};
         for (auto const sequence : log.obsolete)
-            directories.remove(fs, sequence, ignored);
-        directories.sync(fs, ignored);
+            fs.remove(segments_.path(sequence), ignored);
+        fs.sync_directory(segments_.directory(), ignored);
     }
 
     /// Call it before each write. A cut that was withdrawn must not come back after a crash, because
@@ -258,16 +235,13 @@ public:
         return packed_;
     }
 
-    void write(std::uint64_t at, std::span<std::span<std::byte const> const> parts, error_code& ec)
+    void write(std::uint64_t at, std::span<std::byte const> bytes, error_code& ec)
     {
-        written_ = at;
-        for (auto const& p : parts) {
-            direct_.appended(written_, p);
-            written_ += p.size();
-        }
+        direct_.appended(at, bytes);
+        written_ = at + bytes.size();
         grow_to(written_, ec);
         if (!ec)
-            write_to_cache(at, parts, ec);
+            write_to_cache(at, bytes, ec);
         if (ec)
             direct_.stop();
     }
@@ -277,7 +251,7 @@ public:
     {
         if (!direct_.write(active_, at, group, zeros_, ec) &&
             !(is_in_a_run && write_with_zeros(at, group.bytes(), ec)))
-            return write(at, std::array{group.bytes()}, ec);
+            return write(at, group.bytes(), ec);
         written_ = at + group.size();
         if (ec)
             direct_.stop();
@@ -367,38 +341,26 @@ public:
     bool remove(Files& fs, std::vector<std::uint64_t> const& sequences, error_code& ec)
     {
         std::lock_guard lock(removal_mutex_);
-        auto const& in = segments_.directories();
         for (auto const sequence : sequences)
             unremoved_.push_back(sequence);
         ec = {};
-        std::array<std::string const*, 2> changed{};
-        // The log may have given up its first disk, so that gets one try, and fails no more trims.
-        for (; !stranded_.empty(); stranded_.pop_back()) {
-            error_code failed;
-            fs.remove(log_directories::path(in.first, stranded_.back()), failed);
-            if (failed && failed != boost::system::errc::no_such_file_or_directory)
-                break;
-        }
+        bool has_removed = false;
         for (auto const sequence : std::exchange(unremoved_, {})) {
             error_code failed;
-            auto const& directory = in.remove(fs, sequence, failed);
-            if (!failed)
-                changed[&directory == &in.first ? 0 : 1] = &directory;
+            fs.remove(segments_.path(sequence), failed);
+            has_removed = has_removed || !failed;
             if (!failed || failed == boost::system::errc::no_such_file_or_directory)
                 continue;
             ec = failed;
-            bool const is_stranded = !in.second.empty() && &directory == &in.first;
-            (is_stranded ? stranded_ : unremoved_).push_back(sequence);
+            unremoved_.push_back(sequence);
         }
-        for (auto const* const directory : changed) {
-            error_code failed;
-            if (directory)
-                fs.sync_directory(*directory, failed);
-            // Files that a crash brings back are harmless.
-            if (!ec && !is_shortage(failed))
-                ec = failed;
-        }
-        return !unremoved_.empty() || !stranded_.empty();
+        error_code unsynced;
+        if (has_removed)
+            fs.sync_directory(segments_.directory(), unsynced);
+        // Files that a crash brings back are harmless.
+        if (!ec && !is_shortage(unsynced))
+            ec = unsynced;
+        return !unremoved_.empty();
     }
 
     /// Allows remove() for the segments before `front`, if there is no space for a seal.
@@ -409,14 +371,8 @@ public:
     void note_end(position durable, bool is_idle)
     {
         bool const is_new = std::exchange(noted_, in_use_.sequence) != in_use_.sequence;
-        if ((is_new || is_idle) && is_in_first_directory())
+        if (is_new || is_idle)
             lock_.write_end({noted_, durable}, is_idle);
-    }
-
-    /// A log that has left its first disk must not wait for it, so it writes no notes.
-    bool is_in_first_directory() const
-    {
-        return segments_.directory() == segments_.directories().first;
     }
 
     void close_all()
@@ -494,21 +450,18 @@ private:
         return true;
     }
 
-    // `parts` end at written_.
-    void write_to_cache(std::uint64_t at, std::span<std::span<std::byte const> const> parts,
-                        error_code& ec)
+    void write_to_cache(std::uint64_t at, std::span<std::byte const> bytes, error_code& ec)
     {
-        if (written_ - at <= 2 * write_back_bytes)
-            return active_.write_at(at, parts, ec);
+        if (bytes.size() <= 2 * write_back_bytes)
+            return active_.write_at(at, bytes, ec);
         // The device begins with what is there of much while the rest is copied.
-        for (auto p : parts)
-            while (!p.empty() && !ec) {
-                auto const part = p.first((std::min)(p.size(), write_back_bytes));
-                active_.write_at(at, part, ec);
-                write_back::start(active_, at, part.size());
-                at += part.size();
-                p = p.subspan(part.size());
-            }
+        while (!bytes.empty() && !ec) {
+            auto const part = bytes.first((std::min)(bytes.size(), write_back_bytes));
+            active_.write_at(at, part, ec);
+            write_back::start(active_, at, part.size());
+            at += part.size();
+            bytes = bytes.subspan(part.size());
+        }
     }
 
     // A write that lengthens the file and stops halfway could leave the length of an ended segment.
@@ -566,7 +519,6 @@ private:
     bool cut_withdrawn_ = false;
     std::mutex removal_mutex_; // A thread may also remove segments while a file job does.
     std::vector<std::uint64_t> unremoved_;
-    std::vector<std::uint64_t> stranded_; // Unremoved in the first of two directories.
 };
 
 } // namespace perdure::detail

@@ -31,7 +31,6 @@ auto log_opening_job(Log& log, opening_steps steps)
     if (steps != opening_steps::write) {
         auto places = world.blocking_files();
         log.options.directory = absolute_path(places, log.options.directory);
-        log.options.second_directory = absolute_path(places, log.options.second_directory);
         entropy = {{world.entropy(), world.entropy()}, world.entropy()};
     }
     return [shared = log.disk, options = log.options, entropy, steps,

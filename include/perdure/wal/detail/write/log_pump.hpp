@@ -266,17 +266,10 @@ private:
         waiter_list landed;
         {
             std::lock_guard lock(log_.mutex);
-            if (r.postponed && postpone(ec, r))
-                return std::nullopt;
             may_count_ = may_count_ || r.may_count;
             auto const became = core.written(ec, r, log_.world().now());
-            if (r.rotated || became == outcome::elsewhere || became == outcome::again)
-                log_.tell_readers();
-            if (became == outcome::elsewhere)
-                return job{
-                    core.plan_elsewhere(ec, std::move(r), log_.world().entropy(), log_.now_ms()),
-                    log_.disk};
             if (r.rotated || became == outcome::again) {
+                log_.tell_readers();
                 log_.collector.enter(core.writing().active().header);
                 if (!core.is(status::closed))
                     segment_entered(log_);
@@ -361,23 +354,6 @@ private:
         return true;
     }
 
-    // Whether a continuation waits for the end of a shortage. It cannot be refused, because it
-    // holds records that were written before. Otherwise `r` becomes a failure.
-    bool postpone(error_code const& ec, write_result& r)
-    {
-        if (!may_wait_ || !log_.core.writes() ||
-            (ec == errc::no_space && !log_.options.waits_for_space)) {
-            r.group = std::move(r.postponed->group);
-            r.failed = true;
-            return false;
-        }
-        postponed_ = std::move(r.postponed);
-        if (!std::exchange(full_, true))
-            log_.core.gave_up(ec);
-        log_.tell_owner();
-        return true;
-    }
-
     // Records age even if no segment fills up.
     void expire()
     {
@@ -437,8 +413,6 @@ private:
             return std::nullopt;
         BOOST_ASSERT(full_);
         may_wait_ = may_wait_ && !log_.blocking_calls->is_closed(); // A join waits for those calls.
-        if (auto const continuation = std::exchange(postponed_, {}))
-            return job{std::move(*continuation), log_.disk};
         BOOST_ASSERT(!behind_seal_ && !log_.core.is_working());
         return plan();
     }
@@ -463,7 +437,6 @@ private:
     bool may_wait_ = true;                     // Until the log closes, or its owner is in a hurry.
     bool full_ = false;                        // The group in flight waits for space.
     std::optional<group_builder> behind_seal_; // That group, while a seal is written before it.
-    std::shared_ptr<group_plan> postponed_;    // Or its continuation.
     std::condition_variable stopped_waiting_;
 };
 

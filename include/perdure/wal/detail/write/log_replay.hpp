@@ -70,8 +70,8 @@ private:
     void read()
     {
         log_->world().file_job(
-            [this, directories = log_->directories()](any_files& files, error_code& ec) {
-                return read_piece(files, directories, ec);
+            [this, directory = log_->directory()](any_files& files, error_code& ec) {
+                return read_piece(files, directory, ec);
             },
             [self = this->shared_from_this()](error_code ec, bool more) {
                 self->pass_on(ec, more);
@@ -79,9 +79,9 @@ private:
     }
 
     // Off the loop. Returns false at the end.
-    bool read_piece(any_files& files, log_directories const& directories, error_code& ec)
+    bool read_piece(any_files& files, std::string const& directory, error_code& ec)
     {
-        directory_source source(files, directories);
+        directory_source source(files, directory);
         if (reader_.advance(source, ec))
             return true;
         unproven_.judge(reader_, ec);

@@ -233,7 +233,6 @@ public:
     // -- for those who read beside it
 
     World const& world() const noexcept { return world_; }
-    log_directories directories() const { return {options.directory, options.second_directory}; }
     log_packing const& packing() const noexcept { return options.packing; }
     /// Whether the log's owner is gone.
     bool is_stopped() const noexcept { return stopped_; }
@@ -311,7 +310,7 @@ public:
     // What jobs work on. They share it until they have run: the directory is free when the last one has, whether or not
     // the loop has heard of it.
     std::shared_ptr<log_files<typename World::files>> disk =
-        new_shared<log_files<typename World::files>>(directories(), options.packing);
+        new_shared<log_files<typename World::files>>(options.directory, options.packing);
     log_core core{options};
     fifo<plain_waiter> closers, trims, cuts;
     bool removal_failed = false; // The next trim tries again, and reports the error.

@@ -5,13 +5,13 @@
 #define PERDURE_WAL_DETAIL_WRITE_LOG_VIEW_HPP
 
 #include <perdure/wal/detail/format/chain.hpp>
-#include <perdure/wal/detail/format/log_directories.hpp>
 #include <perdure/wal/detail/write/log_engine.hpp>
 #include <perdure/wal/options.hpp>
 #include <perdure/world/concepts.hpp>
 #include <perdure/world/waiter_queue.hpp>
 
 #include <cstddef>
+#include <string>
 #include <vector>
 
 namespace perdure::detail {
@@ -23,7 +23,7 @@ struct log_view {
 
     World const& world() const noexcept;
     wal_options const& options() const noexcept;
-    log_directories directories() const;
+    std::string const& directory() const noexcept { return engine.directory(); }
     log_packing const& packing() const noexcept;
     std::vector<chain_segment> chain() const;
     /// The part of the log that is on disk, from the segment with `from` on.

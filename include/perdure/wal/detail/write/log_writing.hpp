@@ -12,7 +12,6 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
-#include <memory>
 #include <optional>
 #include <utility>
 #include <vector>
@@ -32,12 +31,9 @@ struct log_flight {
     std::uint64_t size = 0; ///< Of all that is written to the segment.
     std::uint64_t wants = 0; ///< How much space it needs that was not taken before.
     std::size_t trims = 0;  ///< How many trims it will have done.
-    std::optional<chain_segment> next; ///< If the segment changes.
-    bool rotates = false;              ///< Because the one before is full, or ends early.
+    std::optional<chain_segment> next; ///< If the segment is full, or ends early.
     bool ends_early = false;           ///< The group would have fitted into the one before.
-    bool continues = false;            ///< Because the one before failed.
     std::uint64_t now_ms = 0;          ///< The time in its seal.
-    error_code cause; ///< Of the failure behind which it continues.
 };
 
 /** What of a log is written, what of that is on disk, and what the next group does to both. No input or
@@ -45,12 +41,11 @@ struct log_flight {
  *
  *      [plan_beginning() --> a job --> begin()]
  *      plan() --> a job --> land() --> [enter_next(), if it changed the segment] --> accept()
- *                    \--failed--> plan_elsewhere() --> another job
  *
  * Invariants (check_invariants):
  *   1. proven <= durable <= written, once there is a segment to write to;
  *   2. the durable end is at the durable position, within the segment in use;
- *   3. the segment in use ends at the written position, except during a continuation;
+ *   3. the segment in use ends at the written position;
  *   4. a segment without its link is empty;
  *   5. each group follows the one before, and each segment links to the end of the one before.
  */
@@ -95,7 +90,6 @@ public:
         written_ = chain_.back().positions.last;
         proven_ = chain_.back().link.last;
         linked_ = true;
-        unsynced_->clear();
         mark_durable(written_);
     }
 
@@ -150,7 +144,7 @@ public:
     {
         BOOST_ASSERT(!is_begun());
         BOOST_ASSERT(flight_.group.first() == written_ + 1);
-        flight_.continues = flight_.rotates = flight_.ends_early = false;
+        flight_.ends_early = false;
         flight_.next.reset();
         flight_.first = flight_.group.first();
         flight_.wants = lacks_;
@@ -173,8 +167,6 @@ public:
         BOOST_ASSERT(flight_.group.first() == written_ + 1);
         PERDURE_COSTLY_ASSERT(check_invariants() == 0);
         chain_segment& active = chain_.back();
-        flight_.continues = false;
-        flight_.rotates = false;
         flight_.first = flight_.group.first();
         flight_.last = flight_.group.last();
         flight_.records = flight_.group.records();
@@ -190,7 +182,6 @@ public:
         bool const is_full = flight_.records != 0 && active.used_bytes + size + j.footer.size() >
                                                          active.header.allocated_bytes;
         bool const rotate = linked_ && !active.positions.empty() && (is_full || ends_segment);
-        flight_.rotates = rotate;
         flight_.ends_early = rotate && !is_full;
         flight_.now_ms = now_ms;
         flight_.wants = rotate ? next_header_.allocated_bytes : size;
@@ -214,77 +205,7 @@ public:
         flight_.size = j.link.size();
         j.seal = {rotate ? next_header_ : active.header, digest, flight_.claimed, front, now_ms,
                   !options_->packing.empty()};
-        // What was not synced is needed if a sync fails: the system may have dropped it.
-        j.unsynced = unsynced_;
-        j.keeps = options_->after_failure == after_failure::continue_elsewhere && !j.sync;
         j.group = std::move(flight_.group);
-        return j;
-    }
-
-    /// The same group again, with all that is not durable, in a new segment, whose link cuts off the
-    /// failed one behind what is.
-    group_plan plan_elsewhere(error_code const& cause, write_result r, position front,
-                              std::uint64_t salt, std::uint64_t now_ms)
-    {
-        ++counters_.failures;
-        BOOST_ASSERT(is_begun() && !flight_.continues);
-        BOOST_ASSERT(!r.rotated || flight_.next);
-        if (r.rotated) // It is in use, and failed before it held anything.
-            mark_durable((std::max)(durable_, flight_.next->link.last));
-        // Unless the segment that was prepared can be used.
-        bool fresh = r.rotated || flight_.rotates || !options_->second_directory.empty();
-        chain_segment& failed = chain_.back();
-        auto const used = failed.used_bytes + r.group.size();
-        // The segment after a continuation is small, and may not hold the unsynced records.
-        fresh = fresh || (failed.link.reason == wal_format::link_reason::continued &&
-                          next_header_.allocated_bytes < (std::min)(used, options_->segment_bytes));
-        wal_format::link link;
-        if (r.rotated) {
-            link = flight_.next->link;
-        } else if (durable_end_.offset <= wal_format::page_bytes) {
-            BOOST_ASSERT(chain_.size() > 1);
-            link = failed.link;
-            chain_.pop_back(); // Nothing in it is durable, not even its link.
-            chain_segment const& whole = chain_.back();
-            durable_end_ = {whole.used_bytes, whole.positions.last, whole.digest};
-            fresh = true;
-        } else {
-            failed.used_bytes = durable_end_.offset;
-            failed.positions.last = durable_end_.last;
-            failed.digest = durable_end_.digest;
-            link = {failed.header.sequence, failed.used_bytes, failed.positions.last, failed.digest,
-                    wal_format::link_reason::continued};
-        }
-        BOOST_ASSERT(link.last == durable_);
-        link.reason = wal_format::link_reason::continued;
-        if (fresh)
-            next_header_ = header_of_next(link.sequence, salt, now_ms, used);
-        flight_.wants = next_header_.allocated_bytes;
-        begin_next(link, now_ms);
-        flight_.front = front;
-        flight_.continues = true;
-        flight_.rotates = flight_.ends_early = false;
-        flight_.now_ms = now_ms;
-        flight_.cause = cause;
-        flight_.sync = true;
-        flight_.claimed = link.last;
-
-        group_plan j;
-        j.next = next_header_;
-        j.gives_up = true;
-        j.sync = true;
-        j.at = wal_format::page_bytes;
-        j.link.begin(next_header_, link.last + 1);
-        j.link.add_link(link);
-        auto const digest = j.link.finish(link.digest, link.last, front, now_ms);
-        flight_.size = j.link.size();
-        j.seal = {next_header_, digest, link.last, front, now_ms, !options_->packing.empty()};
-        j.unsynced = unsynced_;
-        j.before = std::exchange(*unsynced_, {});
-        // The new segment gets every record that its link cuts off.
-        BOOST_ASSERT(j.before.empty() || j.before.front().first() == link.last + 1);
-        BOOST_ASSERT((j.before.empty() ? link.last : j.before.back().last()) == written_);
-        j.group = std::move(r.group);
         return j;
     }
 
@@ -345,10 +266,8 @@ public:
     void name_next(position front, bool is_busy, std::uint64_t salt, std::uint64_t now_ms)
     {
         kept_records const kept(chain_, front);
-        // Growth begins anew after a failure. Otherwise a few failures fill the disk.
-        bool const grows = active().link.reason != wal_format::link_reason::continued;
         auto const before = (std::max)(active().header.allocated_bytes, is_busy ? kept.bytes : 0);
-        next_header_ = header_of_next(active().header.sequence, salt, now_ms, grows ? before : 0,
+        next_header_ = header_of_next(active().header.sequence, salt, now_ms, before,
                                       segment_limit(options_->retention, kept, is_busy));
     }
     /// See log_core::shrink_next().
@@ -425,8 +344,6 @@ private:
     position durable_ = 0;
     position proven_ = 0;
     log_flight flight_;
-    // What was written since the last sync, for a continuation. The job that writes has it.
-    std::shared_ptr<std::vector<group_builder>> unsynced_{new std::vector<group_builder>};
     wal_counters counters_;
 };
 
