@@ -56,8 +56,7 @@ class basic_snapshot_store;
 template <class Command>
 struct archive_command_codec;
 template <class State, class Command, class World = system_world,
-          class Codec = archive_command_codec<Command>, class Log = basic_wal<World>,
-          class Snapshots = basic_snapshot_store<World>>
+          class Codec = archive_command_codec<Command>>
 class basic_durable;
 /// On the system's world: `wal log(io_context, {.directory = "log"})`.
 using wal = basic_wal<>;

@@ -7,11 +7,11 @@
 #include "log_directory.hpp"
 #include "snapshots.hpp"
 #include <perdure/backup/detail/backup_draft.hpp>
+#include <perdure/durable/detail/directory/epochs_file.hpp>
 #include <perdure/durable/detail/directory/recoverable.hpp>
 #include <perdure/durable/detail/directory/state_directory.hpp>
 #include <perdure/replicated/detail/consensus/log.hpp>
 #include <perdure/replicated/detail/group/log/log_place.hpp>
-#include <perdure/standby/detail/standby_disk.hpp>
 
 #include <cstddef>
 #include <cstdint>
@@ -161,19 +161,22 @@ inline void copy_identity(state_directory const& from, state_directory const& to
 {
     files fs;
     auto found = from.read_identity(fs, ec);
-    if (auto const name = state_directory::commands_name; !ec && exists(from.path(name)))
-        copy_file(from.path(name), to.path(name), ec);
-    namespace standby = perdure::detail::standby_disk;
-    auto const epochs =
-        ec ? perdure::detail::epoch_history() : standby::read_epochs(fs, from.root(), ec);
-    if (!ec && !epochs.empty())
-        standby::write_epochs(fs, to.root(), standby::forked(epochs, next, std::random_device()()),
-                              ec);
-    if (ec || !found.manifest || found.manifest->log != log)
+    auto const epochs = perdure::detail::epochs_file::forked(
+        ec ? perdure::detail::epoch_history() : from.read_epochs(fs, ec), next,
+        std::random_device()());
+    if (!ec)
+        to.copy_epochs(fs, epochs, ec);
+    if (ec)
         return;
+    if (!found.manifest || found.manifest->log != log) {
+        if (auto const name = state_directory::commands_name; found.has_commands_file)
+            copy_file(from.path(name), to.path(name), ec);
+        return;
+    }
+    found.manifest->epochs = epochs;
     if (next <= found.manifest->end.durable) // It ends earlier on purpose.
         found.manifest->end = {};
-    to.write_manifest(fs, *found.manifest, !found.has_commands_file, ec);
+    to.write_manifest(fs, *found.manifest, ec);
 }
 
 } // namespace inspect

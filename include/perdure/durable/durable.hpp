@@ -85,10 +85,8 @@ struct durable_access {
  *
  *  Destroying it ends its operations with `operation_aborted`; commands under way may then be found applied after the
  *  next opening, or not. Object and loop may be destroyed in any order.
- *
- *  `Log` and `Snapshots` are the log and the store that it is put together from, for tests that replace them.
  */
-template <class State, class Command, class World, class Codec, class Log, class Snapshots>
+template <class State, class Command, class World, class Codec>
 class basic_durable : public basic_kept_state<State, Command, World, Codec> {
     static_assert(std::same_as<World, system_world> || requires {
         typename World::files;
@@ -171,17 +169,8 @@ private:
     static std::shared_ptr<detail::state_engine> make_engine(Source&& source, durable_options& options,
                                                              detail::durable_types const& types)
     {
-        if constexpr (std::same_as<Log, basic_wal<World>> &&
-                      std::same_as<Snapshots, basic_snapshot_store<World>>) {
-            return detail::make_durable_engine(
-                detail::erase_source<World>(std::forward<Source>(source)), options, types, nullptr);
-        } else {
-            static_assert(!database_state<State>, "a database_state needs perdure's own log and snapshots, which identify and copy it");
-            World world(std::forward<Source>(source));
-            return detail::make_durable_engine(
-                detail::erase(world), options, types,
-                new detail::durable_parts_of<State, World, Log, Snapshots>(world));
-        }
+        return detail::make_durable_engine(detail::erase_source<World>(std::forward<Source>(source)),
+                                           options, types);
     }
 };
 

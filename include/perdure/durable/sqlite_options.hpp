@@ -31,10 +31,6 @@ struct sqlite_options {
     /// not throw. You may also finalize them later, but they fail from then on. If a command runs
     /// one, the state stops, because other members could get another result.
     std::function<void()> on_close{};
-    /// The newest format of commands to write: 1 or 2. Only format 2 allows the clock, random values,
-    /// `BEGIN` and temporary tables. It begins once all members or standbys read it. perdure 0.5
-    /// does not, so set 1 as long as you may go back.
-    int format = 2;
     /// Set it to sqlite_row_hash(), so that members compare their rows, and not only their results.
     /// Each member may turn it on or off at any restart. The first opening with it reads all tables.
     detail::sqlite::preupdate_calls const* hash = nullptr;

@@ -159,8 +159,6 @@ public:
         owner_.claim(files, source_.directory, *storage_, now.random | 1, ec);
         manifest_.owner = owner_.name();
         manifest_.encrypted = source_.encrypts;
-        if (older_.contains(1))
-            fence_released_writers(older_.at(1), ec);
         adopt_older_histories(now.unix_ms);
         if (ec || storage_->lock(ec).lease.count() == 0)
             return {};
@@ -404,22 +402,6 @@ private:
                 std::find_if(own + 1, all.end() - 1, [](auto const& m) { return m.began_ms != 0; });
             contents_.add_older_history(history, objects, own->snapshots, next->began_ms);
             ++own;
-        }
-        storage_->select(history_);
-    }
-
-    /// They know nothing of histories, but refuse a storage whose owner has another name.
-    void fence_released_writers(object_list& objects, error_code& ec)
-    {
-        storage_->select(1);
-        for (auto& o : objects) {
-            if (ec || !o.name.starts_with("owner-") || o.name.ends_with(backup_names::ended_suffix))
-                continue;
-            auto const before =
-                std::exchange(o.name, o.name + std::string(backup_names::ended_suffix));
-            storage_->put(o.name, as_bytes(o.name), ec);
-            if (!ec)
-                storage_->remove_one(before, ec);
         }
         storage_->select(history_);
     }

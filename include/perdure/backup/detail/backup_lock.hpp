@@ -63,10 +63,6 @@ public:
         if (watch_.is_alive())
             return verdict::refuse;
         auto const known = notes.find_holder(lock.holder, ec);
-        // After a rollback, the change of the lock may be this directory's own.
-        if (!ec && watch_.has_begun() && lock.lease.count() == 0 &&
-            notes.has_older_release_after(watch_.holder(), ec))
-            watch_ = {};
         if (ec)
             return verdict::ask;
         is_holder_elsewhere_ = !known.has_host_and_path;

@@ -37,7 +37,7 @@ struct backup_manifest {
 
     manifest state{};
     epoch_history epochs{};
-    /// The owner object at the time of writing. Released versions replace it at each opening.
+    /// The owner object at the time of writing. perdure 0.3 replaces it at each opening.
     std::string owner{};
     bool encrypted = false;
     /// The records after a gap from here on wait for a snapshot, and are not confirmed. 0: no gap.
@@ -53,7 +53,7 @@ struct backup_manifest {
         bool closes_gap = false;   ///< The state's log could not give some records before it.
         friend bool operator==(snapshot_facts const&, snapshot_facts const&) = default;
     };
-    /// By the snapshot's name. Released versions store none.
+    /// By the snapshot's name. perdure 0.4 and older store none.
     std::map<std::string, snapshot_facts> facts{};
     /// When this history took the place of an older one. 0: it did not.
     std::uint64_t began_ms = 0;
@@ -61,7 +61,7 @@ struct backup_manifest {
 
     friend bool operator==(backup_manifest const&, backup_manifest const&) = default;
 
-    /// Whether a released version has continued the backup, and has not updated the manifest.
+    /// Whether perdure 0.3 or older has continued the backup, and has not updated the manifest.
     bool is_stale(std::vector<stored_object> const& objects) const
     {
         auto const ended = owner + std::string(backup_names::ended_suffix);

@@ -24,10 +24,9 @@ namespace perdure::detail::backup_names {
 inline constexpr std::string_view unfinished = "unfinished";
 inline constexpr std::string_view group_owner_prefix = "owner-group-";
 
-/// Follows the name of a history's owner once a newer history has begun.
+/// perdure 0.5 to 0.7 append it to the first history's owner once a newer history has begun.
 inline constexpr std::string_view ended_suffix = "-ended";
 inline constexpr std::string_view history_prefix = "history-";
-/// Released versions would take any name that ends with .snap for one of the first history.
 inline constexpr std::string_view history_suffix = ".object";
 
 /// The name in the storage for an object of a history.

@@ -69,20 +69,6 @@ public:
         };
         return {has({}), has(identity()), has(host_and_path())};
     }
-    /// Whether perdure 0.6 has opened a backup here after that holder. It notes no identity.
-    bool has_older_release_after(std::uint64_t holder, error_code& ec)
-    {
-        auto const text = read(locks_file, ec);
-        auto const first = number_of(holder);
-        for (auto at = text.find(first); at < text.size();) {
-            auto const number = text.substr(at, first.size());
-            if (text.find(number + "kernel:") == text.npos &&
-                text.find(number + "process:") == text.npos)
-                return true;
-            at = (std::min)(text.find('\n', at), text.size()) + 1;
-        }
-        return false;
-    }
     /// Notes the own number. The present holder stays too, because the opening may fail.
     void add_holder(lock_state const& lock, error_code& ec)
     {

@@ -25,7 +25,7 @@ namespace perdure::detail {
 /* Links a storage to one directory: the file `backups` lists the name of the storage's owner object.
  *
  * The manifest's marks compare histories. This link only keeps a restored directory or a promoted
- * standby from taking a storage that its original may still use. Released versions require it too.
+ * standby from taking a storage that its original may still use.
  *
  * All members of a group share their storage, so its owner object names the group instead.
  */
@@ -83,7 +83,7 @@ public:
 
 private:
     static constexpr char const* file_name = "backups";
-    static constexpr std::size_t known_bytes_max = 4000; ///< Released versions read 4096 bytes.
+    static constexpr std::size_t known_bytes_max = 4000;
 
     /// Returns false if the storage has data of another owner.
     bool find(std::vector<stored_object> const& objects)

@@ -112,7 +112,7 @@ auto confirming_damage(Read read, error_code& ec)
     return read();
 }
 
-/// The newest manifest, without what a released version has made stale. Nothing if there is none.
+/// The newest manifest, without its stale facts. Nothing if there is none.
 inline std::optional<backup_manifest>
 read_manifest(backup_storage& from, std::vector<stored_object> const& objects, error_code& ec)
 {
@@ -168,7 +168,7 @@ inline backup_contents::snapshot described(stored_object const& o, snapshot_fram
 }
 
 /// Reads the frames of a history's snapshots.
-/// @param undated_ms  the time for a released version's snapshot that no record follows
+/// @param undated_ms  the time for a snapshot without facts that no record follows
 inline backup_contents read_contents(backup_storage& from, std::uint32_t history,
                                      std::vector<stored_object> const& objects,
                                      backup_manifest const& manifest, std::uint64_t undated_ms,

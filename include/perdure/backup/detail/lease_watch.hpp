@@ -34,7 +34,6 @@ struct backup_lease {
 class lease_watch {
 public:
     bool has_begun() const noexcept { return holder_ != 0 || is_alive_; }
-    std::uint64_t holder() const noexcept { return holder_; }
     bool is_alive() const noexcept { return is_alive_; }
     bool has_expired(std::chrono::seconds lease) const noexcept
     {

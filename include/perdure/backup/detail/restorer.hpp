@@ -121,7 +121,7 @@ private:
     struct listed_snapshot {
         stored_object object;
         position at = 0;                         ///< 0: unknown.
-        backup_manifest::snapshot_facts facts{}; ///< All zero if a released version has sent it.
+        backup_manifest::snapshot_facts facts{}; ///< All zero if perdure 0.4 or older has sent it.
         bool is_readable = true;
     };
 
@@ -190,7 +190,7 @@ private:
         log_ = log;
     }
 
-    /// Released versions write no manifest, so a restore can do without a damaged one.
+    /// perdure 0.3 and older write no manifest, so a restore can do without a damaged one.
     void read_manifest(std::vector<stored_object> const& objects, error_code& ec)
     {
         manifest_ = backup_reading::read_manifest(from_, objects, ec);
@@ -216,7 +216,7 @@ private:
         state_directory const to(draft_.root());
         to.copy_epochs(files_, m.epochs, ec);
         if (!ec)
-            to.write_manifest(files_, m, true, ec);
+            to.write_manifest(files_, m, ec);
     }
 
     /// Returns 0 if the manifest does not list the snapshot.

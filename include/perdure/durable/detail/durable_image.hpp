@@ -53,12 +53,6 @@ struct durable_image {
     bool is_checkpoint = false;          ///< See checkpoint_version.
     class_versions versions{};           ///< Of `loaded`, as stored: see raised_versions.
     std::uint64_t fetched_id = 0; ///< Of another member's snapshot, in this member's store.
-
-    void save_state(portable_oarchive& ar) const { saved->save(ar); }
-
-    // Known where the image is of one type of state only.
-    static constexpr bool always_sliced = false;
-    static constexpr bool never_sliced = false;
 };
 
 /// The class versions in which to save now; null: the newest.
@@ -179,7 +173,7 @@ struct durable_codec {
         save_front(ar, types.state_version, image);
         image.sessions.save(ar);
         ar << std::uint8_t{0};
-        image.save_state(ar);
+        image.saved->save(ar);
         ar << image.complete;
         save_beside(ar, *image.saved, types,
                     [&](any_state const& named) { save_nested(ar, named, limits, versions); });

@@ -6,7 +6,6 @@
 
 #include <perdure/detail/new_shared.hpp>
 #include <perdure/durable/detail/commands/written_versions.hpp>
-#include <perdure/durable/detail/durable_parts.hpp>
 #include <perdure/durable/detail/log/disk_log.hpp>
 #include <perdure/durable/detail/log/watch_disk.hpp>
 #include <perdure/durable/detail/snapshots/snapshot_trials.hpp>
@@ -24,35 +23,9 @@
 namespace perdure::detail {
 
 template <class World>
-class usual_parts final : public durable_parts {
-public:
-    explicit usual_parts(World const& world) : world_(world) {}
-
-    std::unique_ptr<durable_log> make_log(wal_options options) override
-    {
-        return std::unique_ptr<durable_log>(
-            new durable_log_of<basic_wal<World>>(world_, std::move(options)));
-    }
-    std::unique_ptr<durable_snapshots>
-    make_snapshots(std::string directory, snapshot_options options, durable_codec codec) override
-    {
-        return std::unique_ptr<durable_snapshots>(new usual_snapshots<durable_codec>(
-            make_snapshot_engine(world_, std::move(directory), std::move(options)),
-            std::move(codec)));
-    }
-
-private:
-    World world_;
-};
-
-template <class World>
 std::shared_ptr<state_engine> make_durable_engine(World const& world, durable_options& given,
-                                                  durable_types const& types,
-                                                  durable_parts* given_parts)
+                                                  durable_types const& types)
 {
-    std::shared_ptr<durable_parts> parts(given_parts);
-    if (!parts)
-        parts = new_shared<usual_parts<World>>(world);
     auto options = checked(std::move(given));
     durable_codec codec{types, options.archive};
     codec.types.opens_sessions_late = true;
@@ -67,11 +40,15 @@ std::shared_ptr<state_engine> make_durable_engine(World const& world, durable_op
         records.mode = recovery_mode::salvage;
         records.verify_everything = true;
     }
+    auto const make_records = [world](wal_options o) {
+        return std::unique_ptr<durable_log>(new durable_wal<World>(world, std::move(o)));
+    };
     auto const log = new_shared<disk_log<World>>(
-        world, disk_parts{[parts](wal_options o) { return parts->make_log(std::move(o)); },
-                          std::move(records), options.lost_ranges});
-    auto const snapshots = [parts, codec](durable_options const& o) {
-        return parts->make_snapshots(state_directory(o.directory).snapshots(), o.snapshots, codec);
+        world, disk_parts{make_records, std::move(records), options.lost_ranges});
+    auto const snapshots = [world, codec](durable_options const& o) {
+        return std::unique_ptr<durable_snapshots>(new usual_snapshots<durable_codec>(
+            make_snapshot_engine(world, state_directory(o.directory).snapshots(), o.snapshots),
+            codec));
     };
     std::shared_ptr<state_engine> state =
         make_state_engine(world, std::move(options), codec, log, snapshots, trials, database);

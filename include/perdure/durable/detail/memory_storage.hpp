@@ -88,7 +88,7 @@ public:
         auto const kind = usual_snapshot();
         if (kind == snapshot_kind::view || (kind == snapshot_kind::slices && may_be_ahead))
             save_in_slices(to, std::move(image), done);
-        else if (to.saves_apart() && is_large)
+        else if (is_large)
             save_apart(to, image, done);
         else
             to.save(image, std::move(done));

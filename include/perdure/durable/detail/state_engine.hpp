@@ -27,9 +27,6 @@
 
 namespace perdure::detail {
 
-class durable_parts;
-template <class State, class World, class Log, class Snapshots>
-class durable_parts_of; // parts.hpp
 class state_engine;
 template <class Types>
 struct state_parts;
@@ -146,12 +143,11 @@ inline any_state const& state_named(state_engine const& e, std::string const& na
     return *(e.state().host ? *e.state().host : e.state()).beside.at(name);
 }
 
-/// Makes the engine of a state on a local disk. Moves from the options and owns `parts`, where null
-/// selects the default log and store.
+/// Makes the engine of a state on a local disk. Moves from the options.
 /// @throws std::invalid_argument naming field, value and rule.
 template <class World>
 std::shared_ptr<state_engine> make_durable_engine(World const&, durable_options&,
-                                                  durable_types const&, durable_parts* parts);
+                                                  durable_types const&);
 
 } // namespace perdure::detail
 

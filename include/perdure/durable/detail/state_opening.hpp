@@ -165,8 +165,7 @@ private:
     history_witness::save_function manifest_job() const
     {
         return [directory = directory(), opened = parts_.manifest, follows = follows_,
-                skipped = skipped_,
-                with_commands = commands_changed_](any_files& files, error_code& ec) {
+                skipped = skipped_](any_files& files, error_code& ec) {
             auto m = opened;
             if (m.of == manifest::kind::alone) {
                 // On a full disk, this job may run after a primary has begun its epoch.
@@ -180,10 +179,7 @@ private:
             if (!ec && skipped)
                 write_small_file(files, directory.root(), skipped_commands::name, *skipped, ec);
             if (!ec)
-                directory.write_manifest(files, m, with_commands, ec);
-            // A program's own log and store need no directory.
-            if (ec == boost::system::errc::no_such_file_or_directory)
-                ec = {};
+                directory.write_manifest(files, m, ec);
         };
     }
 
@@ -216,7 +212,6 @@ private:
         auto& commands = parts_.manifest.commands = stored_.commands;
         if (auto const ec = parts_.recovery.check_commands(commands))
             return advance(ec);
-        commands_changed_ = !stored_.has_commands_file || commands != stored_.commands;
         parts_.recovery.load_shapes(std::exchange(stored_.shapes, {}));
         if (auto file = parts_.recovery.choose_skipped(stored_.manifest, stored_.skipped);
             file != stored_.skipped && !file.empty())
@@ -337,8 +332,7 @@ private:
     /// The manifest follows the log, because a manifest without a log means that the log is lost.
     void write_manifest()
     {
-        if (stored_.manifest == parts_.manifest &&
-            (!commands_changed_ || parts_.manifest.commands.empty()))
+        if (stored_.manifest == parts_.manifest && !stored_.has_commands_file)
             return advance();
         save_manifest([this](error_code ec) {
             // A state stays readable on a full disk. See set_witness().
@@ -446,7 +440,6 @@ private:
     state_directory::identity stored_;
     bool follows_ = false;
     std::optional<std::vector<std::byte>> skipped_; ///< That file, if it must be written.
-    bool commands_changed_ = false;
     bool manifest_is_unsaved_ = false;
     failure_history history_;
     class_versions stored_versions_;

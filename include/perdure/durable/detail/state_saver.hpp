@@ -77,8 +77,7 @@ public:
         schedule_.replayed(opening.replayed_bytes(), opening.replay_time());
         holds_commands_ = parts_.rules().holds_commands;
         schedule_.held(holds_commands_ ? opening.replayed_count() : 0);
-        replay_rules_.on_opened(parts_.codec.types, report, parts_.rules().returns_records,
-                                static_cast<bool>(parts_.snapshots->reader()));
+        replay_rules_.on_opened(parts_.codec.types, report);
     }
     /// Whether the opening must wait for take_overdue(): see overdue_snapshot.hpp. Call opened() first.
     bool is_overdue(state_opening<World> const& opening) const
@@ -86,7 +85,7 @@ public:
         auto* const disk = parts_.log->disk();
         auto const& loaded = opening.report().loaded;
         // The program may run its snapshot_executor only after the opening.
-        if (!schedule_.exceeds_log_bound() || !disk || !disk->wal() || takes(kind::checkpoint) ||
+        if (!schedule_.exceeds_log_bound() || !disk || takes(kind::checkpoint) ||
             (takes(kind::view) && parts_.options.snapshot_executor) ||
             loaded.raw_size > overdue_snapshot_bytes_max)
             return false;

@@ -15,13 +15,10 @@ namespace perdure::detail {
 /// The manifest without what belongs to one directory.
 inline manifest guards_of(manifest const& m)
 {
-    return {.log = m.log,
-            .type = m.type,
-            .commands = m.commands,
-            .standbys_read_tombstones = m.standbys_read_tombstones};
+    return {.log = m.log, .type = m.type, .commands = m.commands};
 }
 
-/// They are empty if the primary is too old to send them, or so new that they cannot be read.
+/// They are empty if the primary is so new that they cannot be read.
 inline manifest guards_in(standby_format::welcome const& m)
 {
     error_code ec;

@@ -54,7 +54,6 @@ public:
         snapshot_ = m.snapshot;
         from_ = m.from;
         whole_ = m.whole;
-        advanced_at_ = now;
         window_.on_answer(m.offset, now);
         window_.advance(m.bytes.size(), m.size, now);
         if (window_.received() == m.size) {
@@ -73,8 +72,6 @@ public:
 
     /// The time of the last request or answer.
     time_point waits_since() const noexcept { return waits_since_; }
-    /// When the last useful part came.
-    std::optional<time_point> advanced_at() const noexcept { return advanced_at_; }
 
 private:
     /// A primary may drop further requests: see primary_core::queued_parts_max.
@@ -89,7 +86,6 @@ private:
     std::uint32_t file_ = 0; ///< The file that the window is in.
     part_window window_{standby_format::copy_part::bytes_max, parts_max};
     time_point waits_since_{};
-    std::optional<time_point> advanced_at_;
     std::uint64_t snapshot_ = 0;
     bool has_snapshot_ = false;
     position from_ = 1, whole_ = 0;

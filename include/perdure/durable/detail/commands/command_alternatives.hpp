@@ -118,7 +118,7 @@ inline std::string merge_commands(std::vector<listed_command>& stored,
 inline std::string text_of_moved(std::string const& alternative, std::string const& directory)
 {
     return "the command " + alternative + " stands at another place of the std::variant than in " +
-           directory + "/commands: put new alternatives behind the old ones";
+           directory + "/manifest: put new alternatives behind the old ones";
 }
 
 } // namespace perdure::detail

@@ -22,7 +22,7 @@
 namespace perdure::detail {
 
 /* The shapes of a few logged commands, and the file `shapes` that keeps them: docs/formats/shapes.md.
- * A record has no room for them, because older releases must read the log.
+ * A record has no room for them.
  *
  * Each sample names its record by position and checksum. So a file that is outdated or lost never
  * refuses a command, and needs no sync.

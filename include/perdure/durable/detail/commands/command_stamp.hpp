@@ -24,7 +24,7 @@ using random_seed = std::array<std::byte, 16>;
 struct command_stamp {
     static constexpr std::uint8_t kind = 15;
     static constexpr std::size_t size = 28;
-    /// It ends the seed. perdure 0.6 refuses unknown flags, and must still read these records.
+    /// It ends the seed.
     static constexpr std::array statistics_mark{std::byte{'P'}, std::byte{'L'}, std::byte{'A'},
                                                 std::byte{'N'}};
 
@@ -68,12 +68,8 @@ inline std::optional<command_stamp> stamp_of(std::span<std::byte const> record)
 /// A second base of an embedded_database whose commands take stamps.
 class stamped_database {
 public:
-    /// Whether the options allow stamps. Any thread may call it.
-    virtual bool wants_stamps() const noexcept = 0;
     /// Comes before each begin_command().
     virtual void set_stamp(std::optional<command_stamp> const&) = 0;
-    /// Whether the last command had a stamp, even before a restart. Any thread may call it.
-    virtual bool has_stamps() const noexcept = 0;
     /// Whether the last command has left something that only the end of the transaction clears.
     virtual bool must_commit() const noexcept = 0;
     /// See durable_report::warnings. It follows open().

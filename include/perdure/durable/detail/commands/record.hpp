@@ -28,7 +28,7 @@ struct command_key {
     /// Tells its command from others with this key; 0: they are not compared. Its upper half is 0 only then.
     std::uint64_t fingerprint = 0;
     /// The key is remembered even if `apply` throws. For a client's command, which has no `text`:
-    /// the clients that it evicts are remembered within these limits. See session_options::tombstones.
+    /// the clients that it evicts are remembered within these limits.
     bool leaves_tombstones = false;
 };
 

@@ -208,7 +208,7 @@ private:
         std::string_view key;
         outcome kept;
     };
-    /// No key has these sizes, so an older release refuses the entry instead of misreading it.
+    /// No key has these sizes, so they can mark the other forms of an entry.
     static constexpr std::uint32_t has_fingerprint = 0xffff'ffff, has_error = 0xffff'fffe;
 
     static entry read(byte_reader& in)

@@ -5,18 +5,16 @@
 #define PERDURE_DURABLE_DETAIL_DIRECTORY_EPOCHS_FILE_HPP
 
 #include <perdure/durable/detail/directory/epochs.hpp>
-#include <perdure/error.hpp>
 #include <perdure/wal/position.hpp>
-#include <perdure/world/detail/small_file.hpp>
 
 #include <cstddef>
 #include <cstdint>
 #include <span>
-#include <string>
 #include <vector>
 
-// The file `epochs` in a state's directory. Released versions know only this file, so it has a copy
-// of the manifest's epochs. Its minor version shows whether one of them has replaced that copy.
+// The file `epochs` in a state's directory is a copy of the manifest's epochs, so that a damaged
+// manifest does not let a deposed primary return. With minor version 0 it is no copy, and overrules
+// the manifest: perdure 0.7 and older may leave such a file.
 namespace perdure::detail::epochs_file {
 
 inline constexpr char name[] = "epochs";
@@ -35,14 +33,6 @@ inline std::vector<std::byte> encode_copy(epoch_history const& h)
 inline bool is_copy(std::span<std::byte const> file)
 {
     return file[minor_offset] != std::byte{0};
-}
-
-/// Writes the file as released versions do, so the next opening takes it into the manifest. Blocks.
-template <class Files>
-void write_epochs(Files& files, std::string const& directory, epoch_history const& h,
-                  error_code& ec)
-{
-    write_small_file(files, directory, name, standby_format::encode_file(h), ec);
 }
 
 /// The history of a copy whose log ends before `next`. The copy may get other records from there on

@@ -62,8 +62,6 @@ struct manifest {
     std::vector<history_mark> history{};
     /// The newest segment with records, and the last record of its first group: see history_witness.
     end_note end{};
-    /// Every standby has said that it reads tombstones, and none has taken that back.
-    bool standbys_read_tombstones = false;
     /// They change while the state is open, so ask state_directory::read_epochs().
     epoch_history epochs{};
 
@@ -125,8 +123,7 @@ std::vector<std::byte> encode(Manifest const& m)
     byte_writer out(bytes);
     out.bytes(as_bytes(magic));
     out.u16(major_version);
-    bool const is_extended = m.end != end_note() || m.standbys_read_tombstones;
-    auto const minor = m.epochs.empty() ? std::uint16_t{is_extended} : minor_version;
+    auto const minor = m.epochs.empty() ? std::uint16_t{1} : minor_version;
     out.u16(minor);
     out.u8(static_cast<std::uint8_t>(m.of));
     out.u64(m.log.high);
@@ -139,11 +136,9 @@ std::vector<std::byte> encode(Manifest const& m)
         out.u64(mark.first);
         out.u64(mark.id);
     }
-    if (minor >= 1) {
-        out.u64(m.end.sequence);
-        out.u64(m.end.durable);
-        out.u8(m.standbys_read_tombstones ? 1 : 0);
-    }
+    out.u64(m.end.sequence);
+    out.u64(m.end.durable);
+    out.u8(1); // All standbys read tombstones. perdure 0.7 writes none without this.
     if (minor >= 2)
         m.epochs.encode(bytes);
     out.u32(crc32c(bytes));
@@ -189,7 +184,7 @@ Manifest decode(std::span<std::byte const> bytes, error_code& ec)
     }
     if (minor >= 1) {
         m.end = {in.u64(), in.u64()};
-        m.standbys_read_tombstones = in.u8() == 1;
+        in.u8();
     }
     if (minor >= 2)
         m.epochs = epoch_history::decode(in);

@@ -34,7 +34,7 @@ namespace perdure::detail {
 /* The files of a state. Functions that take `Files` block, so they run in file jobs.
  *
  *     manifest     the identity and the history of the data
- *     commands     a copy of the manifest's list of commands, which perdure 0.2 and 0.3 check
+ *     commands     from perdure 0.7 and older: overrules the manifest's list, until it is removed
  *     skipped      see skipped_commands
  *     shapes       see command_shapes
  *     log/         the log. Its lock is the lock of the whole directory
@@ -52,10 +52,8 @@ namespace perdure::detail {
  */
 class state_directory {
 public:
-    /// The files in the root that every copy and every backup carries.
     static constexpr std::string_view manifest_name = "manifest";
     static constexpr std::string_view commands_name = "commands";
-
     static constexpr std::string_view moved_name = "moved";
 
     explicit state_directory(std::string root, bool has_database = false)
@@ -81,7 +79,7 @@ public:
 
     /// The stored identity of a directory.
     struct identity {
-        /// Nothing if a released version wrote the directory, or if the file is damaged. It is
+        /// Nothing if perdure 0.3 or older wrote the directory, or if the file is damaged. It is
         /// stale if it names another log than the directory has.
         std::optional<detail::manifest> manifest;
         std::vector<listed_command> commands;
@@ -115,7 +113,7 @@ public:
             return {};
         error_code dispensable;
         found.shapes = read_small_file(files, path(command_shapes::name), dispensable);
-        // A released version updates only this file.
+        // perdure 0.3 and older update only this file.
         auto const text = read(files, commands_name, ec);
         found.has_commands_file = text.has_value();
         if (text)
@@ -127,18 +125,14 @@ public:
         return found;
     }
 
-    /// After a crash, each file is the old one or the new one. `with_commands` may be false if the
-    /// file `commands` is up to date.
+    /// After a crash, the file is the old one or the new one. `m` must have the commands of
+    /// read_identity(), because it takes the place of the file `commands`.
     template <class Files>
-    void write_manifest(Files& files, manifest const& m, bool with_commands, error_code& ec) const
+    void write_manifest(Files& files, manifest const& m, error_code& ec) const
     {
-        ec = {};
-        if (with_commands && !m.commands.empty())
-            write_small_file(files, root_, std::string(commands_name),
-                             as_bytes(text_of_commands(m.commands)), ec);
+        store(files, m, ec);
         if (!ec)
-            write_small_file(files, root_, std::string(manifest_name), manifest_format::encode(m),
-                             ec);
+            remove_commands_file(files, ec);
     }
 
     /// Calls `change(manifest&)` and saves the result. A missing or damaged file stays as it is.
@@ -154,11 +148,11 @@ public:
         auto changed = stored;
         change(changed);
         if (!damaged && changed != stored)
-            write_manifest(files, changed, false, ec);
+            store(files, changed, ec);
     }
 
-    /// The manifest's epochs. The file `epochs` counts only if the manifest has none, or if a
-    /// released version has written it since. Empty if the log has never had a primary.
+    /// The manifest's epochs. The file `epochs` counts only if the manifest has none, or if it
+    /// is no copy. Empty if the log has never had a primary.
     template <class Files>
     epoch_history read_epochs(Files& files, error_code& ec) const
     {
@@ -182,22 +176,18 @@ public:
         ec = {};
         if (epochs.empty())
             return;
-        adopt_released_epochs(files, ec);
+        adopt_epochs_file(files, ec);
         if (!ec)
             write_small_file(files, root_, epochs_file::name, epochs_file::encode_copy(epochs), ec);
     }
 
-    /// The file overrules the manifest until both agree. So after a crash, released versions read
-    /// the same epochs as this one.
     template <class Files>
     void store_epochs(Files& files, epoch_history const& epochs, error_code& ec) const
     {
-        epochs_file::write_epochs(files, root_, epochs, ec);
+        copy_epochs(files, epochs, ec);
         if (!ec)
             update_manifest(
                 files, [&](manifest& m) { m.epochs = epochs; }, ec);
-        if (!ec)
-            copy_epochs(files, epochs, ec);
     }
 
     /// Adds the alternatives of another copy's commands that the manifest lacks, because the log
@@ -210,7 +200,7 @@ public:
             return;
         auto found = read_identity(files, ec);
         if (!ec && found.manifest && extend(found.manifest->commands, others))
-            write_manifest(files, *found.manifest, true, ec);
+            write_manifest(files, *found.manifest, ec);
     }
 
     /// Whether there is a log to open, even a damaged one. If not, the directory is new.
@@ -280,7 +270,7 @@ public:
         if (!ec)
             copy().copy_epochs(files, m.epochs, ec);
         if (!ec)
-            copy().write_manifest(files, m, true, ec);
+            copy().write_manifest(files, m, ec);
     }
 
     /// Replaces the state with copy(), which must be complete and closed.
@@ -317,7 +307,7 @@ public:
     {
         if (!is_switching(files, ec))
             return;
-        // The switch of a released version removes the lock file, and its copy has no manifest.
+        // The switch of perdure 0.3 and older removes the lock file, and its copy has no manifest.
         if (exists(files, copy().path(manifest_name), ec) && !exists(files, lock_path(), ec) && !ec)
             ec = missing_log();
         if (ec)
@@ -409,21 +399,35 @@ private:
                              "copy");
     }
 
+    template <class Files>
+    void store(Files& files, manifest const& m, error_code& ec) const
+    {
+        write_small_file(files, root_, std::string(manifest_name), manifest_format::encode(m), ec);
+    }
+
+    template <class Files>
+    void remove_commands_file(Files& files, error_code& ec) const
+    {
+        if (exists(files, path(commands_name), ec))
+            remove_files(
+                files, root_, [](std::string const& name) { return name == commands_name; }, ec);
+    }
+
     /// A file that is no copy overrules the manifest's epochs. They would count again as soon as a
     /// copy replaces that file, so they must be corrected first.
     template <class Files>
-    void adopt_released_epochs(Files& files, error_code& ec) const
+    void adopt_epochs_file(Files& files, error_code& ec) const
     {
         auto const file = read(files, epochs_file::name, ec);
         if (!file)
             return;
         error_code damaged;
-        epoch_history const released = standby_format::decode_file(*file, damaged);
+        epoch_history const overruling = standby_format::decode_file(*file, damaged);
         if (damaged || epochs_file::is_copy(*file))
             return;
         auto const adopt = [&](manifest& m) {
             if (!m.epochs.empty())
-                m.epochs = released;
+                m.epochs = overruling;
         };
         update_manifest(files, adopt, ec);
     }
@@ -567,7 +571,7 @@ private:
             files.sync_directory(from.root(), ec);
     }
 
-    /// Keeps `epochs` and `commands`, so that their guards hold until the copy's replace them.
+    /// Keeps `epochs`, so that its guard holds until the copy's file replaces it.
     template <class Files>
     void remove_state(Files& files, typename Files::file& held, error_code& ec) const
     {
@@ -584,6 +588,8 @@ private:
             remove_files(
                 files, log(), [](std::string const& name) { return name != wal_format::lock_name; },
                 ec);
+        if (!ec && exists(files, copy().path(manifest_name), ec))
+            remove_commands_file(files, ec); // It would overrule that manifest.
         if (!ec)
             empty(files, snapshots(), ec);
         if (!ec && !database_entries(files, ec).empty())
@@ -688,7 +694,7 @@ private:
         found.manifest->end = {}; // The log is written anew there.
         files.create_directories(to.root(), ec);
         if (!ec)
-            to.write_manifest(files, *found.manifest, true, ec);
+            to.write_manifest(files, *found.manifest, ec);
     }
 
     /// Returns nothing if there is no such file.

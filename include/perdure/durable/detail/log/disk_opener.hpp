@@ -33,7 +33,6 @@ struct disk_parts {
     std::uint64_t mark = 0;       ///< Of this opening; see manifest.
     position newest_snapshot = 1; ///< The first command that it lacks.
     position opened_at = 1;       ///< The first position that was not in the log at its opening.
-    bool had_primary = false;     ///< Before this opening, so standbys may exist.
 };
 
 /// Opens a disk_log: replays its records after the snapshot, and fetches those that are lost.
@@ -66,7 +65,7 @@ public:
     void find_gap(position next, shared_function<void(bool)> const& done) override
     {
         auto const end = records().next_position();
-        if (can_fetch() || !records().wal() || next < records().first_position() || next >= end)
+        if (can_fetch() || next < records().first_position() || next >= end)
             return done(false);
         auto const missing = new_shared<position>(end - next);
         records().replay(
@@ -85,9 +84,10 @@ public:
     {
         m.of = manifest::kind::alone;
         m.log = records().id();
-        if (auto* const wal = records().wal(); wal && stored) {
+        if (stored) {
             scanned_end const end{m.log, report_.log.outcome == recovery_outcome::created,
-                                  log_access::engine(*wal)->newest_segment(), disk_->opened_at - 1};
+                                  log_access::engine(*records().wal())->newest_segment(),
+                                  disk_->opened_at - 1};
             if (auto const ec = note(judge_manifest(*stored, end, disk_->options.directory)))
                 return ec;
             if (stored->log == m.log)
@@ -95,8 +95,6 @@ public:
         }
         if (stored && stored->log == m.log) {
             m.history = stored->history;
-            m.standbys_read_tombstones = stored->standbys_read_tombstones;
-            disk_->had_primary = !stored->epochs.empty();
         }
         m.fork({disk_->opened_at, disk_->mark});
         return {};
@@ -129,7 +127,7 @@ private:
     bool may_scan_again() const
     {
         auto const& o = disk_->options;
-        return !is_second_scan_ && !o.read_only && records().wal() &&
+        return !is_second_scan_ && !o.read_only &&
                (o.mode == recovery_mode::tail || o.mode == recovery_mode::point_in_time);
     }
 
@@ -174,8 +172,7 @@ private:
             return;
         // The records come on the loop, a piece at a time, so that it gets to its other work.
         records().replay(first, guard([this](position at, bytes record) {
-                             // A log of the program's own may have kept its uncertain records.
-                             if (!report_.log.uncertain.contains(at) && gaps_.accept(at, record))
+                             if (gaps_.accept(at, record))
                                  pass_on(at, record);
                          }),
                          guard([this](error_code ec, position next) { on_read(ec, next); }));

@@ -19,10 +19,8 @@
 #include <perdure/wal/recovery_report.hpp>
 
 #include <boost/asio/any_io_executor.hpp>
-#include <boost/asio/bind_executor.hpp>
 #include <boost/asio/error.hpp>
 
-#include <concepts>
 #include <cstddef>
 #include <memory>
 #include <optional>
@@ -89,13 +87,12 @@ public:
     /// disk before begin_writing(), because later openings do not report it.
     virtual bool has_damaged_tail() const { return false; }
 
-    /// Null for a log of the program's own.
+    /// Null for a member's part of a shared log.
     virtual basic_wal<any_world>* wal() noexcept { return nullptr; }
     virtual wal_format::log_id id() const = 0;
     virtual position first_position() const = 0;
     virtual position next_position() const = 0;
     virtual wal_counters counters() const = 0;
-    /// Empty for a log of the program's own.
     virtual latency_histogram sync_times() const { return {}; }
 
     /// See log_opener::set_witness.
@@ -119,61 +116,12 @@ protected:
     }
 };
 
-/// Adapts a custom log that replaces basic_wal.
-template <class Log>
-class durable_log_of final : public durable_log {
-public:
-    template <class World>
-    durable_log_of(World const& world, wal_options options)
-        : executor_(world.get_executor()), log_(world, std::move(options))
-    {
-    }
-
-    void open(std::weak_ptr<log_listener> listener, opened_function f) override
-    {
-        listener_ = std::move(listener);
-        log_.async_open(asio::bind_executor(executor_, std::move(f)));
-    }
-    void append(record_list records, error_code&) override
-    {
-        for (auto const r : records)
-            log_.async_append(
-                std::vector(r.begin(), r.end()),
-                asio::bind_executor(executor_, [to = listener_](error_code failed, position at) {
-                    if (auto const l = to.lock())
-                        l->written(failed, at, 1);
-                }));
-    }
-    void replay(position from, visit_function visit, replayed_function f) override
-    {
-        log_.async_replay(from, std::move(visit), asio::bind_executor(executor_, std::move(f)));
-    }
-    void trim(position up_to) override
-    {
-        log_.async_trim(up_to, asio::bind_executor(executor_, trim_handler()));
-    }
-    void close(done_function f) override
-    {
-        log_.async_close(asio::bind_executor(executor_, std::move(f)));
-    }
-
-    wal_format::log_id id() const override { return log_.id(); }
-    position first_position() const override { return log_.first_position(); }
-    position next_position() const override { return log_.next_position(); }
-    wal_counters counters() const override { return log_.counters(); }
-
-private:
-    asio::any_io_executor executor_;
-    std::weak_ptr<log_listener> listener_;
-    Log log_;
-};
-
 /// A basic_wal, whose engine is called without the templates for completion tokens.
 template <class World>
-class durable_log_of<basic_wal<World>> final : public durable_log {
+class durable_wal : public durable_log {
 public:
     template <class Source>
-    durable_log_of(Source const& world, wal_options options) : log_(world, std::move(options))
+    durable_wal(Source const& world, wal_options options) : log_(world, std::move(options))
     {
     }
 
@@ -219,14 +167,7 @@ public:
     bool has_failed() const override { return engine().failure().failed(); }
     latency_histogram sync_times() const override { return engine().sync_times(); }
 
-    basic_wal<World>& log() noexcept { return log_; }
-    basic_wal<any_world>* wal() noexcept override
-    {
-        if constexpr (std::same_as<World, any_world>)
-            return &log_;
-        else
-            return nullptr;
-    }
+    basic_wal<any_world>* wal() noexcept override { return &log_; }
 
     wal_format::log_id id() const override { return log_.id(); }
     position first_position() const override { return log_.first_position(); }

@@ -100,7 +100,7 @@ public:
     /// Compares the log with the stored manifest, and fills in the log's fields of the new one.
     virtual error_code identify(std::optional<manifest> const& stored, manifest&) = 0;
     virtual void repair(done_function) = 0;
-    /// Returns false if the log takes no witness: a shared log, or a log of the program's own.
+    /// Returns false if the log takes no witness, because it is shared.
     virtual bool set_witness(std::shared_ptr<log_witness> const&) = 0;
     virtual void start(done_function done) { std::exchange(done, nullptr)({}); }
 

@@ -31,7 +31,7 @@ namespace perdure::detail {
 /// is a durable_codec. It is a template parameter, so that merely including this header costs
 /// nothing.
 template <class Codec>
-class usual_snapshots final : public durable_snapshots {
+class usual_snapshots : public durable_snapshots {
 public:
     usual_snapshots(std::shared_ptr<snapshot_engine> store, Codec codec)
         : store_(std::move(store)), codec_(std::move(codec))
@@ -76,7 +76,6 @@ public:
         start(*store_->save(std::move(one), options, where), position, std::move(f));
     }
     void share_nothing() override { store_->share_nothing(); }
-    bool saves_apart() const override { return true; }
     void save_apart(durable_image const& image, shared_function<void()> const& encoded,
                     saved_function const& f) override
     {

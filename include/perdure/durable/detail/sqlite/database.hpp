@@ -4,7 +4,6 @@
 #ifndef PERDURE_DURABLE_DETAIL_SQLITE_DATABASE_HPP
 #define PERDURE_DURABLE_DETAIL_SQLITE_DATABASE_HPP
 
-#include <perdure/detail/bad_value.hpp>
 #include <perdure/durable/detail/commands/command_stamp.hpp>
 #include <perdure/durable/detail/sqlite/command_scope.hpp>
 #include <perdure/durable/detail/sqlite/disk_watch.hpp>
@@ -20,7 +19,6 @@
 #include <perdure/durable/sqlite_options.hpp>
 
 #include <algorithm>
-#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <filesystem>
@@ -50,12 +48,7 @@ namespace perdure::detail::sqlite {
  */
 class database final : public embedded_database, public stamped_database {
 public:
-    explicit database(sqlite_options options) : options_(std::move(options))
-    {
-        if (options_.format != 1 && options_.format != 2)
-            throw_bad_value("sqlite_options::format", std::to_string(options_.format),
-                            "it must be 1 or 2");
-    }
+    explicit database(sqlite_options options) : options_(std::move(options)) {}
     database(database const&) = delete;
     database& operator=(database const&) = delete;
     ~database() override
@@ -119,13 +112,11 @@ public:
     }
     bool is_command_rolled_back() const noexcept override { return is_rolled_back_; }
 
-    bool wants_stamps() const noexcept override { return options_.format != 1; }
     void set_stamp(std::optional<command_stamp> const& stamp) override
     {
         stamp_ = stamp;
-        has_stamps_.store(stamp.has_value(), std::memory_order_relaxed);
+        has_stamps_ = stamp.has_value();
     }
-    bool has_stamps() const noexcept override { return has_stamps_; }
     bool must_commit() const noexcept override { return must_commit_; }
     std::vector<std::string> warnings() const override { return warnings_; }
     std::string const& refused_sql() const noexcept override { return refused_sql_; }
@@ -422,7 +413,7 @@ private:
         begin();
         begin_command();
         // Each member runs the schema by itself, so it has no time and no seed.
-        guard_.begin_command(options_.format == 1 ? rules::unstamped : rules::alone, std::nullopt);
+        guard_.begin_command(rules::alone, std::nullopt);
         script(options_.schema.c_str());
         check_command();
         end_command(true);
@@ -521,8 +512,6 @@ private:
     void list_refused_calls()
     {
         for (auto& [object, calls] : calls_in_schema()) {
-            if (options_.format == 1)
-                calls.local.merge(calls.stamped);
             for (auto const& call : calls.local)
                 warnings_.push_back(object + " uses " + call + ", which is refused in commands");
             for (auto const& name : calls.stored)
@@ -777,7 +766,7 @@ private:
     std::optional<row_hash> hash_;
     bool is_query_interrupted_ = false;
     std::optional<command_stamp> stamp_;
-    std::atomic<bool> has_stamps_ = false;
+    bool has_stamps_ = false; ///< perdure 0.7 reads this from the notes.
     bool has_noted_stamps_ = false;
     bool must_commit_ = false;
     std::map<std::string, std::string>
