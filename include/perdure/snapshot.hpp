@@ -6,9 +6,9 @@
 
 #include <perdure/snapshot/archive_io.hpp>
 #include <perdure/snapshot/backend.hpp>
-#include <perdure/snapshot/chunker.hpp>
 #include <perdure/snapshot/codec.hpp>
 #include <perdure/snapshot/compression.hpp>
+#include <perdure/snapshot/detail/store/chunker.hpp>
 #include <perdure/snapshot/detail/store/make_snapshot_engine.hpp>
 #include <perdure/snapshot/directory_backend.hpp>
 #include <perdure/snapshot/encryption.hpp>

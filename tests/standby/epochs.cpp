@@ -5,7 +5,7 @@
 #include "support/hex.hpp"
 #include <perdure/durable/detail/directory/epochs.hpp>
 #include <perdure/durable/detail/directory/epochs_file.hpp>
-#include <perdure/standby/copy_count.hpp>
+#include <perdure/standby/detail/copy_count.hpp>
 
 #include <algorithm>
 #include <cstddef>

@@ -4,7 +4,7 @@
 #ifndef PERDURE_SNAPSHOT_INCREMENTAL_OPTIONS_HPP
 #define PERDURE_SNAPSHOT_INCREMENTAL_OPTIONS_HPP
 
-#include <perdure/snapshot/chunker.hpp>
+#include <perdure/snapshot/detail/store/chunker.hpp>
 
 #include <cstdint>
 

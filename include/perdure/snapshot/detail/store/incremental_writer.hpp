@@ -6,9 +6,9 @@
 
 #include <perdure/bytes/hash.hpp>
 #include <perdure/snapshot/backend.hpp>
-#include <perdure/snapshot/chunker.hpp>
 #include <perdure/snapshot/compression.hpp>
 #include <perdure/snapshot/detail/store/chunk_encoder.hpp>
+#include <perdure/snapshot/detail/store/chunker.hpp>
 #include <perdure/snapshot/detail/store/layout.hpp>
 #include <perdure/snapshot/incremental_options.hpp>
 #include <perdure/snapshot/report.hpp>

@@ -1,8 +1,8 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-#ifndef PERDURE_STANDBY_COPY_COUNT_HPP
-#define PERDURE_STANDBY_COPY_COUNT_HPP
+#ifndef PERDURE_STANDBY_DETAIL_COPY_COUNT_HPP
+#define PERDURE_STANDBY_DETAIL_COPY_COUNT_HPP
 
 #include <perdure/replicated/ballot.hpp>
 #include <perdure/wal/position.hpp>

@@ -1,8 +1,8 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-#ifndef PERDURE_SNAPSHOT_CHUNKER_HPP
-#define PERDURE_SNAPSHOT_CHUNKER_HPP
+#ifndef PERDURE_SNAPSHOT_DETAIL_STORE_CHUNKER_HPP
+#define PERDURE_SNAPSHOT_DETAIL_STORE_CHUNKER_HPP
 
 #include <perdure/detail/hide_qt_macros.hpp>
 // Qt's macros are hidden until the end of this file.
