@@ -8,7 +8,6 @@
 #include <perdure/snapshot/backend.hpp>
 #include <perdure/snapshot/codec.hpp>
 #include <perdure/snapshot/compression.hpp>
-#include <perdure/snapshot/detail/store/chunker.hpp>
 #include <perdure/snapshot/detail/store/make_snapshot_engine.hpp>
 #include <perdure/snapshot/directory_backend.hpp>
 #include <perdure/snapshot/encryption.hpp>

@@ -7,6 +7,7 @@
 
 #include "fuzz/fuzz.hpp"
 #include "fuzz/mend.hpp"
+#include "support/memory_object.hpp"
 #include <perdure/snapshot/codec.hpp>
 #include <perdure/snapshot/detail/store/reader.hpp>
 
@@ -19,7 +20,6 @@
 #include <vector>
 
 using namespace perdure;
-using perdure::detail::memory_object;
 using perdure::detail::read_snapshot;
 
 PERDURE_FUZZER(std::uint8_t const* data, std::size_t size)

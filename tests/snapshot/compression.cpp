@@ -3,6 +3,7 @@
 
 #include "snapshot/support.hpp"
 #include "support/catch.hpp"
+#include "support/memory_object.hpp"
 #include "support/test_data.hpp"
 #include <perdure/snapshot/file.hpp>
 #include <perdure/snapshot/lz4.hpp>
@@ -115,7 +116,7 @@ TEST_CASE("snapshot compression: lack of memory is not damage", "[snapshot][core
         return perdure::detail::zstd_gave(result, out.size());
     };
     auto const file = test::read_file(directory / "s");
-    perdure::detail::memory_object object(file);
+    memory_object object(file);
     error_code ec;
     perdure::detail::read_snapshot(object, std::span<perdure::compressor const>(&how, 1), ec);
     CHECK(ec == boost::system::errc::not_enough_memory);

@@ -3,6 +3,7 @@
 
 #include "snapshot/support.hpp"
 #include "support/catch.hpp"
+#include "support/memory_object.hpp"
 #include "support/test_data.hpp"
 #include <perdure/durable/detail/snapshots/snapshot_cipher.hpp>
 #include <perdure/snapshot/detail/store/catalogue.hpp>
@@ -154,7 +155,7 @@ TEST_CASE("encrypted snapshots: damage shows without the key, and forgery with i
     auto const good = *v.objects->objects.at(catalogue::name_of(1)).bytes;
     auto const keys = encrypting(v.keys).keys;
     auto const read = [](std::vector<std::byte> const& file, perdure::snapshot_keys const* with) {
-        perdure::detail::memory_object object(file);
+        memory_object object(file);
         error_code ec;
         perdure::detail::read_snapshot(object, {}, perdure::detail::no_packs{}, with, ec);
         return ec;
@@ -170,7 +171,7 @@ TEST_CASE("encrypted snapshots: damage shows without the key, and forgery with i
     }
 
     // A forger makes all checksums fit again.
-    perdure::detail::memory_object object(good);
+    memory_object object(good);
     error_code ec;
     auto frame = perdure::detail::read_frame(object, good.size(), ec);
     auto file = good;

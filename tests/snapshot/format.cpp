@@ -2,6 +2,7 @@
 // SPDX-License-Identifier: BSL-1.0
 
 #include "support/catch.hpp"
+#include "support/memory_object.hpp"
 #include <perdure/snapshot/detail/store/reader.hpp>
 #include <perdure/snapshot/detail/store/writer.hpp>
 
@@ -65,7 +66,7 @@ bytes text(std::string const& s)
 std::vector<bytes> read(bytes const& file, error_code& ec,
                         perdure::detail::snapshot_content* content = nullptr)
 {
-    perdure::detail::memory_object object(file);
+    memory_object object(file);
     auto c = perdure::detail::read_snapshot(object, {}, ec);
     std::vector<bytes> chunks;
     for (auto const& b : c.bytes())

@@ -8,6 +8,7 @@
 #include <perdure/simulation/disk_files.hpp>
 #include <perdure/snapshot/codec.hpp>
 #include <perdure/snapshot/detail/store/catalogue.hpp>
+#include <perdure/snapshot/detail/store/chunker.hpp>
 #include <perdure/snapshot/directory_backend.hpp>
 #include <perdure/snapshot/memory_backend.hpp>
 
@@ -148,7 +149,7 @@ TEST_CASE("chunks: cuts do not depend on how the bytes arrive, and are found aga
     auto const content = random(400'000);
     auto const cut = [](bytes const& b, std::size_t piece, chunking how) {
         std::vector<bytes> chunks;
-        perdure::chunker c(how, 4096);
+        perdure::detail::chunker c(how, 4096);
         auto const emit = [&](std::span<std::byte const> s) { chunks.emplace_back(s.begin(), s.end()); };
         for (std::size_t at = 0; at < b.size(); at += piece)
             c.add(std::span(b).subspan(at, std::min(piece, b.size() - at)), emit);

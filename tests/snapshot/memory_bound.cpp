@@ -8,6 +8,7 @@
 #include "snapshot/golden.hpp"
 #include "support/catch.hpp"
 #include "support/memory_files.hpp"
+#include "support/memory_object.hpp"
 #include "wal/plain_log.hpp"
 #include <perdure/snapshot/codec.hpp>
 #include <perdure/snapshot/detail/store/reader.hpp>
@@ -81,7 +82,6 @@ void operator delete(void* p, std::size_t) noexcept
 namespace {
 
 using namespace perdure;
-using perdure::detail::memory_object;
 using perdure::detail::read_snapshot;
 using perdure::detail::snapshot_chunk;
 namespace snapshot_format = perdure::detail::snapshot_format;

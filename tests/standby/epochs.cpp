@@ -159,7 +159,7 @@ TEST_CASE("epochs: the bytes of the file, versions 1.0 and 1.1", "[standby][core
 TEST_CASE("copy count: commands wait for as many disks as they were told, in order",
           "[standby][core]")
 {
-    copy_count c({2, 3});
+    perdure::detail::copy_count c({2, 3});
     CHECK(c.settled() == 0);
     c.logged(1, standbys::none);
     CHECK(c.settled() == 1);
@@ -180,7 +180,7 @@ TEST_CASE("copy count: commands wait for as many disks as they were told, in ord
     c.on_disk(3, 5);
     CHECK(c.settled() == 5);
 
-    copy_count alone({});
+    perdure::detail::copy_count alone({});
     alone.logged(1, standbys::all);
     CHECK(alone.settled() == 0);
 }

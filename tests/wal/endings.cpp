@@ -6,6 +6,7 @@
 #include "support/catch.hpp"
 #include "support/temporary_directory.hpp"
 #include <perdure/wal/basic_wal.hpp>
+#include <perdure/wal/detail/format/group_packing.hpp>
 #include <perdure/wal/detail/recover/opening.hpp>
 #include <perdure/wal/detail/recover/segment_frames.hpp>
 #include <perdure/world/faulty_calls.hpp>
@@ -621,7 +622,7 @@ TEST_CASE("wal: an opening collects no records after a failed write", "[wal][cor
 {
     guarded_rewriter rewriter;
     wal_options const options;
-    group_packer packer(options.packing);
+    perdure::detail::group_packer packer(options.packing);
     error_code ec;
     int writes = 0;
     auto const sink = [&](std::span<std::byte const>) {

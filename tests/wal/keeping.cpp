@@ -242,21 +242,21 @@ TEST_CASE("keeping: the limits are judged segment by segment", "[wal][core]")
         chain[i].used_bytes = 1000;
         chain[i].begun_ms = 1000 * (i + 1);
     }
-    CHECK(retention_front(chain, {}, 9000) == 1);
-    CHECK(retention_front(chain, {.records_max = 30}, 0) == 11);
-    CHECK(retention_front(chain, {.records_max = 31}, 0) == 1);
-    CHECK(retention_front(chain, {.records_max = 1}, 0) == 31); // The segment in use stays.
-    CHECK(retention_front(chain, {.bytes_max = 3000}, 0) == 11);
-    CHECK(retention_front(chain, {.bytes_max = 3001}, 0) == 1);
-    CHECK(retention_front(chain, {.bytes_max = 1}, 0) == 31);
+    CHECK(detail::retention_front(chain, {}, 9000) == 1);
+    CHECK(detail::retention_front(chain, {.records_max = 30}, 0) == 11);
+    CHECK(detail::retention_front(chain, {.records_max = 31}, 0) == 1);
+    CHECK(detail::retention_front(chain, {.records_max = 1}, 0) == 31); // The segment in use stays.
+    CHECK(detail::retention_front(chain, {.bytes_max = 3000}, 0) == 11);
+    CHECK(detail::retention_front(chain, {.bytes_max = 3001}, 0) == 1);
+    CHECK(detail::retention_front(chain, {.bytes_max = 1}, 0) == 31);
     using std::chrono::milliseconds;
-    CHECK(retention_front(chain, {.age_max = milliseconds(1000)}, 3000) == 1);
-    CHECK(retention_front(chain, {.age_max = milliseconds(999)}, 3000) == 11);
-    CHECK(retention_front(chain, {.age_max = milliseconds(1)}, 100'000) == 31);
-    CHECK(retention_front(chain, {.age_max = milliseconds(1)}, 0) == 1); // No clock.
-    CHECK(retention_front(chain, {.age_max = milliseconds(1)}, 10) == 1); // Set back.
+    CHECK(detail::retention_front(chain, {.age_max = milliseconds(1000)}, 3000) == 1);
+    CHECK(detail::retention_front(chain, {.age_max = milliseconds(999)}, 3000) == 11);
+    CHECK(detail::retention_front(chain, {.age_max = milliseconds(1)}, 100'000) == 31);
+    CHECK(detail::retention_front(chain, {.age_max = milliseconds(1)}, 0) == 1); // No clock.
+    CHECK(detail::retention_front(chain, {.age_max = milliseconds(1)}, 10) == 1); // Set back.
     chain[2].begun_ms = 0;
-    CHECK(retention_front(chain, {.age_max = milliseconds(1)}, 100'000) == 11);
+    CHECK(detail::retention_front(chain, {.age_max = milliseconds(1)}, 100'000) == 11);
 }
 
 TEST_CASE("keeping: truncation drops the end, and gives no position twice", "[wal][asio]")

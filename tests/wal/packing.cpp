@@ -7,6 +7,7 @@
 #include "wal/damage_search.hpp"
 #include <perdure/wal/aes_gcm.hpp>
 #include <perdure/wal/closed_log_copy.hpp>
+#include <perdure/wal/detail/format/group_packing.hpp>
 #include <perdure/wal/detail/repair/closed_log.hpp>
 #include <perdure/wal/lz4.hpp>
 
@@ -334,8 +335,8 @@ TEST_CASE("packing: a group that was moved or changed with a good checksum is no
     h.record_bytes_max = 1000;
     h.group_bytes_max = 100'000;
     log_packing packing{lz4_groups(64), keys()};
-    REQUIRE(describe_packing(packing, h));
-    group_packer packer(packing);
+    REQUIRE(perdure::detail::describe_packing(packing, h));
+    perdure::detail::group_packer packer(packing);
     group_builder group;
     group.begin(h, 10);
     group.add_record(as_bytes("first"));
@@ -344,7 +345,7 @@ TEST_CASE("packing: a group that was moved or changed with a good checksum is no
     auto const size = load_little<std::uint32_t>(group.bytes().data());
     std::vector<std::byte> payload(group.bytes().begin() + wal_format::frame_bytes,
                                    group.bytes().begin() + wal_format::frame_bytes + size);
-    group_unpacker unpacker(packing);
+    perdure::detail::group_unpacker unpacker(packing);
     REQUIRE(!unpacker.check(h));
     std::vector<std::string> records;
     for_each_unpacked(10, unpacker.unpack(h, payload), [&](position, auto bytes) {
@@ -386,9 +387,9 @@ TEST_CASE("packing: an encrypted group is, byte for byte, what the document says
     h.record_bytes_max = 1000;
     h.group_bytes_max = 100'000;
     log_packing const packing{std::nullopt, std::make_shared<aes_gcm_encryption>(9, key)};
-    REQUIRE(describe_packing(packing, h));
+    REQUIRE(perdure::detail::describe_packing(packing, h));
     CHECK(hex(h.key_check) == "11fbd6718b717c6d4b5d0e69048605f3");
-    group_packer packer(packing);
+    perdure::detail::group_packer packer(packing);
     group_builder group;
     group.begin(h, 10);
     group.add_record(as_bytes("first"));
@@ -408,7 +409,7 @@ TEST_CASE("packing: hostile bytes are refused, and allocate no more than they ca
     h.sequence = 1;
     h.compression = wal_format::compression_kind::lz4;
     h.record_bytes_max = h.group_bytes_max = wal_format::record_bytes_limit;
-    group_unpacker unpacker({lz4_groups(64), nullptr});
+    perdure::detail::group_unpacker unpacker({lz4_groups(64), nullptr});
     auto const seed = Catch::rngSeed();
     INFO("seed " << seed << ": run with --rng-seed " << seed);
     std::mt19937 random(static_cast<unsigned>(seed));
@@ -594,12 +595,12 @@ TEST_CASE("packing: an encrypted log opens after cut_log", "[wal][core]")
     bool damaged = false;
     auto header = wal_format::decode_header(newest, damaged, ec);
     auto described = header;
-    REQUIRE(describe_packing(options.packing, described));
+    REQUIRE(perdure::detail::describe_packing(options.packing, described));
     CHECK(header == described);
     if (GENERATE(false, true)) { // Version 0.2 kept the key check of segment 3.
         described.sequence = 3;
         described.salt = 5 + 1;
-        REQUIRE(describe_packing(options.packing, described));
+        REQUIRE(perdure::detail::describe_packing(options.packing, described));
         header.key_check = described.key_check;
         encode(header, std::span(newest).first<wal_format::page_bytes>());
     }

@@ -4,6 +4,7 @@
 #ifndef PERDURE_TESTS_WAL_PLAIN_LOG_HPP
 #define PERDURE_TESTS_WAL_PLAIN_LOG_HPP
 
+#include <perdure/wal/detail/format/group_packing.hpp>
 #include <perdure/wal/detail/read/log_reader.hpp>
 #include <perdure/wal/detail/write/log_files.hpp>
 
@@ -148,7 +149,7 @@ private:
         using namespace perdure;
         auto* active = &chain.back();
         auto const size =
-            group.size() + (options_.packing.empty() ? 0 : group_packer::overhead_max) + 2 * 96;
+            group.size() + (options_.packing.empty() ? 0 : perdure::detail::group_packer::overhead_max) + 2 * 96;
         if (!active->positions.empty() &&
             active->used_bytes + size > active->header.allocated_bytes) {
             wal_format::link const link{active->header.sequence, active->used_bytes,

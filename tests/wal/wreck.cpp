@@ -3,6 +3,7 @@
 
 #include "support/catch.hpp"
 #include <perdure/wal/detail/format/group_builder.hpp>
+#include <perdure/wal/detail/format/group_packing.hpp>
 #include <perdure/wal/detail/recover/wreck.hpp>
 
 #include <map>
@@ -68,7 +69,7 @@ public:
         } from{this, {{1, file.size()}}};
         static_assert(segment_source<source>);
         records all;
-        group_unpacker unpacker;
+        perdure::detail::group_unpacker unpacker;
         error_code ec;
         search_wreck(from, header, wal_format::page_bytes, file.size(), unpacker, found, ec,
                      [&](position p, std::span<std::byte const> b) {

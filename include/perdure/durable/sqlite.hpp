@@ -19,12 +19,6 @@
 
 namespace perdure {
 
-/// The error for an extended result code of SQLite, such as `SQLITE_CONSTRAINT_CHECK`.
-inline error_code sqlite_error(int result) noexcept
-{
-    return detail::sqlite::code_of(result);
-}
-
 /// The value for sqlite_options::hash. A program that calls this needs a SQLite that was compiled
 /// with `SQLITE_ENABLE_PREUPDATE_HOOK`, and must leave that hook and SQLite's sessions alone.
 inline detail::sqlite::preupdate_calls const* sqlite_row_hash() noexcept

@@ -4,11 +4,17 @@
 #ifndef PERDURE_SNAPSHOT_INCREMENTAL_OPTIONS_HPP
 #define PERDURE_SNAPSHOT_INCREMENTAL_OPTIONS_HPP
 
-#include <perdure/snapshot/detail/store/chunker.hpp>
-
 #include <cstdint>
 
 namespace perdure {
+
+/// Where the chunks of an incremental snapshot end.
+enum class chunking : std::uint8_t {
+    /// Every so many bytes. For states whose encoding keeps its places: what changed in place is found.
+    fixed,
+    /// Where the content says so, so that chunks are found again behind bytes that were inserted or removed.
+    content_defined,
+};
 
 /// Options for incremental snapshots, which share unchanged chunks. See docs/formats/snapshot.md.
 struct incremental_options {

@@ -43,8 +43,10 @@ struct snapshot_info {
     friend bool operator==(snapshot_info const&, snapshot_info const&) = default;
 };
 
+namespace detail {
+
 /// What a snapshot file of `size` bytes says of itself.
-inline snapshot_info describe(detail::snapshot_header const& header, detail::snapshot_format::footer const& footer,
+inline snapshot_info describe(snapshot_header const& header, snapshot_format::footer const& footer,
                               std::uint64_t size)
 {
     return {
@@ -52,6 +54,8 @@ inline snapshot_info describe(detail::snapshot_header const& header, detail::sna
         header.type,  header.schema_version, header.codec, header.codec_version, header.log_id,
         footer.digest, {}};
 }
+
+} // namespace detail
 
 /// Why a snapshot was passed over.
 struct passed_over {

@@ -53,8 +53,6 @@ inline std::uint64_t expiry_ms(chain_segment const& s, chain_segment const& next
     return age.count() != 0 && written != 0 && expiry > written ? expiry : 0;
 }
 
-} // namespace detail
-
 /** The first position that the limits keep: the begin of a segment of `chain`.
  *
  *  A segment's age counts from its `written_ms`, or else from the beginning of the next segment.
@@ -63,7 +61,7 @@ inline std::uint64_t expiry_ms(chain_segment const& s, chain_segment const& next
  *
  *  Complexity: O(segments). Precondition: the chain is in order and not empty.
  */
-inline position retention_front(std::span<detail::chain_segment const> chain, retention_limits const& limits,
+inline position retention_front(std::span<chain_segment const> chain, retention_limits const& limits,
                                 std::uint64_t now_ms)
 {
     std::uint64_t bytes = 0;
@@ -79,7 +77,7 @@ inline position retention_front(std::span<detail::chain_segment const> chain, re
             limits.records_max != 0 && last - s.positions.last >= limits.records_max;
         // Without this segment there are still as many bytes as wanted.
         bool const too_big = limits.bytes_max != 0 && bytes - s.used_bytes >= limits.bytes_max;
-        auto const expiry = detail::expiry_ms(s, next, limits.age_max);
+        auto const expiry = expiry_ms(s, next, limits.age_max);
         bool const too_old = expiry != 0 && now_ms > expiry;
         if (!too_many && !too_big && !too_old)
             break;
@@ -87,6 +85,8 @@ inline position retention_front(std::span<detail::chain_segment const> chain, re
     }
     return chain[i].link.last + 1;
 }
+
+} // namespace detail
 
 } // namespace perdure
 

@@ -5,6 +5,7 @@
 #define PERDURE_STANDBY_DETAIL_COPY_COUNT_HPP
 
 #include <perdure/replicated/ballot.hpp>
+#include <perdure/standby/options.hpp>
 #include <perdure/wal/position.hpp>
 
 #include <algorithm>
@@ -13,34 +14,9 @@
 #include <deque>
 #include <functional>
 #include <map>
-#include <string_view>
 #include <vector>
 
-namespace perdure {
-
-/// On how many standbys' disks a command must be before it is acknowledged.
-enum class standbys : std::uint8_t {
-    /// On none. A promotion may lose the command. The old primary's report counts it when that
-    /// machine returns.
-    none,
-    /// On one of them. With several, promote the most complete one: see standby_status::last_epoch.
-    one,
-    all, ///< On all of them. Any may be promoted.
-};
-
-/// In a word, for people.
-constexpr std::string_view to_string(standbys s) noexcept
-{
-    switch (s) {
-    case standbys::none:
-        return "none";
-    case standbys::one:
-        return "one";
-    case standbys::all:
-        return "all";
-    }
-    return "unknown";
-}
+namespace perdure::detail {
 
 /** Tracks which commands of a primary are on enough disks: the core of basic_primary.
  *
@@ -113,6 +89,6 @@ private:
     position settled_ = 0;
 };
 
-} // namespace perdure
+} // namespace perdure::detail
 
 #endif

@@ -7,23 +7,15 @@
 #include <perdure/detail/hide_qt_macros.hpp>
 // Qt's macros are hidden until the end of this file.
 
+#include <perdure/snapshot/incremental_options.hpp>
+
 #include <array>
 #include <cstddef>
 #include <cstdint>
 #include <span>
 #include <vector>
 
-namespace perdure {
-
-/// Where the chunks of an incremental snapshot end.
-enum class chunking : std::uint8_t {
-    /// Every so many bytes. For states whose encoding keeps its places: what changed in place is found.
-    fixed,
-    /// Where the content says so, so that chunks are found again behind bytes that were inserted or removed.
-    content_defined,
-};
-
-namespace detail {
+namespace perdure::detail {
 
 constexpr std::array<std::uint64_t, 256> make_gear()
 {
@@ -39,8 +31,6 @@ constexpr std::array<std::uint64_t, 256> make_gear()
 }
 
 inline constexpr std::array<std::uint64_t, 256> gear = make_gear();
-
-} // namespace detail
 
 /** Cuts a stream of bytes into chunks.
  *
@@ -117,7 +107,7 @@ private:
         std::size_t const end = bytes.size() < (max)() ? bytes.size() : (max)();
         std::size_t i = done < least ? least : done;
         for (; i < end; ++i) {
-            hash = (hash << 1) + detail::gear[static_cast<std::uint8_t>(bytes[i])];
+            hash = (hash << 1) + gear[static_cast<std::uint8_t>(bytes[i])];
             if ((hash & (i < size_ ? early_ : late_)) == 0)
                 return i + 1;
         }
@@ -133,7 +123,7 @@ private:
     std::vector<std::byte> carry_;
 };
 
-} // namespace perdure
+} // namespace perdure::detail
 
 #include <perdure/detail/restore_qt_macros.hpp>
 

@@ -396,35 +396,6 @@ snapshot_content read_snapshot(Object& object, std::span<compressor const> known
     return read_snapshot(object, known, detail::no_packs{}, ec);
 }
 
-/// An object for read_snapshot over bytes in memory, for tools and for snapshots that came over a network.
-/// @par Thread safety  Distinct objects: safe. Shared objects: unsafe.
-class memory_object {
-public:
-    /// `bytes` outlive it.
-    explicit memory_object(std::span<std::byte const> bytes) noexcept : bytes_(bytes) {}
-
-    std::uint64_t size(error_code& ec) const noexcept
-    {
-        ec = {};
-        return bytes_.size();
-    }
-    /// As object of a snapshot_backend.
-    std::size_t read_at(std::uint64_t offset, std::span<std::byte> out,
-                        error_code& ec) const noexcept
-    {
-        ec = {};
-        if (offset >= bytes_.size())
-            return 0;
-        auto const n =
-            std::min<std::size_t>(out.size(), bytes_.size() - static_cast<std::size_t>(offset));
-        std::copy_n(bytes_.begin() + static_cast<std::ptrdiff_t>(offset), n, out.begin());
-        return n;
-    }
-
-private:
-    std::span<std::byte const> bytes_;
-};
-
 } // namespace perdure::detail
 
 #endif

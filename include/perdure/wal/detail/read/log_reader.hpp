@@ -5,8 +5,8 @@
 #define PERDURE_WAL_DETAIL_READ_LOG_READER_HPP
 
 #include <perdure/wal/detail/format/chain.hpp>
+#include <perdure/wal/detail/format/group_packing.hpp>
 #include <perdure/wal/detail/format/segment_survey.hpp>
-#include <perdure/wal/packing.hpp>
 
 #include <memory>
 #include <optional>

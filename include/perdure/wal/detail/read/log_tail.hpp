@@ -6,6 +6,7 @@
 
 #include <perdure/bytes/crc32c.hpp>
 #include <perdure/wal/detail/format/directory_source.hpp>
+#include <perdure/wal/detail/format/group_packing.hpp>
 #include <perdure/wal/detail/read/earlier_damage.hpp>
 #include <perdure/wal/detail/read/follower_errors.hpp>
 #include <perdure/wal/detail/read/head_scan.hpp>

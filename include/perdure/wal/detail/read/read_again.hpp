@@ -5,8 +5,8 @@
 #define PERDURE_WAL_DETAIL_READ_READ_AGAIN_HPP
 
 #include <perdure/error.hpp>
+#include <perdure/wal/detail/format/group_packing.hpp>
 #include <perdure/wal/detail/format/segment_survey.hpp>
-#include <perdure/wal/packing.hpp>
 
 namespace perdure::detail {
 

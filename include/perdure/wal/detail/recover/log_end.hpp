@@ -5,12 +5,12 @@
 #define PERDURE_WAL_DETAIL_RECOVER_LOG_END_HPP
 
 #include <perdure/wal/detail/format/end_note.hpp>
+#include <perdure/wal/detail/format/group_packing.hpp>
 #include <perdure/wal/detail/format/readable_pages.hpp>
 #include <perdure/wal/detail/format/segment_survey.hpp>
 #include <perdure/wal/detail/recover/last_write.hpp>
 #include <perdure/wal/detail/recover/log_path.hpp>
 #include <perdure/wal/detail/recover/wreck.hpp>
-#include <perdure/wal/packing.hpp>
 #include <perdure/wal/recovery_report.hpp>
 
 #include <algorithm>

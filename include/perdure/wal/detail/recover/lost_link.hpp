@@ -4,9 +4,9 @@
 #ifndef PERDURE_WAL_DETAIL_RECOVER_LOST_LINK_HPP
 #define PERDURE_WAL_DETAIL_RECOVER_LOST_LINK_HPP
 
+#include <perdure/wal/detail/format/group_packing.hpp>
 #include <perdure/wal/detail/format/segment_survey.hpp>
 #include <perdure/wal/detail/recover/wreck.hpp>
-#include <perdure/wal/packing.hpp>
 
 #include <boost/assert.hpp>
 

@@ -5,6 +5,7 @@
 #define PERDURE_WAL_DETAIL_RECOVER_OPENING_HPP
 
 #include <perdure/wal/detail/format/group_builder.hpp>
+#include <perdure/wal/detail/format/group_packing.hpp>
 #include <perdure/wal/detail/recover/recovery.hpp>
 
 #include <boost/assert.hpp>

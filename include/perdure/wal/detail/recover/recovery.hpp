@@ -8,6 +8,7 @@
 // Qt's macros are hidden until the end of this file.
 
 #include <perdure/detail/fifo.hpp>
+#include <perdure/wal/detail/format/group_packing.hpp>
 #include <perdure/wal/detail/format/segment_survey.hpp>
 #include <perdure/wal/detail/read/read_again.hpp>
 #include <perdure/wal/detail/recover/log_end.hpp>

@@ -4,6 +4,7 @@
 #ifndef PERDURE_WAL_DETAIL_RECOVER_SEGMENT_FRAMES_HPP
 #define PERDURE_WAL_DETAIL_RECOVER_SEGMENT_FRAMES_HPP
 
+#include <perdure/wal/detail/format/group_packing.hpp>
 #include <perdure/wal/detail/recover/disk_plans.hpp>
 #include <perdure/wal/detail/recover/segment_sizes.hpp>
 #include <perdure/wal/options.hpp>

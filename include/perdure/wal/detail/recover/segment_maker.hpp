@@ -6,6 +6,7 @@
 
 #include <perdure/detail/shortage.hpp>
 #include <perdure/wal/detail/format/directory_source.hpp>
+#include <perdure/wal/detail/format/group_packing.hpp>
 #include <perdure/wal/detail/recover/opening.hpp>
 #include <perdure/wal/detail/recover/segment_frames.hpp>
 #include <perdure/world/files.hpp>

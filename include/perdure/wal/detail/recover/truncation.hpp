@@ -4,6 +4,7 @@
 #ifndef PERDURE_WAL_DETAIL_RECOVER_TRUNCATION_HPP
 #define PERDURE_WAL_DETAIL_RECOVER_TRUNCATION_HPP
 
+#include <perdure/wal/detail/format/group_packing.hpp>
 #include <perdure/wal/detail/recover/recovery.hpp>
 
 #include <boost/assert.hpp>

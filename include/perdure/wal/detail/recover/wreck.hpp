@@ -4,11 +4,11 @@
 #ifndef PERDURE_WAL_DETAIL_RECOVER_WRECK_HPP
 #define PERDURE_WAL_DETAIL_RECOVER_WRECK_HPP
 
+#include <perdure/wal/detail/format/group_packing.hpp>
 #include <perdure/wal/detail/format/readable_pages.hpp>
 #include <perdure/wal/detail/format/segment_scanner.hpp>
 #include <perdure/wal/detail/format/segment_source.hpp>
 #include <perdure/wal/detail/format/wreck_group.hpp>
-#include <perdure/wal/packing.hpp>
 
 #include <algorithm>
 #include <cstdint>

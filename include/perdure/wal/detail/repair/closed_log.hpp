@@ -4,6 +4,7 @@
 #ifndef PERDURE_WAL_DETAIL_REPAIR_CLOSED_LOG_HPP
 #define PERDURE_WAL_DETAIL_REPAIR_CLOSED_LOG_HPP
 
+#include <perdure/wal/detail/format/group_packing.hpp>
 #include <perdure/wal/detail/read/log_reader.hpp>
 #include <perdure/wal/detail/recover/opening.hpp>
 #include <perdure/wal/detail/write/log_files.hpp>

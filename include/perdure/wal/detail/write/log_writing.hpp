@@ -5,6 +5,7 @@
 #define PERDURE_WAL_DETAIL_WRITE_LOG_WRITING_HPP
 
 #include <perdure/detail/invariant.hpp>
+#include <perdure/wal/detail/format/group_packing.hpp>
 #include <perdure/wal/detail/recover/disk_plans.hpp>
 #include <perdure/wal/detail/recover/segment_frames.hpp>
 #include <perdure/wal/options.hpp>
