@@ -11,8 +11,7 @@
 #include <cstdint>
 #include <span>
 
-/// An object for read_snapshot over bytes in memory, for tools and for snapshots that came over a network.
-/// @par Thread safety  Distinct objects: safe. Shared objects: unsafe.
+/// An object for read_snapshot over bytes in memory.
 class memory_object {
 public:
     /// `bytes` outlive it.

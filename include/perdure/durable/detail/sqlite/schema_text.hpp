@@ -29,7 +29,6 @@ inline bool describes_machine(char const* function) noexcept
 /// The calls in one CREATE statement that matter to the guard.
 struct schema_calls {
     std::set<std::string> local{};   ///< Their values differ between machines.
-    std::set<std::string> stamped{}; ///< They need a time or a seed.
     std::set<std::string> stored{};  ///< Date functions in an index or a generated column.
     std::set<std::string> clocked{}; ///< Date functions that read the clock, in other places.
 
@@ -64,8 +63,6 @@ private:
             }
             if (describes_machine(last.c_str()))
                 local.insert(last + "()");
-            if (last == "random" || last == "randomblob")
-                stamped.insert(last + "()");
             if (is_stored && is_date_function(last))
                 stored.insert(last);
             read(w, is_table, is_stored || (is_table && last == "as"), last);
@@ -79,10 +76,6 @@ private:
     {
         if (is_date && (word == "localtime" || word == "utc"))
             local.insert('\'' + word + '\'');
-        if (is_date && word == "now")
-            stamped.insert("'now'");
-        if (is_among(word.c_str(), {"current_date", "current_time", "current_timestamp"}))
-            stamped.insert(word);
     }
 };
 
