@@ -938,7 +938,7 @@ TEST_CASE("backup: after a reboot or a move, the owner waits until its lease exp
     s.copy_directory("state", "moved");
     auto const dead = catalogue_of(s);
     auto const began = s.now_ms();
-    auto const opened = directory == "moved" ? errc::locked : error_code(); // As in 0.6.0.
+    auto const opened = directory == "moved" ? errc::locked : error_code();
     REQUIRE(start_again(s, directory) == opened);
     s.execute(1, 2);
     CHECK_THAT(text_of_problem(s), Catch::Contains("waits until the lock"));
@@ -974,37 +974,6 @@ TEST_CASE("backup: a close does not wait for a lock", "[standby][sim]")
     s.state->async_close([&](error_code ec) { is_closed = !ec; });
     s.run_for(300ms);
     CHECK(is_closed);
-}
-
-TEST_CASE("backup: a rollback to 0.6 during the wait does not make the owner a copy",
-          "[standby][sim]")
-{
-    bool const ran_here = GENERATE(true, false), has_stopped = GENERATE(true, false);
-    CAPTURE(ran_here, has_stopped);
-    stepped s;
-    begin_in_bucket(s);
-    s.kill(true);
-    REQUIRE_FALSE(start_again(s));
-    s.close();
-
-    // 0.6 notes only its host name and path, and takes the lock without a lease.
-    simulation::disk_files files(s.disk());
-    error_code ec;
-    std::string notes(as_text(detail::read_small_file(files, "state/backup-locks", ec)));
-    auto const place = notes.substr(notes.rfind('\n', notes.size() - 2) + 21);
-    notes += ran_here ? "00000000000000000007" + place : "";
-    detail::write_small_file(files, "state", "backup-locks", as_bytes(notes), ec);
-    REQUIRE_FALSE(ec);
-    auto lock = catalogue_of(s);
-    lock.owner = has_stopped ? 0 : 7;
-    lock.lease_seconds = 0;
-    ++lock.revision;
-    s.bucket->objects.at("catalogue").bytes = detail::encode_object_catalogue(lock);
-
-    REQUIRE(start_again(s) == (ran_here ? error_code() : errc::locked));
-    s.execute(1, 2);
-    s.run_for(2s);
-    CHECK(s.from_bucket() == (ran_here ? 2 : 1));
 }
 
 TEST_CASE("backup: a copy never writes while its original lives, nor afterwards", "[standby][sim]")

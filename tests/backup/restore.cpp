@@ -5,7 +5,7 @@
 #include "support/temporary_directory.hpp"
 #include "tools/inspect/backup_end.hpp"
 #include <perdure/backup/detail/backup_contents.hpp>
-#include <perdure/durable/detail/directory/epochs_file.hpp>
+#include <perdure/durable/detail/directory/state_directory.hpp>
 #include <perdure/simulation/crash_search.hpp>
 #include <perdure/simulation/disk_files.hpp>
 #include <perdure/snapshot/detail/store/writer.hpp>
@@ -397,7 +397,7 @@ TEST_CASE("backup: a restore carries the epochs, and does without a damaged mani
     epochs.begin({.number = 7, .primary = 2, .life = 3, .first = 2});
     simulation::disk_files files(s.disk());
     error_code ec;
-    detail::epochs_file::write_epochs(files, "state", epochs, ec);
+    detail::state_directory("state").store_epochs(files, epochs, ec);
     s.execute(1, 1);
     REQUIRE_FALSE(s.reach());
     REQUIRE_FALSE(s.restore_as("restored"));

@@ -12,7 +12,9 @@
 #include <perdure/replicated/replicated.hpp>
 #include <perdure/standby.hpp>
 #include <perdure/wal/aes_gcm.hpp>
+#include <perdure/wal/detail/repair/closed_log.hpp>
 #include <perdure/world/loop_thread.hpp>
+#include <perdure/world/posix_files.hpp>
 #include <perdure/world/system_world.hpp>
 
 #include <boost/asio/bind_cancellation_slot.hpp>
@@ -42,7 +44,6 @@ using boost::asio::use_future;
 struct text {
     static constexpr bool exactly_once = true;
     static inline bool is_in_sqlite = true;
-    static inline int format = 2;
 
     perdure::embedded_database& database()
     {
@@ -74,7 +75,6 @@ struct text {
     }
 
     perdure::sqlite_state sql{perdure::sqlite_options{.schema = "CREATE TABLE t AS SELECT 'a' AS v",
-                                                      .format = format,
                                                       .hash = perdure::sqlite_row_hash()}};
     perdure::rocksdb_state keys;
 };
@@ -111,7 +111,6 @@ struct service {
     explicit service(bool is_in_sqlite)
     {
         text::is_in_sqlite = is_in_sqlite;
-        text::format = 2;
         create_database(work / "first/database");
     }
     service(service const&) = delete;
@@ -221,12 +220,15 @@ TEST_CASE("A standby gets a copy of an existing database, follows it, and takes 
 TEST_CASE("After an upgrade, a replay refuses the same SQL and draws the same values")
 {
     service s(true);
-    text::format = 1;
-    auto& old = s.open<single>(s.in("new"));
-    CHECK_THROWS(append(old, "token 1"));
-    old.async_close(use_future).get();
+    auto const command = perdure::archive_command_codec<std::string>::encode("token 1");
+    auto const unstamped = perdure::detail::encode_durable_record({.command = command});
+    perdure::posix_files<> files;
+    perdure::error_code ec;
+    perdure::detail::write_log(
+        files, {.directory = s.work / "new/log"}, {1, 2}, 1, 7,
+        [&](auto&& add, perdure::error_code&) { add(unstamped); }, ec);
+    REQUIRE(!ec);
 
-    text::format = 2;
     auto o = s.in("new");
     o.wall_clock = [] { return std::int64_t{1'000'000'000'000'000'000}; };
     auto& upgraded = s.open<single>(o);
@@ -324,30 +326,14 @@ TEST_CASE("Random values are unpredictable even in a World without entropy")
     CHECK(first.substr(1, 16) != append(s.open<state>(s.in("two")), "token").substr(1, 16));
 }
 
-TEST_CASE("An upgraded primary keeps the old rules until its standby is back")
+TEST_CASE("A primary writes stamps, even while its standby is silent")
 {
     service s(true);
-    perdure::primary_options const o{
-        .self = 1, .listen = "127.0.0.1:0", .wait_for = perdure::standbys::none};
-    text::format = 1;
-    auto const old = std::make_shared<single>(s.loop.get_executor(), s.in("first"));
-    s.objects.push_back(old);
-    CHECK(old->async_open(use_future).get().warnings.size() == 1);
-    s.open<perdure::primary>(*old, o);
-    append(*old, "b");
-    old->async_close(use_future).get();
-
-    text::format = 2;
     auto& first = s.open<single>(s.in("first"));
-    CHECK_THROWS(append(first, "token 1"));
-    auto& primary = s.open<perdure::primary>(first, o);
-    CHECK_THROWS(append(first, "token 2"));
-    auto& second = s.open<perdure::standby<text, std::string>>(perdure::standby_options{
-        .directory = s.work / "second", .primary = primary.address(), .primary_id = 1, .self = 2});
-    second.async_reach(2, use_future).get();
-    CHECK_NOTHROW(append(first, "token 3"));
-    first.async_close(use_future).get();
-    CHECK_NOTHROW(append(s.open<single>(s.in("first")), "token 4"));
+    s.open<perdure::primary>(
+        first, perdure::primary_options{
+                   .self = 1, .listen = "127.0.0.1:0", .wait_for = perdure::standbys::none});
+    CHECK_NOTHROW(append(first, "token"));
 }
 
 TEST_CASE("A database is restored to a time, and a new key gives its backup a new copy")

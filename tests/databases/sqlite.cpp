@@ -635,7 +635,6 @@ TEST_CASE("SQLite: transactions and savepoints work inside a command")
     };
     CHECK(s.command(undone) == "ok");
     CHECK(s.command(undone) == "ok");
-    CHECK(s.stamps.has_stamps());
     s.stamps.set_stamp(std::nullopt);
     CHECK_THAT(s.command(undone), Contains("BEGIN is refused"));
     s.stamps.set_stamp(s.stamp);
@@ -674,7 +673,7 @@ TEST_CASE("SQLite: a table is rebuilt with its children, and the command leaves 
     s.base.commit();
     s.base.close();
     s.open(false);
-    CHECK(s.stamps.has_stamps());
+    CHECK(s.value<int>("SELECT count(*) FROM perdure_notes WHERE key = -2") == 1); // For 0.7.
 }
 
 TEST_CASE("SQLite: a transaction that begins without foreign keys never cascades")

@@ -823,7 +823,7 @@ TEST_CASE("durable: alternatives are added behind the old ones, or records would
     CHECK(as_program_with<add, clear>(path) == result("", 1));
     auto const [detail, clears] = as_program_with<add, mark, clear>(path); // `mark` is saved as `clear` is.
     CHECK(clears == 0);
-    CHECK(detail.find("::clear stands at another place of the std::variant than in " + path + "/commands") != std::string::npos);
+    CHECK(detail.find("::clear stands at another place of the std::variant than in " + path + "/manifest") != std::string::npos);
     CHECK(as_program_with<add, clear, mark>(path) == result("", 2));
     CHECK(as_program_with<mark, clear>(path) != result("", 3)); // One was removed before it.
     CHECK(as_program_with<std::string, clear, mark>(path) == result("", 3)); // It may have been renamed.

@@ -4,17 +4,13 @@
 // The checks that stay in release builds. A log that reports wrong positions stands in for a bug.
 
 #include "support/catch.hpp"
+#include "support/durable_with.hpp"
 #include "support/temporary_directory.hpp"
 #include <perdure/durable/durable.hpp>
-#include <perdure/durable/parts.hpp>
 #include <perdure/world/system_world.hpp>
 
-#include <boost/asio/bind_executor.hpp>
 #include <boost/asio/io_context.hpp>
 
-#include <cstddef>
-#include <utility>
-#include <vector>
 
 namespace {
 
@@ -26,41 +22,32 @@ struct counter {
     void serialize(auto& archive, unsigned) { archive& value; }
 };
 
-struct wrong_log : basic_wal<system_world> {
-    using basic_wal::basic_wal;
+struct wrong_log : lagging_log {
+    using lagging_log::lagging_log;
 
-    static inline position lag = 0; ///< It reports positions that are lower by so much.
+    static inline position lower_by = 0;
     static inline int trims = 0;
     static inline bool trims_fail = false;
 
-    position next_position() const { return basic_wal::next_position() - lag; }
-    void async_append(std::vector<std::byte> record, auto handler)
-    {
-        auto const executor = handler.get_executor();
-        basic_wal::async_append(
-            std::move(record),
-            boost::asio::bind_executor(executor, [handler](error_code ec, position at) mutable {
-                handler(ec, at - lag);
-            }));
-    }
-    void async_trim(position up_to, auto handler)
+    position lag() const override { return lower_by; }
+    void trim(position up_to) override
     {
         ++trims;
         if (trims_fail)
-            return handler(make_error_code(boost::system::errc::io_error));
-        basic_wal::async_trim(up_to, std::move(handler));
+            return on_trim_failure(make_error_code(boost::system::errc::io_error));
+        lagging_log::trim(up_to);
     }
 };
 
 struct program {
     temporary_directory directory;
     boost::asio::io_context io;
-    basic_durable<counter, int, system_world, archive_command_codec<int>, wrong_log> total{
+    durable_with<counter, int, system_world, archive_command_codec<int>, wrong_log> total{
         system_world(io), options()};
 
     program()
     {
-        wrong_log::lag = 0;
+        wrong_log::lower_by = 0;
         wrong_log::trims = 0;
         wrong_log::trims_fail = false;
         REQUIRE(!wait([&](auto done) { total.async_open(done); }));
@@ -100,9 +87,9 @@ TEST_CASE("durable: a position that is decided twice stops the state", "[durable
 {
     program p;
     REQUIRE(!p.add(1));
-    wrong_log::lag = 1;
+    wrong_log::lower_by = 1;
     CHECK(p.add(10) == errc::broken_invariant);
-    wrong_log::lag = 0;
+    wrong_log::lower_by = 0;
     CHECK(p.add(100) == errc::broken_invariant);
     CHECK(p.total.state().value == 1);
     CHECK(!p.close());
@@ -117,10 +104,10 @@ TEST_CASE("durable: a log that does not reach the snapshot is not trimmed", "[du
     }
     REQUIRE(wrong_log::trims == 1);
     REQUIRE(!p.add(1));
-    wrong_log::lag = 1;
+    wrong_log::lower_by = 1;
     REQUIRE(!p.snapshot());
     CHECK(wrong_log::trims == 1);
-    wrong_log::lag = 0;
+    wrong_log::lower_by = 0;
     CHECK(p.add(1) == errc::broken_invariant);
     CHECK(!p.close());
 }

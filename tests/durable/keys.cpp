@@ -11,6 +11,7 @@
 #include <perdure/simulation/cluster.hpp>
 #include <perdure/simulation/random.hpp>
 #include <perdure/snapshot/slices.hpp>
+#include <perdure/wal/detail/repair/closed_log.hpp>
 
 #include <boost/asio/error.hpp>
 #include <boost/system/system_error.hpp>
@@ -94,10 +95,20 @@ class keyed_with {
     using store = basic_durable<State, put, simulation::world>;
 
 public:
-    explicit keyed_with(std::uint64_t seed, session_options limits)
+    /// @param stored  the records that the log begins with
+    keyed_with(std::uint64_t seed, session_options limits,
+               std::vector<std::vector<std::byte>> stored = {})
         : sessions(limits), machines(seed)
     {
-        machines.add("a", [this](simulation::world const& w) {
+        machines.add("a", [this, stored](simulation::world const& w) {
+            auto files = w.blocking_files();
+            auto const add_stored = [&](auto&& add, error_code&) {
+                for (auto const& record : stored)
+                    add(record);
+            };
+            if (error_code exists; !stored.empty())
+                perdure::detail::write_log(files, {.directory = "state/log"}, {1, 2}, 1, 7,
+                                           add_stored, exists);
             durable_options o{.directory = "state", .snapshot_every_bytes = 1500};
             o.sessions = sessions;
             o.slices.calls = 1;
@@ -161,6 +172,14 @@ private:
 };
 using keyed = keyed_with<slots>;
 
+/// A record as perdure 0.4 wrote it, which leaves no tombstone.
+std::vector<std::byte> without_tombstone(perdure::detail::durable_record r, put const& command)
+{
+    auto const bytes = archive_command_codec<put>::encode(command);
+    r.command = bytes;
+    return encode_durable_record(r);
+}
+
 } // namespace
 
 TEST_CASE("keys: a command takes effect once for as long as its key is remembered",
@@ -197,13 +216,12 @@ TEST_CASE("keys: a command takes effect once for as long as its key is remembere
 TEST_CASE("keys: a command that threw fails again, unless its record leaves no tombstone",
           "[durable][sim]")
 {
-    keyed_with<careful_slots> k(1, {.keys_for = 1h, .tombstones = false}); // As perdure 0.4.
-    CHECK(k.once("old", 3, -3).ec == asio::error::not_found);
+    command_key const old{"old", 1000h / 1ms, 1h / 1ms, 10};
+    keyed_with<careful_slots> k(1, {.keys_for = 1h}, {without_tombstone({.key = old}, {3, -3})});
+    CHECK(k.state->applied() == 1);
     CHECK(!k.once("fill 3", 3, 30).ec);
     CHECK(k.once("old", 3, -3).result == 30);
 
-    k.sessions.tombstones = true;
-    k.restart();
     auto const repeat = [&](error_code of_other_category) {
         CHECK(k.once("system", 1, -1).ec == asio::error::access_denied);
         CHECK(k.once("other", 2, -2).ec == of_other_category);
@@ -213,7 +231,6 @@ TEST_CASE("keys: a command that threw fails again, unless its record leaves no t
     };
     repeat(asio::error::not_found);
     repeat(asio::error::not_found);
-    k.sessions.tombstones = false; // A replay follows the records.
     k.restart();
     repeat(asio::error::not_found);
     k.snapshot();
@@ -226,13 +243,11 @@ TEST_CASE("keys: a command that threw fails again, unless its record leaves no t
 TEST_CASE("keys: a forgotten client's first command is refused for as long as a key",
           "[durable][sim]")
 {
-    keyed k(1, {.clients = 1, .keys_for = 1h, .keys = 3, .tombstones = false}); // As perdure 0.4.
-    CHECK(k.first(7, 70).result == 0);
-    CHECK(k.first(8, 80).result == 70);
+    keyed k(1, {.clients = 1, .keys_for = 1h, .keys = 3},
+            {without_tombstone({.from = client_command{7, 1}, .clients = 1}, {1, 70}),
+             without_tombstone({.from = client_command{8, 1}, .clients = 1}, {1, 80})});
     CHECK(k.first(7, 70).result == 80);
 
-    k.sessions.tombstones = true;
-    k.restart();
     CHECK(k.first(9, 90).result == 70);
     for (bool const takes_snapshot : {false, true, false}) {
         CHECK(k.first(7, 70).ec == errc::result_forgotten);

@@ -88,8 +88,6 @@ TEST_CASE("large states: the interval grows only at its default, and while the d
     CHECK(interval(usual, 3000) == 256); // The log itself uses the room up.
     usual.keep_interval();
     CHECK(interval(usual) == 64);
-    o.snapshot_interval_grows = false;
-    CHECK(interval(snapshot_schedule(o)) == 64);
     CHECK(interval(snapshot_schedule({.snapshot_every_bytes = 10 * mebibyte})) == 10);
 }
 

@@ -20,14 +20,13 @@ namespace manifest_format = perdure::detail::manifest_format;
 
 manifest example()
 {
-    return {manifest::kind::alone, {1, 2}, "t", "/b", {{"1", {"x", "y"}}}, {{1, 5}, {9, 7}}};
+    return {manifest::kind::alone, {1, 2}, "t", {{"1", {"x", "y"}}}, {{1, 5}, {9, 7}}};
 }
 
 manifest extended_example()
 {
     auto m = example();
     m.end = {3, 10};
-    m.standbys_read_tombstones = true;
     return m;
 }
 
@@ -48,15 +47,20 @@ void seal(std::vector<std::byte>& bytes)
 
 } // namespace
 
-TEST_CASE("manifest: its bytes are those of the format's page", "[durable][format]")
+TEST_CASE("manifest: version 1.0 is read, even with a second directory", "[durable][format]")
 {
-    auto const bytes = manifest_format::encode(example());
-    CHECK(hex(bytes) ==
-          "504552445552454d010000000101000000000000000200000000000000"
-          "0100000074020000002f620600000031097809790a"
-          "020000000100000000000000050000000000000009000000000000000700000000000000de740689");
+    std::string const stored =
+        "504552445552454d010000000101000000000000000200000000000000"
+        "0100000074020000002f620600000031097809790a"
+        "020000000100000000000000050000000000000009000000000000000700000000000000de740689";
+    std::vector<std::byte> bytes;
+    for (std::size_t i = 0; i != stored.size(); i += 2)
+        bytes.push_back(static_cast<std::byte>(std::stoi(stored.substr(i, 2), nullptr, 16)));
     error_code ec;
     CHECK(manifest_format::decode(bytes, ec) == example());
+    // perdure 0.7 writes tombstones at once only if the last field says 1.
+    bytes = manifest_format::encode(example());
+    CHECK(bytes.at(bytes.size() - 5) == std::byte{1});
 }
 
 TEST_CASE("manifest: two copies share a mark only up to their fork", "[durable]")
@@ -81,7 +85,7 @@ TEST_CASE("manifest: version 1.1 appends the newest segment", "[durable][format]
     auto const bytes = manifest_format::encode(extended_example());
     CHECK(hex(std::span(bytes).first(bytes.size() - 4)) ==
           "504552445552454d010001000101000000000000000200000000000000"
-          "0100000074020000002f620600000031097809790a"
+          "0100000074000000000600000031097809790a"
           "020000000100000000000000050000000000000009000000000000000700000000000000"
           "03000000000000000a0000000000000001");
     error_code ec;

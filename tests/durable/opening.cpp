@@ -656,53 +656,6 @@ TEST_CASE("durable: a client continues after first commands that throw", "[durab
     }
 }
 
-TEST_CASE("opening: a state's own salvage does not accept the loss of either disk", "[durable]")
-{
-    using world = perdure::basic_system_world<perdure::faulty_calls>;
-    temporary_directory const d;
-    auto o = options();
-    o.directory = d / "state";
-    o.log.second_directory = d / "second";
-    o.log.after_failure = perdure::after_failure::continue_elsewhere;
-    auto const faults = std::make_shared<perdure::call_faults>();
-    auto const open_and_write = [&](int count) {
-        boost::asio::io_context io;
-        perdure::basic_durable<diary, entry, world> state(
-            world(io, perdure::faulty_calls({faults})), o);
-        error_code result;
-        auto const keep = [&](error_code ec, auto const&...) { result = ec; };
-        state.async_open(keep);
-        io.run();
-        for (int i = 0; i != count && !result; ++i) {
-            if (i == 1)
-                faults->fail(perdure::system_call::fdatasync, EIO);
-            state.async_execute(entry{"entry"}, keep);
-            io.restart();
-            io.run();
-        }
-        return result;
-    };
-    REQUIRE(!open_and_write(5));
-    std::filesystem::rename(d / "second", d / "away");
-    o.lost_ranges = [](perdure::position_range, auto const& done) { done(errc::closed, {}); };
-    CHECK(open_and_write(0) == errc::segment_missing);
-    std::filesystem::rename(d / "away", d / "second");
-    std::filesystem::rename(d / "state/log", d / "away");
-    CHECK(open_and_write(0) == errc::segment_missing);
-    o.lost_ranges = nullptr;
-    CHECK(open_and_write(0) == errc::segment_missing);
-    std::filesystem::remove_all(d / "state/log");
-    std::filesystem::rename(d / "away", d / "state/log");
-    CHECK(!open_and_write(0));
-
-    o.directory = d / "other";
-    o.log.second_directory = d / "unused";
-    REQUIRE(!open_and_write(1));
-    std::filesystem::remove_all(d / "unused");
-    o.log.mode = recovery_mode::salvage;
-    CHECK(!open_and_write(0));
-}
-
 TEST_CASE("durable: a trim that fails is reported, and the next snapshot repeats it", "[durable]")
 {
     using world = perdure::basic_system_world<perdure::faulty_calls>;

@@ -32,13 +32,6 @@ recovery_report without_end()
     r.tail = tail_damage::unknown;
     return r;
 }
-recovery_report without_second_directory()
-{
-    auto r = without_end();
-    r.proof = recovery_proof::lost_file;
-    r.detail = "the second directory is gone";
-    return r;
-}
 
 void check_verdict(detail::replay_verdict const& verdict, error_code const& ec,
                    std::string const& words)
@@ -60,7 +53,6 @@ TEST_CASE("a state continues from its log only if no needed command is lost")
         std::string words{};
     };
     constexpr auto lost = errc::acknowledged_data_lost;
-    constexpr auto salvage = recovery_mode::salvage;
     constexpr detail::log_extent log{10, 20};
     // clang-format off
     std::vector<row> const rows{
@@ -80,13 +72,9 @@ TEST_CASE("a state continues from its log only if no needed command is lost")
 
         {"lost records in the snapshot", with_lost({12, 14}), {.next = 15, .log = log, .is_second_scan = true}},
         {"a lost record after it", with_lost({12, 15}), {.next = 15, .log = log, .is_second_scan = true}, lost, "lost_ranges"},
-        {"the same, for the replay to fetch", with_lost({12, 15}), {.next = 15, .log = log, .mode = salvage, .can_fetch = true}},
+        {"the same, for the replay to fetch", with_lost({12, 15}), {.next = 15, .log = log, .can_fetch = true}},
 
-        {"a lost end", without_end(), {.next = 15, .log = log, .mode = salvage, .can_fetch = true}, lost, "the end of the log"},
-        {"a lost second directory", without_second_directory(), {.next = 15, .log = log}, errc::segment_missing, "is gone"},
-        {"the program gives it up", without_second_directory(), {.next = 15, .log = log, .mode = salvage}},
-        {"lost_ranges chose salvage", without_second_directory(), {.next = 15, .log = log, .mode = salvage, .can_fetch = true}, errc::segment_missing, "is gone"},
-        {"no record is left", without_second_directory(), {.mode = salvage}, errc::segment_missing, "is gone"},
+        {"a lost end", without_end(), {.next = 15, .log = log, .can_fetch = true}, lost, "the end of the log"},
     };
     // clang-format on
     for (auto const& r : rows) {

@@ -7,7 +7,6 @@
 #include "support/disk_world.hpp"
 #include "support/temporary_directory.hpp"
 #include <perdure/durable/durable.hpp>
-#include <perdure/durable/parts.hpp>
 #include <perdure/world/detail/small_file.hpp>
 #include <perdure/world/system_world.hpp>
 
@@ -78,17 +77,16 @@ struct diary {
     std::uint64_t count = 0;
 };
 
-struct original : diary {
+struct sliced : diary {
     using diary::diary;
-    static constexpr bool applies_original_commands = true;
     auto slices() const
     {
         return [](perdure::portable_oarchive&) { return false; };
     }
 };
 
-struct undeclared : original {
-    using original::original;
+struct undeclared : sliced {
+    using sliced::sliced;
     static constexpr bool snapshots_by_replay = false;
 };
 
@@ -102,8 +100,7 @@ durable_options small_log(std::string directory = "d")
 }
 
 /// One life of a process.
-template <class World = disk_world, class State = diary,
-          class Durable = perdure::basic_durable<State, std::string, World>>
+template <class World = disk_world, class State = diary>
 struct process {
     process(durable_options o, auto&&... world_arguments)
     {
@@ -175,7 +172,7 @@ struct process {
     std::string events;
     std::optional<perdure::position> saved;
     boost::asio::io_context io;
-    std::optional<Durable> state;
+    std::optional<perdure::basic_durable<State, std::string, World>> state;
 };
 
 std::string last_path(disk const& d, std::string const& part, std::size_t skipped = 0)
@@ -339,31 +336,13 @@ TEST_CASE("snapshot replay: the live state is saved if the replay fails", "[dura
     p.check_replay();
 }
 
-TEST_CASE("snapshot replay: some states never allow it, and unused slices are reported",
-          "[durable]")
+TEST_CASE("snapshot replay: unused slices are reported", "[durable]")
 {
-    struct own_log : perdure::basic_wal<disk_world> {
-        using basic_wal::basic_wal;
-    };
-    auto const check_twice = [](auto& p, std::string const& reason) {
-        for (int i = 0; i != 2; ++i) {
-            p.write(1);
-            p.begin_snapshot();
-            CHECK(p.end_snapshot() != 0);
-            p.check_fallback(reason);
-        }
-    };
     disk d;
-    process<disk_world, original> first(small_log("first"), disk_files(d), 1U);
+    process<disk_world, sliced> first(small_log("first"), disk_files(d), 1U);
     CHECK(first.events.empty()); // It has followed the advice about its slices.
-    check_twice(first, "applies_original_commands");
-    process<disk_world, diary,
-            perdure::basic_durable<diary, std::string, disk_world,
-                                   perdure::archive_command_codec<std::string>, own_log>>
-        second(small_log("second"), disk_files(d), 2U);
-    check_twice(second, "the program's own");
-    process<disk_world, undeclared> third(small_log("third"), disk_files(d), 3U);
-    CHECK(third.events.find("slices() are never used") != std::string::npos);
+    process<disk_world, undeclared> second(small_log("second"), disk_files(d), 3U);
+    CHECK(second.events.find("slices() are never used") != std::string::npos);
 }
 
 TEST_CASE("snapshot replay: nothing waits for a long one", "[durable]")

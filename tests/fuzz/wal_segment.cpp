@@ -43,7 +43,7 @@ void put_segment(memory_files::disk& disk, std::uint64_t sequence, std::span<std
 
 void tail(memory_files files)
 {
-    detail::log_tail tail({"log"}, {}, {}, std::nullopt);
+    detail::log_tail tail("log", {}, {}, std::nullopt);
     error_code ec;
     position last = 0;
     while (tail.advance(files, true, ec))

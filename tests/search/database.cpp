@@ -38,7 +38,6 @@ public:
         auto& storage = options_.storage;
         storage.sessions = {}; // Commands are repeated at any later time.
         storage.log.mode = perdure::recovery_mode::tail;
-        storage.log.second_directory.clear();
         storage.encrypts_copies = true;
         storage.directory = options_.directory = "disk1";
         storage.on_event = [](perdure::durable_event const& e) {

@@ -79,9 +79,6 @@ private:
                 if (!opened(of, ec, report, text(report)) || !is_open_)
                     return;
                 note("  opened: ", report);
-                has_given_up_second_ |=
-                    run_.drew("unmount") &&
-                    report.detail.find("another log or history") != std::string::npos;
                 renew_hold();
                 using enum perdure::recovery_outcome;
                 require(report.outcome != torn_tail || state().next_position() > proven_,
@@ -213,7 +210,7 @@ private:
     }
 
     /// Damage may lose records that the tailer has passed, and hide others from it.
-    bool judges_tailer() const { return !run_.drew("rot_log") && !run_.drew("unmount"); }
+    bool judges_tailer() const { return !run_.drew("rot_log"); }
 
     /// The tailer outlives the writer's processes. A simulated file job makes all its changes at its
     /// start, so the tailer looks between two jobs.
@@ -231,8 +228,7 @@ private:
             tailer_.emplace(
                 tailer_world_.emplace(tailer_io_, simulation::disk_files(machine_.disk())),
                 perdure::log_tailer_options{.directory = options_.directory,
-                                            .packing = options_.packing,
-                                            .second_directory = options_.second_directory});
+                                            .packing = options_.packing});
         for (bool more = true; more;) {
             more = false;
             if (!std::exchange(is_tailing_, true))
@@ -290,15 +286,7 @@ private:
     {
         if (held_from_ != 0 || has_random_errors())
             return;
-        trim(state().durable_position(), [this, of = generation()](error_code) {
-            if (of != generation() || !is_open_ || held_from_ != 0 ||
-                machine_.faults.read_only.empty())
-                return;
-            // The other files are empty markers, one for each first opening that was killed.
-            auto const left = machine_.files("disk2/log/wal-0").size();
-            require(left <= 5 + (state().next_position() - trimmed_) * 2,
-                    "trimmed segments stay on the second disk; ", left);
-        });
+        trim(state().durable_position(), [](error_code) {});
     }
 
     /// An operator reads the whole log of a stopped process.
@@ -329,10 +317,7 @@ private:
             must_work("an append", [this](auto const& done) { append(1, durability::disk, done); });
         }
         cluster_.simulator().run_for(1min);
-        auto const segments = std::ranges::count_if(
-            machine_.paths(perdure::wal_format::segment_suffix), [this](std::string const& path) {
-                return !has_given_up_second_ || !path.starts_with("disk2/");
-            });
+        auto const segments = machine_.paths(perdure::wal_format::segment_suffix).size();
         if (segments <= 5)
             return;
         note_files();
@@ -386,7 +371,6 @@ private:
     position trimmed_ = 0, held_from_ = 0;
     position proven_ = 0; ///< It was acknowledged before another acknowledged record was given.
     perdure::basic_log_hold<world> hold_;
-    bool has_given_up_second_ = false; ///< The segments in that directory are no longer the log's.
 
     perdure::asio::io_context tailer_io_;
     std::optional<test::disk_world> tailer_world_;

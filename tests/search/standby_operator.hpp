@@ -113,8 +113,7 @@ protected:
         cluster_.shortages(hosts_);
         cluster_.network_faults(hosts_);
         cluster_.fault("restart", 2, hosts_, [](machine& m, random_stream&) { m.restart(); });
-        // A second directory has no effect until the first one fails.
-        frequent_fault("disk_fails", storage().log.second_directory.empty() ? 1 : 10,
+        frequent_fault("disk_fails", 1,
                        [this](random_stream& random) {
                            auto& m = any_node(random).host;
                            note("  on ", m.name);
@@ -379,11 +378,7 @@ private:
         });
         frequent_fault("unmount", 2, [this](random_stream& random) {
             auto& n = any_node(random);
-            // An opening on a full disk may not have marked the second directory yet.
-            auto const is_second = !storage().log.second_directory.empty() && n.state() &&
-                                   !run_.drew("fill_disk") && !has_scarce_space_ &&
-                                   random.chance(0.5);
-            start_without(n, is_second ? "disk2/" : "disk1/log/", random);
+            start_without(n, "disk1/log/", random);
         });
         cluster_.fault("rot_log", 1, [this](random_stream& random) {
             auto& n = any_node(random);

@@ -53,9 +53,6 @@ inline void draw(run const& r, cluster& c, perdure::wal_options& o)
     r.draw("log.waits_for_space", o.waits_for_space, {true});
     if (bool direct = false; r.draw("log.direct_io", direct, {true, true, true, false}, 6))
         o.direct_io = direct;
-    if (r.draw("log.after_failure", o.after_failure, {perdure::after_failure::continue_elsewhere},
-               2))
-        r.draw("log.second_directory", o.second_directory, {"disk2/log"}, 4);
     draw(r, c, o.packing);
     draw(r, c, o.retention);
     o.unix_time_ms = [&c] { return static_cast<std::uint64_t>(c.unix_time() / 1'000'000); };
@@ -93,9 +90,6 @@ inline void draw(run const& r, cluster&, perdure::session_options& o)
     r.draw("sessions.results", o.results, {0, 1});
     r.draw("sessions.keys_for", o.keys_for, {1ms, 2s});
     r.draw("sessions.keys", o.keys, {1, 10});
-#if PERDURE_SEARCH_AFTER_0_4
-    r.draw("sessions.tombstones", o.tombstones, {false});
-#endif
 }
 
 inline void draw(run const& r, cluster&, perdure::slice_options& o)
@@ -117,7 +111,6 @@ inline void draw(run const& r, cluster& c, perdure::durable_options& o)
     // Not drawn: directory, on_progress, on_event, skip_commands, because each service sets them.
     // Not drawn: snapshot_executor, because a simulated process has one thread.
     // Not drawn: lost_ranges, because it needs another copy. Standbys and groups fetch their own.
-    // Not drawn: snapshot_interval_grows, because it matters only for states above 64 MiB.
     // Not drawn: on_health, because it only reports.
     // Not drawn: written_versions, because it needs two programs. tests/month deploys them.
     r.draw("snapshot_every_bytes", o.snapshot_every_bytes, {0, 1, 2'000, 2'000, 20'000}, 8);

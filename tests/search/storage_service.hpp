@@ -112,8 +112,6 @@ protected:
         auto const* const history =
             std::exchange(last_error_, ec) ? "after a failed opening; " : "";
         is_open_ = !ec && !is_closing_;
-        // Only an opening that makes a segment marks the second directory.
-        has_marked_second_ |= !ec && !log.no_space && !log_options().read_only;
         if (!ec || is_closing_)
             return !ec;
         was_warned_ |= is_damaged_ && detail.find("could not be undone") != std::string::npos;
@@ -303,17 +301,6 @@ private:
             cluster_.mend_later(random, 2min, "the disk works again",
                                 [this] { machine_.faults.read_only.clear(); });
         });
-        cluster_.fault("unmount", 2, [this](random_stream&) {
-            // A first opening would create the second directory on the empty mount point.
-            if (log_options().second_directory.empty() || !has_marked_second_)
-                return;
-            file_set hidden;
-            auto const unmount = [&] {
-                hidden = machine_.files("disk2/");
-                machine_.replace_files("disk2/", {});
-            };
-            restart_with(unmount, [&] { machine_.replace_files("disk2/", hidden); });
-        });
         cluster_.fault("rot_log", 1, [this](random_stream& random) {
             std::function<void()> undo = [] {};
             auto const rot = [&] {
@@ -334,7 +321,7 @@ private:
     bool const keeps_old_objects_;
     std::map<std::uint64_t, std::shared_ptr<void>> old_objects_; ///< By generation.
     std::uint64_t generation_ = 0, openings_ = 0;
-    bool is_closing_ = false, is_closed_ = false, has_marked_second_ = false, owes_report_ = false;
+    bool is_closing_ = false, is_closed_ = false, owes_report_ = false;
     error_code last_error_;
 };
 

@@ -40,7 +40,7 @@ file_texts files_of_state(simulation::disk& disk)
     return all;
 }
 
-/// A state whose log has continued in a second directory, with a complete copy.
+/// A state with a complete copy.
 struct replaced_state {
     replaced_state()
     {
@@ -50,26 +50,23 @@ struct replaced_state {
                 put(disk, {{"s/copy" + path.substr(1), text}});
     }
 
-    std::string const segment_1 = wal_format::segment_name(1),
-                      segment_2 = wal_format::segment_name(2);
+    std::string const segment_1 = wal_format::segment_name(1);
     file_texts before{{"s/log/wal-lock", "old notes"},
                       {"s/log/" + segment_1, "old"},
-                      {"second/" + segment_2, "old"},
-                      {"second/other", "foreign"},
                       {"s/snapshots/1.snap", "old"},
                       {"s/snapshots/0.corrupt", "evidence"},
                       {"s/epochs", "old"},
+                      {"s/commands", "old"},
                       {"s/manifest", "old"},
                       {"s/backups", "old"}};
     file_texts after{
         {"s/log/" + segment_1, "new"},
-        {"second/other", "foreign"},
         {"s/snapshots/2.snap", "new"},
         {"s/snapshots/0.corrupt", "evidence"},
         {"s/epochs", "new"},
         {"s/manifest", std::string(as_text(detail::manifest_format::encode(detail::manifest())))}};
     simulation::disk disk;
-    detail::state_directory directory{"s", "second"};
+    detail::state_directory directory{"s"};
 };
 
 /// Files of which those in "s/log" may be on another disk.
@@ -142,10 +139,10 @@ TEST_CASE("state directory: the switch of a released version is finished", "[sta
     replaced_state s;
     simulation::disk_files files(s.disk);
     error_code ec;
-    // Its copy has no manifest, and may have continued in the second directory.
+    // Its copy has no manifest.
     files.remove("s/copy/manifest", ec);
     s.after.erase("s/manifest");
-    s.after["second/" + s.segment_2] = "old";
+    s.after["s/commands"] = "old";
     put(s.disk, {{"s/copy/ready", ""}});
     if (GENERATE(false, true))
         files.remove("s/log/wal-lock", ec);
@@ -165,26 +162,16 @@ TEST_CASE("state directory: a copy that was discarded replaces nothing", "[stand
     CHECK(files_of_state(s.disk) == s.before);
 }
 
-TEST_CASE("state directory: a switch spares a state that is open, and another log",
-          "[standby][sim]")
+TEST_CASE("state directory: a switch spares a state that is open", "[standby][sim]")
 {
     replaced_state s;
     simulation::disk_files files(s.disk);
     error_code ec;
-    {
-        auto lock = files.open("s/log/wal-lock", open_mode::read_write, ec);
-        lock.lock(ec);
-        s.directory.switch_to_copy(files, ec);
-        CHECK(ec == errc::locked);
-        CHECK(files_of_state(s.disk) == s.before);
-    }
-    files.remove("second/" + s.segment_2, ec);
-    write_log(
-        files, {.directory = "second"}, {5, 6}, 1, 7, [](auto&&, error_code&) {}, ec);
-    REQUIRE(!ec);
+    auto lock = files.open("s/log/wal-lock", open_mode::read_write, ec);
+    lock.lock(ec);
     s.directory.switch_to_copy(files, ec);
-    CHECK(!ec);
-    CHECK(files_of_state(s.disk).contains("second/" + s.segment_1));
+    CHECK(ec == errc::locked);
+    CHECK(files_of_state(s.disk) == s.before);
 }
 
 TEST_CASE("state directory: damage after an interrupted cut asks for a copy", "[standby][sim]")

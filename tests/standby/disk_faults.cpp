@@ -4,6 +4,7 @@
 #include "standby/journals.hpp"
 #include <perdure/simulation/disk_files.hpp>
 #include <perdure/wal/basic_wal.hpp>
+#include <perdure/wal/detail/read/log_lock.hpp>
 
 #include <algorithm>
 #include <cstddef>
@@ -304,14 +305,12 @@ TEST_CASE("standby: it gets a copy if its snapshots are lost", "[standby][sim]")
     CHECK(values(m, 1) == up_to(1));
 }
 
-TEST_CASE("standby: it refuses to open while a disk of its log is not mounted", "[standby][sim]")
+TEST_CASE("standby: it refuses to open while the disk of its log is not mounted", "[standby][sim]")
 {
-    std::string const mount = GENERATE("state/log/", "second/");
+    std::string const mount = "state/log/";
     bool const has_manifest = GENERATE(true, false); // A released version wrote none.
-    CAPTURE(mount, has_manifest);
+    CAPTURE(has_manifest);
     journals m(36, 2);
-    m.storage.log.second_directory = "second";
-    m.storage.log.after_failure = after_failure::continue_elsewhere;
     m.start();
     REQUIRE(m.opened(1));
     REQUIRE(!m.execute(0, 1));
@@ -334,8 +333,7 @@ TEST_CASE("standby: it refuses to open while a disk of its log is not mounted", 
     auto const unmounted = files();
     m.cluster.restart("b");
     REQUIRE(m.wait([&] { return m.at(1) && (m.at(1)->failed || m.at(1)->opened); }));
-    CHECK(m.at(1)->failed ==
-          (mount == "second/" ? errc::segment_missing : errc::acknowledged_data_lost));
+    CHECK(m.at(1)->failed == errc::acknowledged_data_lost);
     CHECK_THAT(m.at(1)->failed.what(), Catch::Contains("mount it"));
     CHECK((files() == unmounted));
 
@@ -364,4 +362,30 @@ TEST_CASE("standby: it follows again if its log has lost all segments", "[standb
     REQUIRE(m.opened(1));
     REQUIRE(!m.execute(0, 2));
     CHECK(values(m, 1) == up_to(2));
+}
+
+TEST_CASE("standby: it refuses a log that may have a second directory", "[standby][sim]")
+{
+    journals m(36, 2);
+    m.start();
+    REQUIRE(m.opened(1));
+    REQUIRE(!m.execute(0, 1));
+    m.cluster.crash("b");
+    auto& disk = m.cluster.disk("b");
+    {
+        simulation::disk_files files(disk);
+        perdure::detail::log_lock<simulation::disk_files> lock;
+        error_code ec;
+        lock.take(files, "state/log", ec);
+        auto notes = lock.read(ec);
+        notes.second_token = 7;
+        notes.uses_second = true;
+        lock.write(notes, ec);
+        REQUIRE(!ec);
+    }
+    auto const before = disk.paths();
+    m.cluster.restart("b");
+    REQUIRE(m.wait([&] { return m.at(1) && (m.at(1)->failed || m.at(1)->opened); }));
+    CHECK_THAT(m.at(1)->failed.what(), Catch::Contains("perdure-inspect merge"));
+    CHECK(disk.paths() == before);
 }

@@ -153,17 +153,19 @@ TEST_CASE("history: the manifest takes over the epochs of a released version", "
     error_code ec;
     auto epochs = detail::standby_format::decode_file(disk.contents("state/epochs"), ec);
     REQUIRE(!ec);
+    auto const before = epochs;
     epochs.begin({7, 1, 5, 2});
-    // A released version reads only the file, which must count wherever the process is killed.
+    // A kill may leave the old epochs or the new ones, and the file is never the older one.
     perdure::detail::state_directory const in("state");
     auto storing = disk;
     simulation::disk_files killed(storing, [&](std::string_view) {
         auto left = storing;
         simulation::disk_files files(left);
         error_code ignored;
-        auto const released =
+        auto const copy =
             detail::standby_format::decode_file(left.contents("state/epochs"), ignored);
-        CHECK((in.read_epochs(files, ignored) == released));
+        auto const counting = in.read_epochs(files, ignored);
+        CHECK((counting == before || (counting == epochs && copy == epochs)));
     });
     in.store_epochs(killed, epochs, ec);
     REQUIRE(!ec);
@@ -316,7 +318,7 @@ TEST_CASE("history: a standby that has lost its newest files waits for its prima
     CHECK(m.values(1) == commands{1, 2});
 }
 
-TEST_CASE("history: a primary writes tombstones once all its standbys read them", "[standby][sim]")
+TEST_CASE("history: a primary writes tombstones, even while a standby is silent", "[standby][sim]")
 {
     machines<journal> m(1, 3);
     m.storage.sessions.clients = 1;
@@ -336,20 +338,6 @@ TEST_CASE("history: a primary writes tombstones once all its standbys read them"
         REQUIRE((!last || last == errc::result_forgotten));
         return last.failed();
     };
-    auto const restart = [&](char const* name, bool is_upgraded) {
-        m.storage.sessions.tombstones = is_upgraded; // Otherwise its hello is that of perdure 0.4.
-        m.cluster.kill(name);
-        m.cluster.restart(name);
-        m.cluster.run_for(20s);
-    };
-    CHECK(!leaves_tombstone());
-    m.cluster.heal();
-    for (bool const is_upgraded : {false, true, false, true}) {
-        restart("c", is_upgraded);
-        CHECK(leaves_tombstone() == is_upgraded);
-    }
-    m.cluster.kill("c");
-    restart("a", true);
     CHECK(leaves_tombstone());
     m.cluster.kill("a");
     m.promote(1, [](error_code) {});

@@ -61,7 +61,7 @@ std::string whole(Message const& m)
 
 } // namespace
 
-TEST_CASE("standby message: the bytes of version 1.0", "[standby][core][format]")
+TEST_CASE("standby message: the bytes of version 1.3", "[standby][core][format]")
 {
     std::string const history = "02000000"
                                 "0100000000000000"
@@ -77,9 +77,7 @@ TEST_CASE("standby message: the bytes of version 1.0", "[standby][core][format]"
                                                   "0200000000000000"
                                                   "0300000000000000"
                                                   "0400000000000000" +
-                                                      history);
-    CHECK(whole(hello{1, {2, 3}, 4, epochs(), true}) == // Version 1.2.
-          hex(encode(hello{1, {2, 3}, 4, epochs()})) + "01");
+                                                      history + "0101");
     CHECK(whole(welcome{1, {2, 3}, 4, 5, 6, epochs()}) == "02013000"
                                                           "0100000000000000"
                                                           "0200000000000000"

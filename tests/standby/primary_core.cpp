@@ -88,15 +88,6 @@ TEST_CASE("primary core: it commits the records that the standby has on disk", "
     CHECK(commits[0].count == 2);
 }
 
-TEST_CASE("primary core: stamps wait for the standby's upgrade", "[standby][core]")
-{
-    lead p;
-    CHECK(!p.core.allows_stamps());
-    p.hear(standby_format::hello{.session = 6, .reads_stamps = true});
-    CHECK(p.core.allows_stamps());
-    CHECK(!p.core.allows_tombstones());
-}
-
 TEST_CASE("primary core: once it is deposed, all open records fail", "[standby][core]")
 {
     bool const by_lease = GENERATE(false, true);

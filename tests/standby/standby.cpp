@@ -653,7 +653,11 @@ TEST_CASE("standby: its copy has the guards of the primary's manifest", "[standb
     m.start();
     REQUIRE(m.opened(1));
     REQUIRE(!m.execute(0, 1));
-    CHECK(as_text(m.cluster.disk("b").contents("state/commands")) == as_text(older));
+    for (auto const* const name : {"a", "b"}) {
+        auto& disk = m.cluster.disk(name);
+        CHECK(as_text(disk.contents("state/manifest")).find(as_text(older)) != std::string::npos);
+        CHECK(!disk.exists("state/commands")); // It would overrule a newer manifest.
+    }
 
     m.cluster.crash("b");
     m.cluster.wipe("b");

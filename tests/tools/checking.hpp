@@ -385,6 +385,7 @@ private:
 /// Backups in S3, by the names that programs give them; in inspect_s3.cpp.
 void backups_in_s3();
 void members_of_groups();
+void merges(fs::path const& samples);
 
 } // namespace inspect_check
 

@@ -2,11 +2,10 @@
 // SPDX-License-Identifier: BSL-1.0
 
 // Runs perdure-inspect on logs that are whole, torn, damaged, in use and not there, and checks what it
-// prints, how it ends, and what it leaves alone: check PATH-OF-PERDURE-INSPECT
+// prints, how it ends, and what it leaves alone: check PATH-OF-PERDURE-INSPECT TEST-DATA
 
 #include "checking.hpp"
 #include <perdure/durable/detail/directory/state_directory.hpp>
-#include <perdure/standby/detail/standby_disk.hpp>
 #include <perdure/wal/detail/read/log_lock.hpp>
 #include <perdure/world/posix_files.hpp>
 
@@ -265,22 +264,24 @@ void copies()
     expect("verify backup", 2);
 }
 
-/// Copies carry a state's identity, go into volumes, and find the second directory.
+/// Copies carry a state's identity, and go into volumes.
 void states()
 {
     make_state("named", 40);
-    namespace standby = perdure::detail::standby_disk;
     perdure::posix_files<> files;
     perdure::error_code unwritten;
     perdure::detail::epoch_history epochs;
     epochs.begin({.number = 7, .primary = 2, .life = 3, .first = 1});
-    standby::write_epochs(files, (root / "named").string(), epochs, unwritten);
+    perdure::detail::state_directory const named((root / "named").string()),
+        volume((root / "volume").string());
+    named.store_epochs(files, epochs, unwritten);
     fs::create_directories(root / "volume/lost+found");
     auto r = expect("backup named/. volume/", 0);
-    auto const original = contents(root / "named");
-    auto copy = contents(root / "volume");
-    auto const copied = standby::read_epochs(files, (root / "volume").string(), unwritten);
-    check(copy["manifest"] == original.at("manifest") && copied.common(50, epochs, 50) == 40,
+    auto const original = named.read_identity(files, unwritten).manifest.value();
+    auto copy = volume.read_identity(files, unwritten).manifest.value();
+    auto const copied = std::exchange(copy.epochs, epochs);
+    check(copy == original && copied == volume.read_epochs(files, unwritten) &&
+              copied.common(50, epochs, 50) == 40,
           "a copy has the manifest, and the epochs up to its end", r);
     check(value_in("volume") == 40 && fs::exists(root / "volume/lost+found"), "a volume is filled",
           r);
@@ -323,27 +324,6 @@ void states()
     expect("restore shortened rest --position 5", 0);
     r = expect("cut shortened --position 5 --apply", 0);
     check(value_in("rest") == 5 && value_in("shortened") == 5, "the loss can be accepted", r);
-
-    {
-        boost::asio::io_context io;
-        perdure::durable_options o{.directory = (root / "named").string()};
-        o.log.second_directory = (root / "disk2").string();
-        perdure::durable<counter, int> state(io, o);
-        auto const note = [](perdure::error_code ec, auto const&) { failures += ec.failed(); };
-        state.async_open([&](perdure::error_code, auto const&) { state.async_execute(2, note); });
-        io.run();
-    }
-    for (auto const& [name, bytes] : contents(root / "named/log"))
-        if (name.ends_with(".seg") && !original.contains("log/" + name))
-            fs::rename(root / "named/log" / name, root / "disk2" / name);
-    r = expect("backup named joined", 0);
-    fs::rename(root / "disk2", root / "moved");
-    check(value_in("joined") == 42, "a copy has the records of the second directory", r);
-    check(expect("verify named", 3).says("disk2"), "a missing second directory is named", {});
-    expect("verify named --second-directory moved", 0);
-    fs::rename(root / "moved", root / "disk2");
-    check(expect("cut named --position 41 --apply", 64).says("--second-directory"),
-          "the manifest alone lets no command change a second directory", {});
 }
 
 /// A cut before the snapshot would be undone, and one after it would leave a gap.
@@ -744,8 +724,8 @@ void unfit_copies()
 
 int main(int argc, char** argv)
 {
-    if (argc != 2) {
-        std::cerr << "usage: " << argv[0] << " PATH-OF-PERDURE-INSPECT\n";
+    if (argc != 3) {
+        std::cerr << "usage: " << argv[0] << " PATH-OF-PERDURE-INSPECT TEST-DATA\n";
         return 2;
     }
     tool = fs::absolute(argv[1]).string();
@@ -775,6 +755,7 @@ int main(int argc, char** argv)
     pair();
     unfit_copies();
     members_of_groups();
+    merges(fs::absolute(argv[2]) / "wal/second_directory");
     fs::remove_all(root);
     std::cout << (failures == 0 ? "all as promised\n"s
                                 : std::to_string(failures) + " checks failed\n");

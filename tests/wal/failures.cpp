@@ -431,34 +431,6 @@ TEST_CASE("wal: what a crash left unwritten is given back where a new segment la
     CHECK(f.appended("next").at == 2);
 }
 
-TEST_CASE("wal: a log that cannot go on elsewhere keeps what the segment before holds", "[wal][asio]")
-{
-    auto const size = GENERATE(100u, 900'000u); // Much is written in several calls.
-    for (std::uint64_t nth = 1; nth != 8; ++nth) {
-        CAPTURE(size, nth);
-        temporary_directory d;
-        auto o = fixture::options(d, 8 << 20);
-        o.after_failure = after_failure::continue_elsewhere;
-        std::map<position, std::string> expected;
-        {
-            fixture f(o);
-            f.log.open();
-            f.run();
-            for (char const c : {'a', 'b', 'c'})
-                CHECK(!f.appended(std::string(size, c), durability::os).ec);
-            f.faults->fail(system_call::fdatasync, EIO);
-            f.faults->fail(system_call::pwritev, EIO, nth);
-            f.appended("d");
-            expected = f.acknowledged;
-        }
-        fixture again(d, 8 << 20);
-        INFO(again.log.open());
-        auto const all = read_all(again.log);
-        for (auto const& [at, text] : expected)
-            CHECK((all.contains(at) && all.at(at) == text));
-    }
-}
-
 TEST_CASE("wal: a cut that runs out of file descriptors loses no later record", "[wal][asio]")
 {
     for (std::uint64_t nth = 1; nth != 6; ++nth) {
@@ -586,29 +558,6 @@ TEST_CASE("wal: a log that was not closed opens, whatever the size of its segmen
     }
 }
 
-TEST_CASE("wal: a second directory that is the first one by another name is refused",
-          "[wal][asio][posix]")
-{
-    temporary_directory d;
-    std::filesystem::create_directory(d / "log");
-    std::filesystem::create_directory_symlink(d / "log", d / "link");
-    for (auto const& name : {d / "log/", d / "./log", d / "link", d / "log/../log"}) {
-        INFO(name);
-        auto o = fixture::options(d, 64 * 1024);
-        o.second_directory = name;
-        fixture f(o);
-        error_code ec;
-        auto const report = f.log.open(ec);
-        CHECK(ec == boost::system::errc::invalid_argument);
-        CHECK(report.detail.find(name) != std::string::npos);
-    }
-    auto o = fixture::options(d, 64 * 1024);
-    o.second_directory = d / "second";
-    fixture f(o);
-    f.log.open();
-    CHECK(!f.appended("one").ec);
-}
-
 TEST_CASE("scenario P1, P3, P4, P5, P6, P7: any one system call fails, and no acknowledged record is lost",
           "[wal][asio]")
 {
@@ -676,8 +625,8 @@ TEST_CASE("wal: a direct write that fails or stops halfway harms no other record
         temporary_directory d;
         auto o = fixture::options(d, 32'768);
         o.direct_io = true;
-        o.after_failure = after_failure::continue_elsewhere;
         std::map<position, std::string> acknowledged;
+        position unknown = 0; // The record with which the log has failed.
         {
             fixture f(o);
             f.log.open();
@@ -687,6 +636,11 @@ TEST_CASE("wal: a direct write that fails or stops halfway harms no other record
                 f.faults->fail(system_call::pwritev, planned.second, n + 1);
             for (std::size_t const size : {4'000, 10, 9'000, 20, 30, 13'000, 9'001, 40, 50}) {
                 auto const result = f.appended(std::string(size, static_cast<char>(size % 251)));
+                if (result.ec == errc::log_failed && planned.second != 0 &&
+                    planned.second != ENOSPC) {
+                    unknown = result.at;
+                    break;
+                }
                 CHECK((!result.ec || (planned.second == ENOSPC && result.at == 0)));
                 // This fills the cache, which the next write must not leave stale.
                 CHECK((read_all(f.log) == f.acknowledged));
@@ -698,8 +652,10 @@ TEST_CASE("wal: a direct write that fails or stops halfway harms no other record
         o.verify_everything = true;
         fixture again(o);
         again.log.open();
-        CHECK(acknowledged.size() >= 8);
-        CHECK((read_all(again.log) == acknowledged));
+        CHECK((unknown != 0 || acknowledged.size() >= 8));
+        auto found = read_all(again.log);
+        found.erase(unknown);
+        CHECK((found == acknowledged));
     }
 }
 
@@ -764,90 +720,6 @@ TEST_CASE("wal: a stalled disk does not block the loop, and appends wait for roo
         CHECK((r && !r->ec));
     CHECK(f.log.counters().groups >= 3);
     CHECK(f.log.counters().groups <= 6);
-}
-
-TEST_CASE("wal: a log that continues elsewhere loses nothing, whichever write or sync fails",
-          "[wal][asio]")
-{
-    auto const call = GENERATE(system_call::fdatasync, system_call::pwritev);
-    int const variant = GENERATE(0, 1, 2);
-    bool const second = variant == 1;
-    bool const by_thread = variant == 2;
-    for (std::uint64_t n = 1;; ++n) {
-        INFO(to_string(call) << " number " << n << " fails, second directory " << second
-                             << ", by a thread " << by_thread);
-        temporary_directory d;
-        auto o = fixture::options(d, 8192);
-        o.after_failure = after_failure::continue_elsewhere;
-        if (second)
-            o.second_directory = d / "second";
-        bool happened = false;
-        std::map<position, std::string> acknowledged;
-        {
-            fixture f(o);
-            f.log.open();
-            f.run();
-            f.faults->fail(call, EIO, n);
-            for (int i = 0; i != 14; ++i) {
-                auto const how = i % 3 == 2 ? durability::disk : durability::os;
-                auto const text = "record " + std::to_string(i) + std::string(700, '.');
-                if (by_thread) {
-                    acknowledged[f.log.append(as_bytes(text), how)] = text;
-                    if (i % 4 == 0)
-                        f.run();
-                } else {
-                    f.append(text, how);
-                    f.run();
-                    REQUIRE(!f.results.back()->ec);
-                }
-            }
-            f.run();
-            if (!by_thread)
-                acknowledged = f.acknowledged;
-            CHECK(acknowledged.size() == 14);
-            CHECK(read_all(f.log) == acknowledged);
-            happened = f.faults->all_happened();
-            // The next segment is made beside the group, and a failure there is tried again.
-            CHECK(f.log.counters().failures <= happened);
-            REQUIRE(f.events.size() == f.log.counters().failures);
-            for (auto const& e : f.events) {
-                CHECK(e.kind == wal_event_kind::continued);
-                CHECK(e.cause == boost::system::errc::io_error);
-                CHECK(e.directory == (second ? o.second_directory : o.directory));
-            }
-        }
-        o.mode = n % 2 == 0 ? recovery_mode::tail : recovery_mode::strict;
-        fixture again(o);
-        error_code ec;
-        auto const report = again.log.open(ec);
-        INFO(report);
-        REQUIRE(!ec);
-        CHECK(read_all(again.log) == acknowledged);
-        if (!happened) {
-            CHECK(n > 4);
-            break;
-        }
-    }
-}
-
-TEST_CASE("wal: a log that cannot continue elsewhere either fails, and says what is durable",
-          "[wal][asio]")
-{
-    temporary_directory d;
-    auto o = fixture::options(d, 64 * 1024);
-    o.after_failure = after_failure::continue_elsewhere;
-    fixture f(o);
-    f.log.open();
-    f.append("durable");
-    f.run();
-    f.faults->fail(system_call::fdatasync, EIO, 1, 2);
-    f.append("lost");
-    f.run();
-    CHECK(f.results.back()->ec == errc::log_failed);
-    CHECK(f.log.durable_position() == 1);
-    REQUIRE(f.events.size() == 1);
-    CHECK(f.events[0].kind == wal_event_kind::failed);
-    CHECK(f.log.failure() == boost::system::errc::io_error);
 }
 
 TEST_CASE("wal: the first step of an opening changes nothing, and shows the log of the second",
@@ -971,22 +843,11 @@ TEST_CASE("wal: records that cannot be refused any more wait for the end of a sh
 {
     temporary_directory d;
     auto o = fixture::options(d, 8192);
-    o.after_failure = after_failure::continue_elsewhere;
-    o.second_directory = d / "second";
     fixture f(o);
     f.log.open();
     f.run();
-    SECTION("an append to memory")
-    {
-        f.faults->fail(system_call::pwritev, ENOSPC, 1, call_faults::for_ever);
-        f.append("first", durability::memory);
-    }
-    SECTION("a continuation")
-    {
-        f.faults->fail(system_call::fdatasync, EIO);
-        f.faults->fail(system_call::open, EMFILE, 1, call_faults::for_ever);
-        f.append("first");
-    }
+    f.faults->fail(system_call::pwritev, ENOSPC, 1, call_faults::for_ever);
+    f.append("first", durability::memory);
     end_shortage(f);
     CHECK(f.appended("second").at == 2);
     CHECK(read_all(f.log) == std::map<position, std::string>{{1, "first"}, {2, "second"}});
@@ -1066,88 +927,6 @@ TEST_CASE("wal: a trim reports files that stay, and the next one removes them", 
     CHECK(std::filesystem::exists(oldest));
     CHECK(!trimmed_up_to(f, 12));
     CHECK(!std::filesystem::exists(oldest));
-}
-
-TEST_CASE("wal: a log knows its second directory", "[wal][asio]")
-{
-    temporary_directory d;
-    auto o = fixture::options(d, 8192);
-    o.after_failure = after_failure::continue_elsewhere;
-    o.second_directory = d / "second";
-    auto const open_error = [](wal_options const& options) {
-        error_code ec;
-        fixture(options).log.open(ec);
-        return ec;
-    };
-    auto unnamed = o;
-    unnamed.second_directory.clear();
-    {
-        fixture f(o);
-        f.log.open();
-        f.appended("first");
-        f.faults->fail(system_call::fdatasync, EIO);
-        for (int n = 2; n <= 20; ++n)
-            REQUIRE(!f.appended(numbered_record(n)).ec);
-        SECTION("its segments are removed, whatever the first disk answers")
-        {
-            CHECK(!trimmed_up_to(f, 1));
-            auto const files = contents_of(d / "second").size();
-            f.faults->fail(system_call::unlink, EROFS);
-            CHECK(!trimmed_up_to(f, 12));
-            CHECK(contents_of(d / "second").size() < files);
-        }
-    }
-    std::filesystem::rename(d / "second", d / "away");
-    CHECK(open_error(unnamed) == errc::segment_missing);
-    CHECK(open_error(o) == errc::segment_missing);
-    CHECK(!std::filesystem::exists(d / "second"));
-    std::filesystem::create_directory(d / "second");
-    CHECK(open_error(o) == errc::segment_missing);
-    auto const mount = [&] {
-        std::filesystem::remove_all(d / "second");
-        std::filesystem::rename(d / "away", d / "second");
-    };
-    SECTION("it can be dropped after a trim and a close")
-    {
-        mount();
-        {
-            fixture f(o);
-            CHECK(f.log.open().recovered.last == 20);
-            f.appended("in the first directory");
-            CHECK(!trimmed_up_to(f, 21));
-            f.log.async_close([](error_code ec) { CHECK(!ec); });
-            f.run();
-        }
-        CHECK(!open_error(unnamed));
-        CHECK(!open_error(unnamed));
-    }
-    SECTION("its records do not come back once their loss was accepted")
-    {
-        auto lossy = o;
-        lossy.mode = recovery_mode::point_in_time;
-        auto reading = o;
-        reading.mode = recovery_mode::salvage;
-        reading.read_only = true;
-        CHECK(fixture(reading).log.open().outcome == recovery_outcome::damaged);
-        // An opening that fails accepts no loss, even if its last sync is the one that fails.
-        for (std::uint64_t nth = 1;; ++nth) {
-            fixture f(lossy);
-            f.faults->fail(system_call::fsync, EIO, nth);
-            error_code ec;
-            auto const report = f.log.open(ec);
-            if (!ec) {
-                CHECK(report.outcome == recovery_outcome::damaged);
-                break;
-            }
-        }
-        CHECK(!open_error(o));
-        mount();
-        CHECK(open_error(o) == errc::segment_missing);
-        auto const foreign = contents_of(d / "second");
-        CHECK(fixture(lossy).log.open().recovered.last <= 2);
-        CHECK(open_error(o) == errc::wrong_log);
-        CHECK((contents_of(d / "second") == foreign));
-    }
 }
 
 TEST_CASE("wal: a retention spares renewed holds, and checks the age with every write",

@@ -175,48 +175,29 @@ TEST_CASE("wal: only what was synced counts as durable", "[wal][core]")
 
 TEST_CASE("wal: what becomes of a group that was not written", "[wal][core]")
 {
-    using enum after_failure;
     struct {
         error_code ec;
         bool failed; ///< More than lack of space.
-        after_failure wish;
-        outcome first, second;
+        outcome result;
     } const table[] = {
-        {errc::no_space, false, stop, outcome::no_space, outcome::no_space},
-        {errc::no_space, false, continue_elsewhere, outcome::no_space, outcome::no_space},
-        {io_error, true, stop, outcome::failed, outcome::failed},
-        {io_error, true, continue_elsewhere, outcome::elsewhere, outcome::failed},
-        {errc::wrong_key, true, stop, outcome::failed, outcome::failed},
+        {errc::no_space, false, outcome::no_space},
+        {io_error, true, outcome::failed},
+        {errc::wrong_key, true, outcome::failed},
     };
     for (auto const& row : table) {
         INFO(row.ec.message());
         wal_options o;
-        o.after_failure = row.wish;
-        o.second_directory = "elsewhere";
         o.on_event = [](wal_event const&) {};
         fixture f(o);
         f.open();
         auto p = f.plan({10});
-        auto const result = [&] {
-            detail::write_result r;
-            r.failed = row.failed;
-            r.group = std::move(p.group);
-            return r;
-        };
-        auto r = result();
-        CHECK(f.core.written(row.ec, r, start) == row.first);
-        if (row.first == outcome::elsewhere) {
-            CHECK(f.core.is_working());
-            p = f.core.plan_elsewhere(row.ec, std::move(r), 5, 0);
-            REQUIRE(p.next);
-            CHECK(p.gives_up);
-            CHECK(p.sync);
-            r = result();
-            CHECK(f.core.written(row.ec, r, start) == row.second);
-        }
+        detail::write_result r;
+        r.failed = row.failed;
+        r.group = std::move(p.group);
+        CHECK(f.core.written(row.ec, r, start) == row.result);
         CHECK(!f.core.is_working());
         CHECK(f.core.writing().written() == 30);
-        if (row.second == outcome::no_space) {
+        if (row.result == outcome::no_space) {
             f.core.gave_up(row.ec);
             CHECK(f.core.lacked() != 0);
             CHECK(!f.core.refusal());
@@ -227,7 +208,7 @@ TEST_CASE("wal: what becomes of a group that was not written", "[wal][core]")
         }
         auto const events = f.core.take_events();
         REQUIRE(events.size() == 1);
-        CHECK(events.front().kind == (row.second == outcome::no_space ? wal_event_kind::no_space
+        CHECK(events.front().kind == (row.result == outcome::no_space ? wal_event_kind::no_space
                                                                       : wal_event_kind::failed));
         CHECK(events.front().durable == 30);
     }
@@ -261,38 +242,6 @@ TEST_CASE("wal: a group that breaks an invariant is not acknowledged, and stops 
         CHECK(f.core.writing().durable() == 30);
         CHECK(!f.core.wants_removal());
     }
-}
-
-TEST_CASE("wal: a group that goes on elsewhere takes along what was not synced", "[wal][core]")
-{
-    wal_options o;
-    o.after_failure = after_failure::continue_elsewhere;
-    o.on_event = [](wal_event const&) {};
-    fixture f(o);
-    f.open();
-    auto p = f.plan({10, 10}, false);
-    CHECK(p.keeps);
-    p.unsynced->emplace_back().assign(p.group); // As the job does.
-    auto r = f.done(p);
-    CHECK(f.core.written({}, r, start) == outcome::written);
-    p = f.plan({10});
-    r = {};
-    r.failed = true;
-    r.group = std::move(p.group);
-    REQUIRE(f.core.written(io_error, r, start) == outcome::elsewhere);
-    p = f.core.plan_elsewhere(io_error, std::move(r), 5, 0);
-    REQUIRE(p.before.size() == 1);
-    CHECK(p.before[0].first() == 31);
-    CHECK(p.group.first() == 33);
-    r = f.done(p);
-    CHECK(f.core.written({}, r, start) == outcome::written);
-    CHECK(f.core.writing().durable() == 33);
-    CHECK(f.core.writing().counters().failures == 1);
-    auto const events = f.core.take_events();
-    REQUIRE(events.size() == 1);
-    CHECK(events.front().kind == wal_event_kind::continued);
-    CHECK(events.front().cause == io_error);
-    CHECK(events.front().directory == "log");
 }
 
 TEST_CASE("wal: a log without a segment to write to gets one before the group is planned",

@@ -1,7 +1,7 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-// The disk fails under a log that compresses and encrypts, and goes on elsewhere.
+// The disk fails under a log that compresses and encrypts.
 
 #include "support/catch.hpp"
 #include "support/temporary_directory.hpp"
@@ -96,18 +96,17 @@ std::map<position, std::string> read_all(test_wal& log)
 
 } // namespace
 
-TEST_CASE("wal: a log of packed groups that continues elsewhere loses nothing and repeats no nonce",
+TEST_CASE("wal: a log of packed groups whose disk fails loses nothing and repeats no nonce",
           "[wal][asio]")
 {
     auto const call = GENERATE(system_call::fdatasync, system_call::pwritev);
     int const error = GENERATE(EIO, ENOSPC);
-    int const variant = GENERATE(0, 1, 2, 3, 4);
+    int const variant = GENERATE(0, 1, 2, 3);
     if (error == ENOSPC && variant != 2)
         return;
     bool const encrypts = variant != 0;
     bool const compresses = variant != 1;
-    bool const second = variant == 3;
-    bool const by_thread = variant == 4;
+    bool const by_thread = variant == 3;
     for (std::uint64_t n = 1;; ++n) {
         INFO(to_string(call) << " number " << n << " fails with " << error << ", variant "
                              << variant);
@@ -120,14 +119,11 @@ TEST_CASE("wal: a log of packed groups that continues elsewhere loses nothing an
         o.segment_bytes = 8192;
         o.record_bytes_max = 1 << 16;
         o.idle_seal_after = 0ms;
-        o.after_failure = after_failure::continue_elsewhere;
-        if (second)
-            o.second_directory = d / "second";
         if (compresses)
             o.packing.compression = lz4_groups(256);
         if (encrypts)
             o.packing.encryption = encryption;
-        bool happened = false;
+        bool happened = false, has_failed = false;
         std::map<position, std::string> acknowledged;
         {
             asio::io_context io;
@@ -155,6 +151,11 @@ TEST_CASE("wal: a log of packed groups that continues elsewhere loses nothing an
                     });
                 io.restart();
                 io.run();
+                if (ec == errc::log_failed) {
+                    CHECK((error == EIO || call == system_call::fdatasync));
+                    has_failed = true;
+                    break;
+                }
                 if (ec) {
                     CHECK(ec == errc::no_space);
                     CHECK(at == 0);
@@ -164,12 +165,11 @@ TEST_CASE("wal: a log of packed groups that continues elsewhere loses nothing an
                 }
             }
             CHECK(refused <= (error == ENOSPC ? 1u : 0u));
-            CHECK(acknowledged.size() == 20 - refused);
+            CHECK((has_failed || acknowledged.size() == 20 - refused));
             CHECK(read_all(log) == acknowledged);
             happened = faults->all_happened();
-            CHECK(log.counters().failures <= happened);
         }
-        o.mode = n % 2 == 0 ? recovery_mode::tail : recovery_mode::strict;
+        o.mode = has_failed || n % 2 == 0 ? recovery_mode::tail : recovery_mode::strict;
         o.verify_everything = n % 3 == 0;
         asio::io_context io;
         test_wal again(io, o);
@@ -177,7 +177,10 @@ TEST_CASE("wal: a log of packed groups that continues elsewhere loses nothing an
         auto const report = again.open(ec);
         INFO(report);
         REQUIRE(!ec);
-        CHECK(read_all(again) == acknowledged);
+        auto found = read_all(again);
+        if (has_failed) // The record that has failed may be there too.
+            found.erase(acknowledged.size() + 1);
+        CHECK(found == acknowledged);
         CHECK(!encryption->repeated());
         CHECK((encryption->used() > 0) == encrypts);
         if (!happened) {

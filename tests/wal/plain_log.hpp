@@ -179,7 +179,7 @@ private:
         auto& group = plain.records() != 0 ? disk_.pack(plain, active.header, error) : plain;
         active.digest = digest_ = group.finish(digest_, durable, front, 0);
         auto const bytes = group.bytes();
-        disk_.write(active.used_bytes, {&bytes, 1}, error);
+        disk_.write(active.used_bytes, bytes, error);
         active.used_bytes += group.size();
         active.positions.last = group.last();
     }

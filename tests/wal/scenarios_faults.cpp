@@ -165,11 +165,8 @@ TEST_CASE("scenario P4: a sync that fails is told by the opening, or when the se
 
 TEST_CASE("wal: a sync of the directory that finds no space is a failed sync", "[wal][asio]")
 {
-    bool const continues = GENERATE(false, true);
     temporary_directory d;
     auto o = faulty_log::options(d, small);
-    if (continues)
-        o.after_failure = after_failure::continue_elsewhere;
     std::map<position, std::string> acknowledged;
     {
         faulty_log f(o);
@@ -178,12 +175,8 @@ TEST_CASE("wal: a sync of the directory that finds no space is a failed sync", "
         f.faults->fail(system_call::fsync, ENOSPC, 2); // The first one is that of a new segment's file.
         append_many(f, 30);
         REQUIRE(f.faults->all_happened());
-        if (continues) {
-            CHECK(f.acknowledged.size() == 30);
-        } else {
-            CHECK(f.results.back()->ec == errc::log_failed); // Space would not help.
-            CHECK(f.log.failure() == errc::no_space);
-        }
+        CHECK(f.results.back()->ec == errc::log_failed); // Space would not help.
+        CHECK(f.log.failure() == errc::no_space);
         acknowledged = f.acknowledged;
     }
     check_reopened(d, acknowledged);
@@ -278,8 +271,6 @@ TEST_CASE("scenario P8: a sync hangs: the loop goes on, appends wait for room, a
     auto o = faulty_log::options(d, 64 * 1024);
     o.waiting_bytes_max = 8192;
     o.stall_after = 20ms;
-    o.after_failure = after_failure::continue_elsewhere;
-    o.second_directory = d / "second"; // A stall is no failure: it is not used.
     faulty_log f(o);
     f.log.open();
     f.run();
@@ -314,8 +305,6 @@ TEST_CASE("scenario P8: a sync hangs: the loop goes on, appends wait for room, a
               (i % 2 == 0 ? wal_event_kind::disk_stalled : wal_event_kind::disk_answered));
         CHECK(f.events[i].took >= 20ms);
     }
-    for (auto const& entry : filesystem::directory_iterator(d / "second"))
-        CHECK(!wal_format::segment_sequence(entry.path().filename().string()));
 }
 
 // -- etcd -------------------------------------------------------------------------------------------
@@ -521,39 +510,6 @@ TEST_CASE("scenario SyncWalPartialFailure: a full segment cannot be synced: noth
     check_reopened(d, {{1, "durable"}});
 }
 
-TEST_CASE("wal: a clean log does not adopt the mount point of its second disk", "[wal][asio]")
-{
-    temporary_directory d;
-    auto o = faulty_log::options(d, small);
-    o.after_failure = after_failure::continue_elsewhere;
-    o.second_directory = d / "second";
-    auto const open_and_close = [](wal_options const& options) {
-        faulty_log f(options);
-        CHECK(f.log.open().outcome != recovery_outcome::damaged);
-        f.log.async_close([](error_code ec) { CHECK(!ec); });
-        f.run();
-    };
-    open_and_close(o);
-    filesystem::rename(d / "second", d / "away");
-    filesystem::create_directory(d / "second");
-    {
-        auto lossy = o;
-        lossy.mode = GENERATE(recovery_mode::point_in_time, recovery_mode::salvage);
-        open_and_close(lossy);
-        faulty_log f(lossy);
-        CHECK(f.log.open().detail.ends_with("mount its disk"));
-        f.run();
-        f.faults->fail(system_call::fdatasync, EIO);
-        CHECK(!f.appended("continued").ec);
-    }
-    CHECK(filesystem::is_empty(d / "second"));
-    filesystem::remove_all(d / "second");
-    filesystem::rename(d / "away", d / "second");
-    faulty_log f(o);
-    f.log.open();
-    CHECK(read_all(f.log) == std::map<position, std::string>{{1, "continued"}});
-}
-
 TEST_CASE("wal: a reader calls only proven records acknowledged", "[wal][asio]")
 {
     temporary_directory d;
@@ -603,8 +559,6 @@ TEST_CASE("wal: a removal that has failed is repeated without a trim", "[wal][as
     };
     temporary_directory d;
     auto o = faulty_log::options(d, small);
-    if (GENERATE(false, true))
-        o.second_directory = d / "second";
     boost::asio::io_context io;
     time_point now{1h};
     auto const faults = std::make_shared<call_faults>();
@@ -627,23 +581,4 @@ TEST_CASE("wal: a removal that has failed is repeated without a trim", "[wal][as
     now += 1min;
     append();
     CHECK(!filesystem::exists(oldest));
-}
-
-TEST_CASE("wal: failures do not make segments grow", "[wal][asio]")
-{
-    temporary_directory d;
-    auto o = faulty_log::options(d, wal_options::segments_that_grow);
-    o.after_failure = after_failure::continue_elsewhere;
-    if (GENERATE(false, true))
-        o.second_directory = d / "second";
-    faulty_log f(o);
-    f.log.open();
-    for (int i = 0; i != 4; ++i) {
-        f.run();
-        f.faults->fail(system_call::fdatasync, EIO);
-        CHECK(!f.appended("record").ec);
-    }
-    CHECK(f.log.counters().failures == 4);
-    for (auto const& entry : filesystem::recursive_directory_iterator(d.path()))
-        CHECK((entry.is_directory() || entry.file_size() <= 1024 * 1024));
 }

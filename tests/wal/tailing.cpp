@@ -217,7 +217,7 @@ TEST_CASE("tailer: the tool's kind passes unsynced records, and notices their lo
     auto const before = t.disk.contents(path);
     t.append(3, durability::os);
 
-    detail::log_tail tail({"log", ""}, {}, {}, 3, detail::tail_records::written);
+    detail::log_tail tail("log", {}, {}, 3, detail::tail_records::written);
     simulation::disk_files files(t.disk);
     error_code ec;
     CHECK(tail.advance(files, false, ec));

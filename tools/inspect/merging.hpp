@@ -65,6 +65,8 @@ public:
         check_segments();
         copy_segments();
         remove_segments();
+        if (is_blank) // The log will reuse positions, so the lost directory must never fit again.
+            ++notes_.second_token;
         if (std::exchange(notes_.uses_second, false)) {
             lock_.write(notes_, ec_);
             check(lock::path(first_));

@@ -23,8 +23,6 @@ struct with_digest : table {
 struct with_previous : table {
     using previous_version = table;
 };
-struct own_log;
-struct own_snapshots;
 
 #if defined(MISTAKES) // Linters see a file that compiles.
 void use(boost::asio::io_context& io, perdure::durable<table, int>& s, std::ostream& out)
@@ -39,8 +37,5 @@ void use(boost::asio::io_context& io, perdure::durable<table, int>& s, std::ostr
     perdure::durable<with_digest, int> const digested(io, options);
     // error: a database_state has no previous_version
     perdure::durable<with_previous, int> const upgraded(io, options);
-    // error: a database_state needs perdure's own log and snapshots
-    perdure::basic_durable<table, int, perdure::system_world, perdure::archive_command_codec<int>,
-                           own_log, own_snapshots> const custom(io, options);
 }
 #endif

@@ -10,11 +10,13 @@ set_tests_properties(system/failover_standby PROPERTIES LABELS "system" TIMEOUT 
   PASS_REGULAR_EXPRESSION "Nothing that was acknowledged was lost")
 
 perdure_program(failover_simulation OPTIMISED SOURCES simulate.cpp PARTS detector replicated placement simulation)
+target_include_directories(failover_simulation PRIVATE ${PROJECT_SOURCE_DIR}/tests)
 add_test(NAME system/failover_simulation COMMAND failover_simulation --seeds 20)
 set_tests_properties(system/failover_simulation PROPERTIES LABELS "system;sim" TIMEOUT 900 COST 300)
 
 # 200 recoveries against the distribution that the availability part predicts.
 perdure_program(failover_recoveries OPTIMISED SOURCES recoveries.cpp PARTS detector replicated placement simulation availability)
+target_include_directories(failover_recoveries PRIVATE ${PROJECT_SOURCE_DIR}/tests)
 add_test(NAME system/failover_recoveries COMMAND failover_recoveries)
 set_tests_properties(system/failover_recoveries PROPERTIES LABELS "system;sim" TIMEOUT 300 COST 100)
 

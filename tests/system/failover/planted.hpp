@@ -5,16 +5,15 @@
 #define PERDURE_TESTS_SYSTEM_FAILOVER_PLANTED_HPP
 
 #include "store_state.hpp"
-#include <perdure/durable/durable.hpp>
-#include <perdure/durable/parts.hpp>
+#include "support/durable_with.hpp"
 #include <perdure/simulation/world.hpp>
-#include <perdure/snapshot/store.hpp>
-#include <perdure/wal/basic_wal.hpp>
 
 #include <boost/asio/post.hpp>
 
 #include <array>
 #include <deque>
+#include <functional>
+#include <optional>
 #include <span>
 #include <string>
 #include <utility>
@@ -142,90 +141,83 @@ public:
 };
 
 /// A log that may take the positions of its last two records for free when it is opened, and give them out anew.
-class planted_log : public perdure::basic_wal<planted_world> {
-    using base = perdure::basic_wal<planted_world>;
-
+class planted_log final : public lagging_log {
 public:
-    using base::base;
+    using lagging_log::lagging_log;
 
-    template <class Handler>
-    void async_open(Handler handler)
+    void open(std::weak_ptr<perdure::detail::log_listener> to, opened_function f) override
     {
-        base::async_open([this, handler = std::move(handler)](
-                             perdure::error_code ec, perdure::recovery_report report) mutable {
-            if (!ec && planted == bug::reuse_a_position &&
-                base::next_position() > first_position() + 2)
+        lagging_log::open(std::move(to), [this, f](perdure::error_code ec,
+                                                   perdure::recovery_report const& report) {
+            if (!ec && planted == bug::reuse_a_position && next_position() > first_position() + 2)
                 free_ = 2;
-            end_ = ec ? 0 : base::next_position() - free_;
-            std::move(handler)(ec, std::move(report));
+            f(ec, report);
         });
     }
 
-    perdure::position next_position() const { return base::next_position() - free_; }
-
-    template <class Visitor, class Handler>
-    void async_replay(perdure::position from, Visitor visit, Handler handler)
+    void replay(perdure::position from, visit_function visit, replayed_function f) override
     {
-        base::async_replay(
+        lagging_log::replay(
             from,
-            [visit = std::move(visit), end = end_](perdure::position at,
-                                                   std::span<std::byte const> record) mutable {
+            [visit, end = next_position()](perdure::position at,
+                                           std::span<std::byte const> record) {
                 if (at < end)
                     visit(at, record);
             },
-            std::move(handler));
-    }
-
-    template <class Handler>
-    void async_append(std::vector<std::byte> record, Handler handler)
-    {
-        base::async_append(record, [handler = std::move(handler), free = free_](
-                                       perdure::error_code ec, perdure::position at) mutable {
-            std::move(handler)(ec, at - free);
-        });
+            std::move(f));
     }
 
 private:
-    perdure::position free_ = 0, end_ = 0;
+    perdure::position lag() const override { return free_; }
+
+    perdure::position free_ = 0;
 };
 
 /// A store that may say that a snapshot is saved long before it is: it saves the one before the last.
-class planted_store : public perdure::basic_snapshot_store<planted_world> {
-    using base = perdure::basic_snapshot_store<planted_world>;
-
+class planted_store final : public own_snapshots {
 public:
-    using base::base;
+    planted_store(perdure::detail::any_world const& world, perdure::durable_options const& o,
+                  perdure::detail::durable_codec const& codec)
+        : own_snapshots(world, o, codec), executor_(world.get_executor()), codec_(codec)
+    {
+    }
 
-    template <class Image, class Codec, class Handler>
-    void async_save(Image const& image, std::uint64_t position, Codec codec, Handler handler)
+    std::optional<std::vector<std::uint64_t>> kept() const override
+    {
+        return planted == bug::trim_before_snapshot_is_durable ? std::nullopt
+                                                               : own_snapshots::kept();
+    }
+
+    using own_snapshots::save;
+    void save(perdure::detail::durable_image const& image, saved_function f) override
     {
         if (planted != bug::trim_before_snapshot_is_durable)
-            return base::async_save(image, position, codec, std::move(handler));
+            return own_snapshots::save(image, std::move(f));
         // The bytes as they are now, for later.
-        late_.emplace_back(
-            [this, kept = std::make_shared<std::pair<store_state, Image>>(*image.state, image),
-             position, codec] {
-                kept->second.state = &kept->first;
-                base::async_save(kept->second, position, codec,
-                                 [](perdure::error_code, perdure::snapshot_info) {});
-            });
+        perdure::memory_sink now;
+        codec_.encode(image, now);
+        late_.emplace_back([this, bytes = now.release(), position = image.complete] {
+            save_encoded(
+                position, [bytes](perdure::byte_sink& to) { perdure::detail::copy_to(to, bytes); },
+                [](perdure::error_code, perdure::snapshot_info const&) {});
+        });
         if (late_.size() > 2) {
             late_.front()();
             late_.pop_front();
         }
         perdure::snapshot_info claimed;
-        claimed.position = position;
-        boost::asio::post(get_executor(), [handler = std::move(handler), claimed]() mutable {
-            std::move(handler)(perdure::error_code(), claimed);
-        });
+        claimed.position = image.complete;
+        boost::asio::post(executor_, [f, claimed] { f({}, claimed); });
     }
 
 private:
+    boost::asio::any_io_executor executor_;
+    perdure::detail::durable_codec codec_;
     std::deque<std::function<void()>> late_;
 };
 
-using planted_durable = perdure::basic_durable<store_state, store_command, planted_world,
-                                               store_command_codec, planted_log, planted_store>;
+using planted_durable = durable_with<store_state, store_command, planted_world, store_command_codec,
+                                     planted_log, planted_store>;
 
 } // namespace failover
 
