@@ -146,7 +146,7 @@ inline copied_log copy_log(places const& from, std::string const& to, copy_range
                 out.finish(c.error);
             c.records = out.records();
             c.positions = {first, end};
-            if (log_directory copy(to, {}); !c.error)
+            if (log_directory copy(to); !c.error)
                 c.entries = entries_of(from, c.source.log, copy, mode);
         }
         if (!is_gone(c.error) || attempt == attempts_max)

@@ -130,7 +130,7 @@ inline copied_log copy_stream(places const& from, std::string const& root,
         perdure::detail::write_small_file(fs, root, perdure::detail::damaged_tail_name,
                                           perdure::detail::damaged_tail_note(last.disk, last.boot),
                                           c.error);
-    if (log_directory copy(to, {}); !c.error)
+    if (log_directory copy(to); !c.error)
         c.entries = entries_of(from, c.source.log, copy, mode);
     return c;
 }
