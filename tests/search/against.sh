@@ -17,10 +17,6 @@ mkdir -p "$build"
 git archive "$commit" include cmake/perdure.cpp | tar -x -C "$build"
 services=${*:3}
 services=${services:-group}
-if [[ $services == *slow_links* ]]; then # The links of older simulators have no rate.
-    cp -R include/perdure/simulation "$build/include/perdure"
-    tar -c include/perdure/detail | tar -x --skip-old-files -C "$build" # Its newer helpers.
-fi
 cmake "-DOUTPUT=$build/search.cpp" "-DSOURCES=$(printf "$PWD/tests/search/%s.cpp\n" $services | paste -sd ,)" -P tests/support/together.cmake
 printf '%s\n' "$build/search.cpp" "$build/cmake/perdure.cpp" tests/support/main.cpp | xargs -P "$(nproc)" -I{} bash -c '
     ccache g++ -std=c++20 -Og -w -DPERDURE_SEPARATE_COMPILATION -DXXH_NO_INLINE_HINTS=1 -DBOOST_ASIO_NO_DEPRECATED -DPERDURE_TEST_DATA=\"tests/data\" \

@@ -29,10 +29,8 @@ public:
 
     void add(perdure::backup_status const& s)
     {
-#if PERDURE_SEARCH_AFTER_0_4
         if (s.last != 0)
             ranges_[s.first] = s;
-#endif
     }
     /// The records up to `at` were committed by this time, as their sender saw it.
     void add_time(std::uint64_t unix_ms, perdure::position at) { times_[unix_ms] = at; }
@@ -50,7 +48,6 @@ public:
                random_stream& random, open_function const& open,
                std::map<command_id, std::uint64_t> const& sent_ms = {}) const
     {
-#if PERDURE_SEARCH_AFTER_0_4
         if (ranges_.empty())
             return;
         auto const promise =
@@ -100,7 +97,6 @@ public:
             require(!sent_ms.contains(id) || sent_ms.at(id) <= to.unix_ms,
                     "a restore has a command that was sent after its time; command ", id);
         reached("promised restores");
-#endif
     }
 
 private:

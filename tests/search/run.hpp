@@ -19,18 +19,6 @@
 #include <unistd.h>
 #include <utility>
 
-// against.sh builds with older headers, which lack some options and promises.
-#if __has_include(<perdure/durable/health.hpp>)
-#define PERDURE_SEARCH_AFTER_0_4 1
-#else
-#define PERDURE_SEARCH_AFTER_0_4 0
-#endif
-#if __has_include(<perdure/backup.hpp>) || __has_include(<perdure/standby/detail/backup_closing.hpp>)
-#define PERDURE_SEARCH_AFTER_0_6 1
-#else
-#define PERDURE_SEARCH_AFTER_0_6 0
-#endif
-
 namespace search {
 
 using namespace std::chrono_literals;

@@ -241,13 +241,11 @@ private:
     /// A close sends the rest, or says why it could not.
     void check_closed_backup([[maybe_unused]] perdure::position applied)
     {
-#if PERDURE_SEARCH_AFTER_0_6
         auto const s = backup_->status();
         require(s.cause || s.last >= applied, "a close leaves the backup behind; ", s);
         backup_store_->last = std::max(backup_store_->last, s.last);
         if (!s.cause)
             reached("backups that a close has completed");
-#endif
     }
 
     void destroy()

@@ -129,11 +129,9 @@ inline void draw(run const& r, cluster& c, perdure::durable_options& o)
 inline void draw(run const& r, cluster& c, perdure::backup_options& o)
 {
     r.draw("backup.every", o.every, {20ms, 20ms, 1h}, 3);
-#if PERDURE_SEARCH_AFTER_0_4
     r.draw("backup.keep_for", o.keep_for, {0s, 5s}, 2);
     r.draw("backup.keep_bytes", o.keep_bytes, {0, 5'000});
     r.draw("backup.history", o.history, {7});
-#endif
     r.draw("backup.part_bytes", o.part_bytes, {100, 3'000}, 2);
     o.unix_time_ms = [&c] { return static_cast<std::uint64_t>(c.unix_time() / 1'000'000); };
 }

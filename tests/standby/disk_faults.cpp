@@ -308,7 +308,7 @@ TEST_CASE("standby: it gets a copy if its snapshots are lost", "[standby][sim]")
 TEST_CASE("standby: it refuses to open while the disk of its log is not mounted", "[standby][sim]")
 {
     std::string const mount = "state/log/";
-    bool const has_manifest = GENERATE(true, false); // A released version wrote none.
+    bool const has_manifest = GENERATE(true, false); // perdure 0.3 wrote none.
     CAPTURE(has_manifest);
     journals m(36, 2);
     m.start();

@@ -141,12 +141,7 @@ private:
 
     bool is_merged(std::optional<std::string> const& log)
     {
-        if (!log)
-            return true;
-        files fs;
-        auto const notes = perdure::detail::log_lock<files>::peek(fs, *log);
-        if (perdure::detail::check_merged(fs, *log, notes, packing()) !=
-            boost::system::errc::operation_not_supported)
+        if (files fs; !log || !perdure::detail::is_unmerged(fs, *log, packing()))
             return true;
         std::cerr << "perdure-inspect: " << *log << ": " << perdure::detail::merge_advice << '\n';
         return false;

@@ -11,7 +11,6 @@
 #include <perdure/wal/detail/recover/second_directory.hpp>
 #include <perdure/wal/detail/repair/found_log.hpp>
 #include <perdure/wal/detail/write/log_files.hpp>
-#include <perdure/world/detail/explained.hpp>
 
 #include <algorithm>
 #include <cstdint>
@@ -83,7 +82,7 @@ public:
                                                    notes.removed_before, false, notes.end});
         log_ = recovery_->run();
         if (detail::refuse_unmerged(notes, log_))
-            log_.error = detail::explained(log_.error, log_.report.detail);
+            log_.error = detail::unmerged_error(options_.directory);
         ec = source_.shortage() ? source_.shortage() : log_.error;
         cursor_ = detail::log_cursor(log_.chain, options_.packing);
         return log_.report;

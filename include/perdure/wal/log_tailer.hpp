@@ -12,6 +12,7 @@
 #include <perdure/wal/basic_wal.hpp>
 #include <perdure/wal/detail/read/log_operation.hpp>
 #include <perdure/wal/detail/read/log_tail.hpp>
+#include <perdure/wal/detail/recover/second_directory.hpp>
 #include <perdure/world/detail/initiation.hpp>
 #include <perdure/world/detail/owned_engine.hpp>
 
@@ -206,6 +207,10 @@ private:
             // This step owns the tail, and outlives the job.
             auto job = [tail = &c.tail, is_thorough](detail::any_files& files,
                                                      error_code& read_ec) {
+                if (is_thorough && detail::is_unmerged(files, tail->directory(), tail->packing())) {
+                    read_ec = detail::unmerged_error(tail->directory());
+                    return false;
+                }
                 return tail->advance(files, is_thorough, read_ec);
             };
             c.world.async_file_job(std::move(job), std::move(*this));
@@ -214,6 +219,8 @@ private:
         void operator()(error_code ec, bool found)
         {
             ec = found ? this->unless_stopped(ec) : this->unless_cancelled(ec);
+            if (ec) // The next wait must find the same fault.
+                me->next_thorough_look = (time_point::min)();
             if (ec || found)
                 return this->finish(ec);
             auto& c = *me;

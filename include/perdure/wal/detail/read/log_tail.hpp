@@ -12,7 +12,6 @@
 #include <perdure/wal/detail/read/head_scan.hpp>
 #include <perdure/wal/detail/read/log_lock.hpp>
 #include <perdure/wal/detail/read/log_reader.hpp>
-#include <perdure/wal/detail/recover/second_directory.hpp>
 
 #include <algorithm>
 #include <array>
@@ -80,6 +79,8 @@ public:
     }
     position first_new() const noexcept { return first_new_; }
 
+    std::string const& directory() const noexcept { return directory_; }
+    log_packing const& packing() const noexcept { return packing_; }
     position next_position() const noexcept { return reader_.next_position(); }
     position first_position() const noexcept { return first_; }
     position cut_at() const noexcept { return cut_at_; }
@@ -116,8 +117,6 @@ private:
             source.list(ec);
             is_outdated_ = is_outdated_ || source.segments() != listed_;
         }
-        if (!ec && is_outdated_)
-            ec = check_merged(files, directory_, notes, packing_);
         if (!ec && is_outdated_)
             survey(source, ec);
         if (ec || !head_)
@@ -292,8 +291,6 @@ private:
 
     error_code explain(error_code const& ec) const
     {
-        if (ec == boost::system::errc::operation_not_supported)
-            return explained(ec, '\'' + directory_ + "': " + merge_advice);
         if (ec == errc::log_truncated)
             return truncated_error(directory_, cut_at_, passed_.at);
         if (ec == errc::position_out_of_range && next_position() < first_)

@@ -8,6 +8,7 @@
 #include <perdure/wal/detail/format/directory_source.hpp>
 #include <perdure/wal/detail/read/log_lock.hpp>
 #include <perdure/wal/detail/recover/recovery.hpp>
+#include <perdure/world/detail/explained.hpp>
 
 #include <boost/system/errc.hpp>
 
@@ -40,24 +41,30 @@ inline bool refuse_unmerged(lock_notes const& notes, recovered_log& log)
     return true;
 }
 
-/// The error of refuse_unmerged(), for a reader that runs no recovery of its own.
+/// Whether an opening would refuse the log in that way, for a reader that runs no recovery.
 template <class Files>
-error_code check_merged(Files& files, std::string const& directory, lock_notes const& notes,
-                        log_packing const& packing)
+bool is_unmerged(Files& files, std::string const& directory, log_packing const& packing)
 {
+    auto const notes = log_lock<Files>::peek(files, directory);
     if (!notes.uses_second)
-        return {};
+        return false;
     directory_source<Files> source(files, directory);
     error_code ec;
     source.list(ec);
-    if (ec)
-        return ec;
     auto log = log_recovery(source, {.log = notes.log,
                                      .packing = packing,
                                      .removed_before = notes.removed_before,
                                      .end = notes.end})
                    .run();
-    return refuse_unmerged(notes, log) ? log.error : error_code();
+    // An opening may have cleared the note meanwhile, and begun its segment.
+    return !ec && refuse_unmerged(log_lock<Files>::peek(files, directory), log);
+}
+
+/// The error for such a log.
+inline error_code unmerged_error(std::string const& directory)
+{
+    return explained(make_error_code(boost::system::errc::operation_not_supported),
+                     '\'' + directory + "': " + merge_advice);
 }
 
 } // namespace perdure::detail
