@@ -12,10 +12,9 @@ PARTS = ["wal", "snapshot", "durable", "backup", "standby", "replicated", "workf
 LEFT_OUT = {
     "archive_limits": "the draw of durable_options sets its only field",
     "etcd_options": "it needs an etcd server",
-    "http_object_options": "it needs an HTTP server",
     "log_tailer_options": "they repeat the writer's options, and the search moves the tailer's clock itself",
+    "object_backend_options": "the simulated store needs none of its limits and pauses",
     "postgresql_options": "it needs a PostgreSQL server",
-    "recovery_options": "it belongs to the core that wal_options configures",
     "s3_options": "it needs an S3 server",
     "scrub_options": "no service runs a scrubber",
     "sqlite_options": "the search has a model of a database, and tests/databases runs SQLite",
