@@ -13,7 +13,7 @@ LEFT_OUT = {
     "archive_limits": "the draw of durable_options sets its only field",
     "etcd_options": "it needs an etcd server",
     "log_tailer_options": "they repeat the writer's options, and the search moves the tailer's clock itself",
-    "object_backend_options": "the simulated store needs none of its limits and pauses",
+    "object_backend_options": "no service keeps its objects in an object store",
     "postgresql_options": "it needs a PostgreSQL server",
     "s3_options": "it needs an S3 server",
     "scrub_options": "no service runs a scrubber",
