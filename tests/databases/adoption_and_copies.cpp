@@ -330,9 +330,9 @@ TEST_CASE("A primary writes stamps, even while its standby is silent")
 {
     service s(true);
     auto& first = s.open<single>(s.in("first"));
-    s.open<perdure::primary>(
-        first, perdure::primary_options{
-                   .self = 1, .listen = "127.0.0.1:0", .wait_for = perdure::standbys::none});
+    s.open<perdure::primary>(first, perdure::primary_options{.self = 1,
+                                                             .listen = "127.0.0.1:0",
+                                                             .wait_for = perdure::standbys::none});
     CHECK_NOTHROW(append(first, "token"));
 }
 

@@ -11,7 +11,6 @@
 
 #include <boost/asio/io_context.hpp>
 
-
 namespace {
 
 using namespace perdure;

@@ -113,14 +113,13 @@ protected:
         cluster_.shortages(hosts_);
         cluster_.network_faults(hosts_);
         cluster_.fault("restart", 2, hosts_, [](machine& m, random_stream&) { m.restart(); });
-        frequent_fault("disk_fails", 1,
-                       [this](random_stream& random) {
-                           auto& m = any_node(random).host;
-                           note("  on ", m.name);
-                           m.faults.read_only = "disk1/log";
-                           cluster_.mend_later(random, 10s, m.name + " can write again",
-                                               [&m] { m.faults.read_only.clear(); });
-                       });
+        frequent_fault("disk_fails", 1, [this](random_stream& random) {
+            auto& m = any_node(random).host;
+            note("  on ", m.name);
+            m.faults.read_only = "disk1/log";
+            cluster_.mend_later(random, 10s, m.name + " can write again",
+                                [&m] { m.faults.read_only.clear(); });
+        });
 
         if (has_scarce_space_)
             cluster_.work("scarce_space", 2, [this](random_stream& random) {

@@ -122,8 +122,8 @@ void wrong_directories(fs::path const& samples)
         if (!name.ends_with(".seg"))
             fs::copy(root / "second" / name, root / "disguised" / name);
     auto const before = contents(root / "state");
-    for (std::string const other : {"foreign", "foreign --mode salvage", "disguised", "unmounted",
-                                    "nowhere", "state/log"})
+    for (std::string const other :
+         {"foreign", "foreign --mode salvage", "disguised", "unmounted", "nowhere", "state/log"})
         expect("merge state " + other, 3);
     {
         perdure::posix_files<> files;

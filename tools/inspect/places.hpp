@@ -61,8 +61,8 @@ struct places {
             return std::filesystem::weakly_canonical(std::filesystem::absolute(path)).string() +
                    '/';
         };
-        for (auto const& part : {log.value_or(""), snapshots.value_or(""),
-                                 state ? state->root() : std::string()})
+        for (auto const& part :
+             {log.value_or(""), snapshots.value_or(""), state ? state->root() : std::string()})
             if (!part.empty() && real(part).starts_with(real(directory)))
                 return true;
         return false;
@@ -161,9 +161,9 @@ inline void copy_identity(state_directory const& from, state_directory const& to
 {
     files fs;
     auto found = from.read_identity(fs, ec);
-    auto const epochs = perdure::detail::epochs_file::forked(
-        ec ? perdure::detail::epoch_history() : from.read_epochs(fs, ec), next,
-        std::random_device()());
+    auto const epochs = perdure::detail::epochs_file::forked(ec ? perdure::detail::epoch_history()
+                                                                : from.read_epochs(fs, ec),
+                                                             next, std::random_device()());
     if (!ec)
         to.copy_epochs(fs, epochs, ec);
     if (ec)

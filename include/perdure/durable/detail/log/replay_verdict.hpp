@@ -25,7 +25,7 @@ struct replay_verdict {
 struct replay_facts {
     position next = 1; ///< The first command that the loaded state lacks.
     log_extent log{};
-    bool can_fetch = false;                   ///< durable_options::lost_ranges is set.
+    bool can_fetch = false;      ///< durable_options::lost_ranges is set.
     bool is_second_scan = false; ///< perdure has chosen salvage: a snapshot may cover the damage.
     bool has_lost_snapshots = false; ///< The directory has snapshots, but none has loaded.
 };

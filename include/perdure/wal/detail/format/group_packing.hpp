@@ -130,7 +130,7 @@ public:
         if (encrypted) {
             auto const associated = associated_bytes(segment, h);
             if (!cipher->seal(h.nonce, associated, body.first(size),
-                               std::span<std::byte, tag_bytes>(body.data() + size, tag_bytes)))
+                              std::span<std::byte, tag_bytes>(body.data() + size, tag_bytes)))
                 return false;
         }
         group.replace_records(std::span(stored_).first(packed_header_bytes + size + tag));
@@ -262,8 +262,8 @@ private:
         return cipher && make_key_check(*cipher, h, tag) && tag == h.key_check;
     }
 
-    static bool fits(wal_format::packed_header const& h,
-                     wal_format::segment_header const& segment, std::size_t payload)
+    static bool fits(wal_format::packed_header const& h, wal_format::segment_header const& segment,
+                     std::size_t payload)
     {
         using namespace wal_format;
         std::size_t const tag = h.encryption != encryption_kind::none ? tag_bytes : 0;

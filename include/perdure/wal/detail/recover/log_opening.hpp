@@ -629,7 +629,7 @@ private:
     lock_notes notes_;
     std::shared_ptr<log_reading<Files>> reading_;
     served served_;
-    bool is_left_ = false;     // A write() that failed has left its segment, so the evidence stays.
+    bool is_left_ = false; // A write() that failed has left its segment, so the evidence stays.
     bool is_postponed_ = false; // An earlier write() has left the log without a segment.
 };
 

@@ -69,8 +69,7 @@ template <class World, asio::completion_token_for<void(error_code, std::vector<s
     return view.world().async_file_job(
         [question = std::move(question), is_open = engine.is_open(),
          chain = view.durable_chain(engine.front()), front = engine.front(),
-         directory = view.directory(),
-         packing = view.packing()](any_files& files, error_code& ec) {
+         directory = view.directory(), packing = view.packing()](any_files& files, error_code& ec) {
             ec = errc::closed;
             if (!is_open)
                 return std::vector<std::byte>();
