@@ -6,6 +6,7 @@
 #include "support/catch.hpp"
 #include "support/temporary_directory.hpp"
 #include "support/thrown.hpp"
+#include <perdure/backup.hpp>
 #include <perdure/durable/rocksdb.hpp>
 #include <perdure/durable/sqlite.hpp>
 #include <perdure/replicated/found_group.hpp>
