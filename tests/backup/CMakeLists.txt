@@ -1,5 +1,5 @@
-perdure_test(backup.cpp PARTS standby simulation LABELS sim large)
-perdure_test(restore.cpp PARTS standby simulation LABELS sim large)
+perdure_test(backup.cpp PARTS backup standby simulation LABELS sim large)
+perdure_test(restore.cpp PARTS backup standby simulation LABELS sim large)
 
 # Real processes and a real S3 server. Namespaces stand in for other machines.
 if(NOT PERDURE_SANITIZER AND CMAKE_SYSTEM_NAME STREQUAL Linux)

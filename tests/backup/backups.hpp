@@ -7,6 +7,7 @@
 #include "standby/machines.hpp"
 #include "support/local_objects.hpp"
 #include "support/temporary_directory.hpp"
+#include <perdure/backup.hpp>
 #include <perdure/simulation/disk_files.hpp>
 #include <perdure/snapshot/faulty_backend.hpp>
 #include <perdure/snapshot/memory_backend.hpp>

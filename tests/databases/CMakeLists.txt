@@ -7,7 +7,7 @@ perdure_test(sqlite.cpp PARTS durable_sqlite LABELS core extended)
 perdure_test(connections.cpp PARTS durable_sqlite LABELS core extended)
 perdure_test(equal_rows.cpp PARTS durable_sqlite LABELS core extended)
 perdure_test(rocksdb.cpp PARTS durable_rocksdb LABELS core extended)
-perdure_test(adoption_and_copies.cpp PARTS replicated standby durable_sqlite durable_rocksdb wal_aes_gcm LABELS system)
+perdure_test(adoption_and_copies.cpp PARTS backup replicated standby durable_sqlite durable_rocksdb wal_aes_gcm LABELS system)
 
 add_library(test_databases_ledger OBJECT ledger.cpp)
 perdure_link(test_databases_ledger PARTS replicated durable_sqlite durable_rocksdb)

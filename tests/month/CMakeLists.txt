@@ -3,7 +3,7 @@ if(NOT CMAKE_SYSTEM_NAME STREQUAL "Linux" OR PERDURE_SANITIZER OR CMAKE_CROSSCOM
   return()
 endif()
 include_directories(${PROJECT_SOURCE_DIR}/tests)
-set(parts simulation detector ring replicated standby transaction workflow)
+set(parts simulation detector ring backup replicated standby transaction workflow)
 
 # The rows share most of their templates, so they compile as one file.
 add_library(test_month_rows OBJECT states.cpp group.cpp components.cpp locks.cpp retry.cpp transactions.cpp workflows.cpp)

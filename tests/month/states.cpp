@@ -5,6 +5,7 @@
 
 #include "month/counters.hpp"
 #include "support/local_objects.hpp"
+#include <perdure/backup.hpp>
 #include <perdure/durable.hpp>
 #include <perdure/simulation/disk_files.hpp>
 #include <perdure/snapshot/object_backend.hpp>

@@ -7,6 +7,7 @@
 #include "search/model.hpp"
 #include "search/search.hpp"
 #include "support/model_database.hpp"
+#include <perdure/backup.hpp>
 #include <perdure/replicated.hpp>
 #include <perdure/simulation/disk_files.hpp>
 #include <perdure/snapshot/memory_backend.hpp>

@@ -8,6 +8,7 @@
 #include "search/cluster.hpp"
 #include "search/ledger.hpp"
 #include "search/run.hpp"
+#include <perdure/backup.hpp>
 #include <perdure/standby.hpp>
 
 #include <algorithm>

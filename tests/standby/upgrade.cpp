@@ -10,6 +10,7 @@
 #include "support/depth.hpp"
 #include "support/disk_world.hpp"
 #include "support/test_data.hpp"
+#include <perdure/backup.hpp>
 #include <perdure/backup/detail/backup_manifest.hpp>
 #include <perdure/replicated/replicated.hpp>
 #include <perdure/simulation/cluster.hpp>
