@@ -129,7 +129,7 @@ private:
                 was_warned_ |= ec && is_damaged_ &&
                                report.log.outcome == perdure::recovery_outcome::torn_tail &&
                                report.detail.starts_with("disk1/manifest: ");
-                if (!opened(of, ec, report.log, text(report)))
+                if (!opened(of, ec, text(report)))
                     return;
                 note("  opened: ", report);
                 if (excuses_loss(report.log))

@@ -76,7 +76,7 @@ private:
         state().async_open(machine_.handler<perdure::recovery_report>(
             "open",
             [this, of = generation()](error_code ec, perdure::recovery_report const& report) {
-                if (!opened(of, ec, report, text(report)) || !is_open_)
+                if (!opened(of, ec, text(report)) || !is_open_)
                     return;
                 note("  opened: ", report);
                 renew_hold();

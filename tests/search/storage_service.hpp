@@ -103,8 +103,7 @@ protected:
     }
 
     /// Judges the result of an opening. Returns whether the object is open and still the present one.
-    bool opened(std::uint64_t of, error_code ec, perdure::recovery_report const& log,
-                std::string const& detail)
+    bool opened(std::uint64_t of, error_code ec, std::string const& detail)
     {
         if (of != generation_)
             return false;

@@ -4,6 +4,7 @@
 #include "support/catch.hpp"
 #include "support/hex.hpp"
 #include <perdure/standby/detail/message.hpp>
+#include <perdure/wal/detail/format/layout.hpp>
 
 #include <cstdlib>
 #include <filesystem>
