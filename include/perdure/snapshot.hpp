@@ -6,7 +6,6 @@
 
 #include <perdure/snapshot/archive_io.hpp>
 #include <perdure/snapshot/backend.hpp>
-#include <perdure/snapshot/chunker.hpp>
 #include <perdure/snapshot/codec.hpp>
 #include <perdure/snapshot/compression.hpp>
 #include <perdure/snapshot/detail/store/make_snapshot_engine.hpp>

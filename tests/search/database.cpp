@@ -7,6 +7,7 @@
 #include "search/model.hpp"
 #include "search/search.hpp"
 #include "support/model_database.hpp"
+#include <perdure/backup.hpp>
 #include <perdure/replicated.hpp>
 #include <perdure/simulation/disk_files.hpp>
 #include <perdure/snapshot/memory_backend.hpp>
@@ -38,7 +39,6 @@ public:
         auto& storage = options_.storage;
         storage.sessions = {}; // Commands are repeated at any later time.
         storage.log.mode = perdure::recovery_mode::tail;
-        storage.log.second_directory.clear();
         storage.encrypts_copies = true;
         storage.directory = options_.directory = "disk1";
         storage.on_event = [](perdure::durable_event const& e) {

@@ -8,6 +8,7 @@
 #include "search/cluster.hpp"
 #include "search/ledger.hpp"
 #include "search/run.hpp"
+#include <perdure/backup.hpp>
 #include <perdure/standby.hpp>
 
 #include <algorithm>
@@ -241,13 +242,11 @@ private:
     /// A close sends the rest, or says why it could not.
     void check_closed_backup([[maybe_unused]] perdure::position applied)
     {
-#if PERDURE_SEARCH_AFTER_0_6
         auto const s = backup_->status();
         require(s.cause || s.last >= applied, "a close leaves the backup behind; ", s);
         backup_store_->last = std::max(backup_store_->last, s.last);
         if (!s.cause)
             reached("backups that a close has completed");
-#endif
     }
 
     void destroy()

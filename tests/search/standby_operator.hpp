@@ -113,15 +113,13 @@ protected:
         cluster_.shortages(hosts_);
         cluster_.network_faults(hosts_);
         cluster_.fault("restart", 2, hosts_, [](machine& m, random_stream&) { m.restart(); });
-        // A second directory has no effect until the first one fails.
-        frequent_fault("disk_fails", storage().log.second_directory.empty() ? 1 : 10,
-                       [this](random_stream& random) {
-                           auto& m = any_node(random).host;
-                           note("  on ", m.name);
-                           m.faults.read_only = "disk1/log";
-                           cluster_.mend_later(random, 10s, m.name + " can write again",
-                                               [&m] { m.faults.read_only.clear(); });
-                       });
+        frequent_fault("disk_fails", 1, [this](random_stream& random) {
+            auto& m = any_node(random).host;
+            note("  on ", m.name);
+            m.faults.read_only = "disk1/log";
+            cluster_.mend_later(random, 10s, m.name + " can write again",
+                                [&m] { m.faults.read_only.clear(); });
+        });
 
         if (has_scarce_space_)
             cluster_.work("scarce_space", 2, [this](random_stream& random) {
@@ -379,11 +377,7 @@ private:
         });
         frequent_fault("unmount", 2, [this](random_stream& random) {
             auto& n = any_node(random);
-            // An opening on a full disk may not have marked the second directory yet.
-            auto const is_second = !storage().log.second_directory.empty() && n.state() &&
-                                   !run_.drew("fill_disk") && !has_scarce_space_ &&
-                                   random.chance(0.5);
-            start_without(n, is_second ? "disk2/" : "disk1/log/", random);
+            start_without(n, "disk1/log/", random);
         });
         cluster_.fault("rot_log", 1, [this](random_stream& random) {
             auto& n = any_node(random);

@@ -4,6 +4,7 @@
 #ifndef PERDURE_TESTS_WAL_PLAIN_LOG_HPP
 #define PERDURE_TESTS_WAL_PLAIN_LOG_HPP
 
+#include <perdure/wal/detail/format/group_packing.hpp>
 #include <perdure/wal/detail/read/log_reader.hpp>
 #include <perdure/wal/detail/write/log_files.hpp>
 
@@ -148,7 +149,7 @@ private:
         using namespace perdure;
         auto* active = &chain.back();
         auto const size =
-            group.size() + (options_.packing.empty() ? 0 : group_packer::overhead_max) + 2 * 96;
+            group.size() + (options_.packing.empty() ? 0 : perdure::detail::group_packer::overhead_max) + 2 * 96;
         if (!active->positions.empty() &&
             active->used_bytes + size > active->header.allocated_bytes) {
             wal_format::link const link{active->header.sequence, active->used_bytes,
@@ -178,7 +179,7 @@ private:
         auto& group = plain.records() != 0 ? disk_.pack(plain, active.header, error) : plain;
         active.digest = digest_ = group.finish(digest_, durable, front, 0);
         auto const bytes = group.bytes();
-        disk_.write(active.used_bytes, {&bytes, 1}, error);
+        disk_.write(active.used_bytes, bytes, error);
         active.used_bytes += group.size();
         active.positions.last = group.last();
     }

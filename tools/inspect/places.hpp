@@ -7,11 +7,11 @@
 #include "log_directory.hpp"
 #include "snapshots.hpp"
 #include <perdure/backup/detail/backup_draft.hpp>
+#include <perdure/durable/detail/directory/epochs_file.hpp>
 #include <perdure/durable/detail/directory/recoverable.hpp>
 #include <perdure/durable/detail/directory/state_directory.hpp>
 #include <perdure/replicated/detail/consensus/log.hpp>
 #include <perdure/replicated/detail/group/log/log_place.hpp>
-#include <perdure/standby/detail/standby_disk.hpp>
 
 #include <cstddef>
 #include <cstdint>
@@ -46,14 +46,13 @@ inline std::string named_path(std::string path)
 struct places {
     std::optional<std::string> log;
     std::optional<std::string> snapshots;
-    std::string second; ///< The log's second directory. Empty if it has none.
     /// The state whose directory this is, or whose log.
     std::optional<state_directory> state;
     std::optional<manifest> identity;
     /// Of a member whose records are in a shared log. `log` is then that one, if it is known.
     std::optional<perdure::detail::log_binding> binding;
 
-    log_directory open_log() const { return log_directory(*log, second); }
+    log_directory open_log() const { return log_directory(*log); }
 
     /// Whether one of its parts is in this directory, or below it.
     bool lies_in(std::string const& directory) const
@@ -62,8 +61,8 @@ struct places {
             return std::filesystem::weakly_canonical(std::filesystem::absolute(path)).string() +
                    '/';
         };
-        for (auto const& part : {log.value_or(""), snapshots.value_or(""), second,
-                                 state ? state->root() : std::string()})
+        for (auto const& part :
+             {log.value_or(""), snapshots.value_or(""), state ? state->root() : std::string()})
             if (!part.empty() && real(part).starts_with(real(directory)))
                 return true;
         return false;
@@ -117,8 +116,6 @@ inline places find_places(std::string const& directory, error_code& ec)
         p.identity = p.state->read_identity(fs, log ? above : ec).manifest;
     if (!ec && !log && !snapshots)
         p.binding = perdure::detail::log_place::find(fs, directory, ec).binding;
-    if (p.identity && !p.binding)
-        p.second = p.identity->second_directory;
     return p;
 }
 
@@ -164,20 +161,22 @@ inline void copy_identity(state_directory const& from, state_directory const& to
 {
     files fs;
     auto found = from.read_identity(fs, ec);
-    if (auto const name = state_directory::commands_name; !ec && exists(from.path(name)))
-        copy_file(from.path(name), to.path(name), ec);
-    namespace standby = perdure::detail::standby_disk;
-    auto const epochs =
-        ec ? perdure::detail::epoch_history() : standby::read_epochs(fs, from.root(), ec);
-    if (!ec && !epochs.empty())
-        standby::write_epochs(fs, to.root(), standby::forked(epochs, next, std::random_device()()),
-                              ec);
-    if (ec || !found.manifest || found.manifest->log != log)
+    auto const epochs = perdure::detail::epochs_file::forked(ec ? perdure::detail::epoch_history()
+                                                                : from.read_epochs(fs, ec),
+                                                             next, std::random_device()());
+    if (!ec)
+        to.copy_epochs(fs, epochs, ec);
+    if (ec)
         return;
-    found.manifest->second_directory.clear(); // The copy has all segments in one directory.
-    if (next <= found.manifest->end.durable)  // It ends earlier on purpose.
+    if (!found.manifest || found.manifest->log != log) {
+        if (auto const name = state_directory::commands_name; found.has_commands_file)
+            copy_file(from.path(name), to.path(name), ec);
+        return;
+    }
+    found.manifest->epochs = epochs;
+    if (next <= found.manifest->end.durable) // It ends earlier on purpose.
         found.manifest->end = {};
-    to.write_manifest(fs, *found.manifest, !found.has_commands_file, ec);
+    to.write_manifest(fs, *found.manifest, ec);
 }
 
 } // namespace inspect

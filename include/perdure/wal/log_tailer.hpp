@@ -12,6 +12,7 @@
 #include <perdure/wal/basic_wal.hpp>
 #include <perdure/wal/detail/read/log_operation.hpp>
 #include <perdure/wal/detail/read/log_tail.hpp>
+#include <perdure/wal/detail/recover/second_directory.hpp>
 #include <perdure/world/detail/initiation.hpp>
 #include <perdure/world/detail/owned_engine.hpp>
 
@@ -42,8 +43,6 @@ struct log_tailer_options {
     log_packing packing{};
     /// A log with another wal_options::type is refused. Empty: any log is read.
     std::string type{};
-    /// The log's wal_options::second_directory, if it has one.
-    std::string second_directory{};
 };
 
 /// @throws std::invalid_argument that names the field, its value and the rule.
@@ -172,14 +171,14 @@ private:
 
         core(detail::any_world w, log_tailer_options o)
             : world(std::move(w)),
-              tail(directories_of(o), std::move(o.packing), std::move(o.type), o.from),
+              tail(directory_of(o), std::move(o.packing), std::move(o.type), o.from),
               poll_interval(o.poll_interval)
         {
         }
-        detail::log_directories directories_of(log_tailer_options const& o) const
+        std::string directory_of(log_tailer_options const& o) const
         {
             auto files = world.blocking_files();
-            return {absolute_path(files, o.directory), absolute_path(files, o.second_directory)};
+            return absolute_path(files, o.directory);
         }
 
         asio::any_io_executor executor() const noexcept { return world.get_executor(); }
@@ -208,6 +207,10 @@ private:
             // This step owns the tail, and outlives the job.
             auto job = [tail = &c.tail, is_thorough](detail::any_files& files,
                                                      error_code& read_ec) {
+                if (is_thorough && detail::is_unmerged(files, tail->directory(), tail->packing())) {
+                    read_ec = detail::unmerged_error(tail->directory());
+                    return false;
+                }
                 return tail->advance(files, is_thorough, read_ec);
             };
             c.world.async_file_job(std::move(job), std::move(*this));
@@ -216,6 +219,8 @@ private:
         void operator()(error_code ec, bool found)
         {
             ec = found ? this->unless_stopped(ec) : this->unless_cancelled(ec);
+            if (ec) // The next wait must find the same fault.
+                me->next_thorough_look = (time_point::min)();
             if (ec || found)
                 return this->finish(ec);
             auto& c = *me;

@@ -57,14 +57,11 @@ struct manifest {
 
     kind of = kind::alone;
     wal_format::log_id log{};
-    std::string type{};             ///< durable_options::type
-    std::string second_directory{}; ///< Of the log. Empty if there is none.
+    std::string type{}; ///< durable_options::type
     std::vector<listed_command> commands{};
     std::vector<history_mark> history{};
     /// The newest segment with records, and the last record of its first group: see history_witness.
     end_note end{};
-    /// Every standby has said that it reads tombstones, and none has taken that back.
-    bool standbys_read_tombstones = false;
     /// They change while the state is open, so ask state_directory::read_epochs().
     epoch_history epochs{};
 
@@ -109,13 +106,6 @@ struct manifest {
         return newest_segment >= end.sequence && last >= end.durable ? end : end_note();
     }
 
-    /// For a copy, whose log is written anew in one directory.
-    void forget_segments() noexcept
-    {
-        second_directory.clear();
-        end = {};
-    }
-
     friend bool operator==(manifest const&, manifest const&) = default;
 };
 
@@ -133,25 +123,22 @@ std::vector<std::byte> encode(Manifest const& m)
     byte_writer out(bytes);
     out.bytes(as_bytes(magic));
     out.u16(major_version);
-    bool const is_extended = m.end != end_note() || m.standbys_read_tombstones;
-    auto const minor = m.epochs.empty() ? std::uint16_t{is_extended} : minor_version;
+    auto const minor = m.epochs.empty() ? std::uint16_t{1} : minor_version;
     out.u16(minor);
     out.u8(static_cast<std::uint8_t>(m.of));
     out.u64(m.log.high);
     out.u64(m.log.low);
     out.sized_text(m.type);
-    out.sized_text(m.second_directory);
+    out.sized_text(""); // The place of a second directory.
     out.sized_text(text_of_commands(m.commands));
     out.u32(static_cast<std::uint32_t>(m.history.size()));
     for (auto const& mark : m.history) {
         out.u64(mark.first);
         out.u64(mark.id);
     }
-    if (minor >= 1) {
-        out.u64(m.end.sequence);
-        out.u64(m.end.durable);
-        out.u8(m.standbys_read_tombstones ? 1 : 0);
-    }
+    out.u64(m.end.sequence);
+    out.u64(m.end.durable);
+    out.u8(1); // All standbys read tombstones. perdure 0.7 writes none without this.
     if (minor >= 2)
         m.epochs.encode(bytes);
     out.u32(crc32c(bytes));
@@ -182,7 +169,7 @@ Manifest decode(std::span<std::byte const> bytes, error_code& ec)
     m.log.high = in.u64();
     m.log.low = in.u64();
     m.type = in.sized_text(in.remaining());
-    m.second_directory = in.sized_text(in.remaining());
+    in.sized_text(in.remaining()); // A second directory. The log's lock file decides about it.
     m.commands = commands_in(in.sized_text(in.remaining()));
     auto const marks = in.u32();
     if (marks > manifest::marks_max ||
@@ -197,7 +184,7 @@ Manifest decode(std::span<std::byte const> bytes, error_code& ec)
     }
     if (minor >= 1) {
         m.end = {in.u64(), in.u64()};
-        m.standbys_read_tombstones = in.u8() == 1;
+        in.u8();
     }
     if (minor >= 2)
         m.epochs = epoch_history::decode(in);

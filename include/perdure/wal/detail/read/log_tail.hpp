@@ -6,6 +6,7 @@
 
 #include <perdure/bytes/crc32c.hpp>
 #include <perdure/wal/detail/format/directory_source.hpp>
+#include <perdure/wal/detail/format/group_packing.hpp>
 #include <perdure/wal/detail/read/earlier_damage.hpp>
 #include <perdure/wal/detail/read/follower_errors.hpp>
 #include <perdure/wal/detail/read/head_scan.hpp>
@@ -41,9 +42,9 @@ namespace perdure::detail {
 class log_tail {
 public:
     /// Without `from`, it begins with the oldest segment.
-    log_tail(log_directories directories, log_packing packing, std::string type,
+    log_tail(std::string directory, log_packing packing, std::string type,
              std::optional<position> from, tail_records records = tail_records::durable)
-        : in_(std::move(directories)),
+        : directory_(std::move(directory)),
           packing_(std::move(packing)),
           type_(std::move(type)),
           records_(records)
@@ -78,6 +79,8 @@ public:
     }
     position first_new() const noexcept { return first_new_; }
 
+    std::string const& directory() const noexcept { return directory_; }
+    log_packing const& packing() const noexcept { return packing_; }
     position next_position() const noexcept { return reader_.next_position(); }
     position first_position() const noexcept { return first_; }
     position cut_at() const noexcept { return cut_at_; }
@@ -105,8 +108,8 @@ private:
     void read(Files& files, bool is_thorough, error_code& ec)
     {
         // The writer notes its facts afterwards, so the note is read first.
-        auto const notes = log_lock<Files>::peek(files, in_.first);
-        directory_source<Files> source(files, in_);
+        auto const notes = log_lock<Files>::peek(files, directory_);
+        directory_source<Files> source(files, directory_);
         is_outdated_ = is_outdated_ || !head_ || head_->has_successor() ||
                        notes.end.sequence != noted_ || (notes.log && notes.log != log_);
         noted_ = notes.end.sequence;
@@ -289,18 +292,18 @@ private:
     error_code explain(error_code const& ec) const
     {
         if (ec == errc::log_truncated)
-            return truncated_error(in_.first, cut_at_, passed_.at);
+            return truncated_error(directory_, cut_at_, passed_.at);
         if (ec == errc::position_out_of_range && next_position() < first_)
-            return trimmed_error(in_.first, next_position(), first_);
+            return trimmed_error(directory_, next_position(), first_);
         if (ec == errc::position_out_of_range)
-            return beyond_end_error(in_.first, next_position(), head_->last() + 1);
+            return beyond_end_error(directory_, next_position(), head_->last() + 1);
         if (ec == errc::acknowledged_data_lost)
-            return explained(ec, '\'' + in_.first + "': the log cannot be read from position " +
+            return explained(ec, '\'' + directory_ + "': the log cannot be read from position " +
                                      std::to_string(next_position()) + " on");
-        return explained(ec, '\'' + in_.first + '\'');
+        return explained(ec, '\'' + directory_ + '\'');
     }
 
-    log_directories in_;
+    std::string directory_;
     log_packing packing_;
     std::string type_;
     tail_records records_;
