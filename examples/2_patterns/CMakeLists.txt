@@ -24,6 +24,7 @@ add_test(NAME example/2_patterns/wal_outbox
 set_tests_properties(example/2_patterns/wal_outbox PROPERTIES LABELS "example" TIMEOUT 120)
 perdure_example(wal_encrypted.cpp PARTS wal_lz4 wal_aes_gcm EXPECT "replayed [0-9]+ bytes.*needs key 1: the log is encrypted with another key")
 
+perdure_example(availability_bernoulli.cpp PARTS availability)
 perdure_example(availability_durability.cpp PARTS availability EXPECT "3 copies .*4 \\+ 2 fragments")
 perdure_example(availability_incidents.cpp PARTS availability EXPECT "worsening|more frequent")
 perdure_example(availability_month.cpp PARTS availability EXPECT "met with probability 0\\.65")
@@ -87,6 +88,8 @@ perdure_example(retry_database.cpp PARTS retry
   EXPECT "it is well.*it hangs: 0 of 150 requests.*it answers again.*never more than 8 queries at once")
 perdure_example(retry_replicas.cpp PARTS retry ring EXPECT "hedged.*\n[1-9][0-9]* reads went to a second server")
 perdure_example(retry_supervisor.cpp PARTS retry EXPECT "given up, since it failed 3 times")
+
+perdure_example(transaction_three_phase.cpp PARTS transaction)
 
 perdure_example(workflow_exactly_once.cpp PARTS workflow EXPECT "process dies.*has booked order-17/pay/0 before.*has booked 1 payment\n")
 perdure_example(workflow_nightly.cpp PARTS workflow EXPECT "is started again.*night 3: 10 old files are gone")
