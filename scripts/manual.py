@@ -73,15 +73,6 @@ def names_by_header() -> dict[str, dict[str, Name]]:
     return headers
 
 
-def short_includes() -> dict[str, str]:
-    """The path that programs include, for each header in the folders of `replicated`."""
-    short = {}
-    for header in (root / "include/perdure/replicated").glob("*.hpp"):
-        if len(included := re.findall(r"#include <(perdure/replicated/\w+/\w+\.hpp)>", header.read_text())) == 1:
-            short[included[0]] = f"perdure/replicated/{header.name}"
-    return short | {"perdure/replicated/replicated.hpp": "perdure/replicated.hpp"}
-
-
 def without_private_names(page: str) -> str:
     """Shows a private name in italics and with hyphens, as the C++ standard shows its exposition-only names."""
     def shown(name: re.Match[str]) -> str:
@@ -90,10 +81,10 @@ def without_private_names(page: str) -> str:
     return re.sub(r"<title>.*</title>|<[^>]*>|\b(?:\w+::)*(?:detail|unspecified)::(\w+)", shown, page)
 
 
-def copy_reference(short: dict[str, str]) -> None:
-    """Doxygen tells readers to include the file that declares a class, even if a shorter path forwards to it, or it is private."""
+def copy_reference() -> None:
+    """Doxygen tells readers to include the file that declares a class, even if it is private."""
     def public(include: re.Match[str]) -> str:
-        return include[1] + re.sub(r"^(perdure/\w+)/.*detail/.*", r"\1.hpp", short.get(include[2], include[2]))
+        return include[1] + re.sub(r"^(perdure/\w+)/.*detail/.*", r"\1.hpp", include[2])
 
     shutil.copytree(doxygen / "html", source / "api")
     for page in (source / "api").glob("*.html"):
@@ -102,22 +93,20 @@ def copy_reference(short: dict[str, str]) -> None:
             page.write_text(without_private_names(text) if re.search("(detail|unspecified)::", text) else text)
 
 
-def page_of_all_names(headers: dict[str, dict[str, Name]], short: dict[str, str]) -> str:
+def page_of_all_names(headers: dict[str, dict[str, Name]]) -> str:
     """The second level of the reference. It lists members too, so that the site's search finds every option."""
     parts: dict[str, list[str]] = collections.defaultdict(list)
-    third_tier = (root / "docs/reference.md").read_text().split("## Kept for released programs")[1]
     for header, names in sorted(headers.items()):
-        if header in third_tier:
-            continue
         path = pathlib.PurePosixPath(header).relative_to("include/perdure")
         lines = parts[path.parts[0] if len(path.parts) > 1 else "common"]
-        lines += ["", "### " + short.get(f"perdure/{path}", str(path)).removeprefix("perdure/"), ""]
+        lines += ["", f"### {path}", ""]
         for n in names.values():
             summary = re.sub(r"([\\`*_\[\]])", r"\\\1", html.escape(n.summary, quote=False))
             members = f"<br><small>{', '.join(f'`{m}`' for m in n.members)}</small>" if n.members else ""
             lines.append(f"- [`{n.name}`]({n.address}) {summary}{members}")
     page = ranked_lower
-    page += "# All names\n\nThe names for new programs, by header. Most programs need only [the essential ones](docs/reference.md).\n"
+    page += "# All names\n\nMost programs need only [the essential ones](docs/reference.md). "
+    page += "Only names that the manual shows are [stable](docs/versions.md#what-stays-stable).\n"
     return page + "".join(f"\n## {part}\n" + "\n".join(lines) + "\n" for part, lines in sorted(parts.items()))
 
 
@@ -170,10 +159,9 @@ class Site:
 
 def main() -> int:
     shutil.rmtree(source, ignore_errors=True)
-    short = short_includes()
-    copy_reference(short)
+    copy_reference()
     headers = names_by_header()
-    write("names.md", page_of_all_names(headers, short))
+    write("names.md", page_of_all_names(headers))
     site = Site(headers)
     for path in [root / "README.md", root / "docs/site/manual.css", *sorted(root.glob("docs/**/*.md"))]:
         site.add(path.relative_to(root).as_posix())

@@ -56,6 +56,8 @@ nav:
       - Availability: docs/availability/index.md
   - Core services:
       - Durable state: docs/state.md
+      - When types change: docs/types.md
+      - Large states: docs/large_states.md
       - Replicated state: docs/replicated.md
       - SQLite and RocksDB: docs/databases.md
       - Backup: docs/backup.md
@@ -73,6 +75,7 @@ nav:
       - Unchanged programs: docs/programs.md
       - Worlds: docs/world.md
       - Running a service: docs/operations.md
+      - Replacing members: docs/members.md
       - Upgrading a group: docs/upgrading.md
       - Tuning: docs/tuning.md
       - Monitoring: docs/monitoring.md
