@@ -19,7 +19,7 @@ using namespace std::chrono_literals;
 using namespace perdure::availability;
 
 constexpr std::uint64_t heartbeats = 600; // one minute, at ten a second
-constexpr int samples = 10'000;      // simulated minutes
+constexpr int samples = 10'000;           // simulated minutes
 
 /// Counts of simulated minutes.
 struct experiment {
