@@ -82,15 +82,10 @@ def without_private_names(page: str) -> str:
 
 
 def copy_reference() -> None:
-    """Doxygen tells readers to include the file that declares a class, even if it is private."""
-    def public(include: re.Match[str]) -> str:
-        return include[1] + re.sub(r"^(perdure/\w+)/.*detail/.*", r"\1.hpp", include[2])
-
     shutil.copytree(doxygen / "html", source / "api")
     for page in (source / "api").glob("*.html"):
-        if not page.stem.endswith("_source"):
-            text = re.sub(r"(<code>#include &lt;<a [^>]*>)([^<]+)", public, page.read_text())
-            page.write_text(without_private_names(text) if re.search("(detail|unspecified)::", text) else text)
+        if not page.stem.endswith("_source") and re.search("(detail|unspecified)::", text := page.read_text()):
+            page.write_text(without_private_names(text))
 
 
 def page_of_all_names(headers: dict[str, dict[str, Name]]) -> str:
