@@ -5,6 +5,7 @@
 // what it can, answers once more and ends.
 
 // First, because it must not depend on the parts' own headers.
+#include <perdure/backup.hpp>
 #include <perdure/detector/heartbeats.hpp>
 #include <perdure/metrics.hpp>
 #include <perdure/replicated/coordination.hpp>

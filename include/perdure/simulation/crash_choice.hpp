@@ -24,10 +24,14 @@ enum class crash_question : std::uint8_t {
 
 /// The effects of a power cut on data that was not synced.
 struct crash_report {
-    std::uint64_t writes_interrupted = 0;
-    std::uint64_t pages_lost = 0, pages_kept = 0, pages_torn = 0;
-    std::uint64_t sizes_lost = 0, sizes_kept = 0;
-    std::uint64_t names_lost = 0, names_kept = 0;
+    std::uint64_t writes_interrupted = 0; ///< Writes that were still running.
+    std::uint64_t pages_lost = 0;         ///< Pages that have their synced content again.
+    std::uint64_t pages_kept = 0;         ///< Pages that have a later content.
+    std::uint64_t pages_torn = 0;         ///< Pages whose sectors are of different writes.
+    std::uint64_t sizes_lost = 0;         ///< Files that lost a change of their size.
+    std::uint64_t sizes_kept = 0;         ///< Files that kept all changes of their size.
+    std::uint64_t names_lost = 0;         ///< Changes of directories that were lost.
+    std::uint64_t names_kept = 0;         ///< Changes of directories that were kept.
 };
 
 /** Decides what a power cut leaves of a disk: `choose(question, answers)` returns a number in [0,

@@ -413,7 +413,7 @@ private:
  *      if (!report.conforms())
  *          std::cerr << report << '\n';
  *
- *  Takes about 10 MiB of storage. What needs a crash is not seen here: see simulation/crash_states.hpp.
+ *  Takes about 10 MiB of storage. What needs a crash is not seen here: see simulation/crash_search.hpp.
  */
 template <std::invocable Make>
     requires snapshot_backend<std::remove_cvref_t<std::invoke_result_t<Make&>>>

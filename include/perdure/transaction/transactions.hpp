@@ -250,8 +250,7 @@ private:
             storage.type = detail::decisions_type;
         detail::wait_for_space(storage, "transactions"); // A full disk must not lose a decision.
         auto state = detail::make_durable_engine(
-            world, storage, detail::types_of<commit_log, commit_command, detail::decision_codec>(),
-            nullptr);
+            world, storage, detail::types_of<commit_log, commit_command, detail::decision_codec>());
         return std::make_shared<engine>(
             world, options, std::make_unique<detail::decision_store>(std::move(state), false));
     }

@@ -197,7 +197,7 @@ def pin_identity(site: Deployment) -> None:
 
 
 def lost_majority(site: Deployment, writers: Writers) -> None:
-    """docs/replicated.md#when-a-majority-is-lost. The leader is left, so no write may be missing."""
+    """docs/members.md#when-a-majority-is-lost. The leader is left, so no write may be missing."""
     left, *lost = site.roles()
     site.lose(*lost)
     with writers.expect_none():

@@ -27,7 +27,7 @@ std::shared_ptr<workflow_engine> make_workflow_engine(World world, workflow_opti
     wait_for_space(storage, "workflows"); // A full disk must not lose a step's result.
     return std::make_shared<workflow_driver<World>>(
         world, std::move(options), [&](durable_types const& types) {
-            return replicated_engine{make_durable_engine(world, storage, types, nullptr), nullptr};
+            return replicated_engine{make_durable_engine(world, storage, types), nullptr};
         });
 }
 

@@ -92,14 +92,6 @@ inline void name_thread(std::thread& thread, char const* name) noexcept
     ::pthread_setname_np(thread.native_handle(), name);
 }
 
-inline int open_process(int pid, error_code& ec) noexcept
-{
-    auto const fd = static_cast<int>(::syscall(SYS_pidfd_open, pid, 0));
-    if (fd < 0)
-        ec.assign(errno, boost::system::system_category());
-    return fd;
-}
-
 inline std::uint64_t dropped_datagrams([[maybe_unused]] int socket) noexcept
 {
     std::array<std::uint32_t, 9> counters{}; // They stay 0 before Linux 4.12.

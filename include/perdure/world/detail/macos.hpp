@@ -21,7 +21,6 @@
 #include <fcntl.h>
 #include <span>
 #include <stdio.h>
-#include <sys/event.h>
 #include <sys/random.h>
 #include <sys/socket.h>
 #include <sys/uio.h>
@@ -77,20 +76,6 @@ inline int fill_random(void* bytes, std::size_t size) noexcept
 }
 
 inline void name_thread(std::thread&, char const*) noexcept {} // A thread can only name itself.
-
-// A queue of events is readable once it has one.
-inline int open_process(int pid, error_code& ec) noexcept
-{
-    int const queue = ::kqueue();
-    struct kevent end;
-    EV_SET(&end, pid, EVFILT_PROC, EV_ADD | EV_ONESHOT, NOTE_EXIT, 0, nullptr);
-    if (queue >= 0 && ::kevent(queue, &end, 1, nullptr, 0, nullptr) == 0)
-        return queue;
-    ec.assign(errno, boost::system::system_category());
-    if (queue >= 0)
-        ::close(queue);
-    return -1;
-}
 
 template <class Handle>
 std::uint64_t dropped_datagrams(Handle const&) noexcept

@@ -23,7 +23,6 @@
  *  | fill_random(bytes, size)            | 0, or the errno                                                  |
  *  | quiet_thread                        | for the lifetime of one, threads that are started get no signals |
  *  | name_thread(thread, name)           | for debuggers and people; the first 15 characters                |
- *  | open_process(pid, ec)               | a handle on which Asio can await the process's end               |
  *  | make_socket_private(s)              | programs that this one starts do not keep its port or connection |
  *  | receive_datagrams(s, slots, ec)     | reads at most datagrams_at_once datagrams; returns how many      |
  *  | send_datagrams(s, datagrams, ec)    | the same for the first of those to send                          |

@@ -433,16 +433,6 @@ private:
     }
 };
 
-inline HANDLE open_process(int pid, error_code& ec) noexcept
-{
-    HANDLE const process = ::OpenProcess(SYNCHRONIZE, FALSE, static_cast<DWORD>(pid));
-    if (!process)
-        ec = ::GetLastError() == ERROR_INVALID_PARAMETER
-                 ? make_error_code(boost::system::errc::no_such_process)
-                 : error_code(-last_error(), errno_category());
-    return process;
-}
-
 template <class Handle>
 std::uint64_t dropped_datagrams(Handle const&) noexcept
 {

@@ -38,8 +38,7 @@ struct member_parts {
         : world(std::move(w)),
           options(std::move(o)),
           codec(std::move(c)),
-          log(std::make_unique<durable_log_of<basic_wal<World>>>(world,
-                                                                 member_log_options(options))),
+          log(std::make_unique<durable_wal<World>>(world, member_log_options(options))),
           peers(make_group_peers(world, options, listener))
     {
         // Health and metrics must watch the certificates that shared connections really use.

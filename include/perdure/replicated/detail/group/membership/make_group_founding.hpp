@@ -149,7 +149,7 @@ private:
             return write_first_records();
         world_.async_file_job(
             [root = state_->options().directory](auto& files, error_code& ec) {
-                files.create_directories(root, ec); // A program's own log and store need none.
+                files.create_directories(root, ec);
                 if (!ec)
                     write_small_file(files, root, std::string(state_directory::moved_name), {}, ec);
             },
