@@ -147,6 +147,16 @@ void wrong_directories(fs::path const& samples)
     expect("merge state second", 3); // Its positions may have other records now.
 }
 
+/// A copy of an open log leaves out the lock file.
+void lost_lock(fs::path const& samples)
+{
+    unpack(samples / "trimmed_in_second");
+    fs::remove(root / "state/log/wal-lock");
+    fs::copy(samples / "reopened/second", root / "stranger");
+    check(expect("merge state stranger", 3).says("another log"), "the segments name the log", {});
+    check_merge("without a lock file");
+}
+
 } // namespace
 
 void merges(fs::path const& samples)
@@ -154,6 +164,7 @@ void merges(fs::path const& samples)
     interrupted(samples / "trimmed_in_second");
     interrupted(samples / "reopened");
     wrong_directories(samples);
+    lost_lock(samples);
     unpack(samples / "drained");
     auto const r = expect("verify state/log", 0);
     for (int i = 0; i != 2; ++i)

@@ -60,9 +60,10 @@ public:
             throw std::runtime_error(
                 second_ + " is not the log's second directory. Mount its disk, or give up all "
                           "records on that disk with --mode salvage");
-        if (!is_blank && !is_marked && !is_from_before_markers())
+        // Without the lock file's notes, only the segments can show whose directory it is.
+        if (!is_blank && !is_marked && notes_.log && !is_from_before_markers())
             throw foreign();
-        check_segments();
+        check_segments(notes_.log ? notes_.log : log_of_first());
         copy_segments();
         remove_segments();
         if (is_blank) // The log will reuse positions, so the lost directory must never fit again.
@@ -128,13 +129,24 @@ private:
         return unreadable ? std::nullopt : std::optional(header.log);
     }
 
+    std::optional<perdure::wal_format::log_id> log_of_first()
+    {
+        perdure::detail::directory_source source(files_, first_);
+        source.list(ec_);
+        check(first_);
+        for (auto const& segment : source.segments())
+            if (auto const log = log_of(perdure::detail::segment_path(first_, segment.sequence)))
+                return log;
+        throw std::runtime_error(first_ + " has no readable segment; mount its disk");
+    }
+
     /// A log gives each number to one segment, so only an interrupted merge leaves one twice.
-    void check_segments()
+    void check_segments(std::optional<perdure::wal_format::log_id> const& own)
     {
         for (auto const sequence : segments_) {
             auto const from = perdure::detail::segment_path(second_, sequence);
             auto const to = perdure::detail::segment_path(first_, sequence);
-            if (auto const log = log_of(from); log && log != notes_.log)
+            if (auto const log = log_of(from); log && log != own)
                 throw foreign();
             if (exists(to) && !are_equal(from, to))
                 throw std::runtime_error(from + " and " + to +
