@@ -4,7 +4,7 @@
 cmake_minimum_required(VERSION 3.20)
 project(starter LANGUAGES CXX)
 
-find_package(perdure 0.6 REQUIRED COMPONENTS durable replicated)
+find_package(perdure 0.7 REQUIRED COMPONENTS durable replicated)
 
 # The compiled targets build perdure's engines once, so an edit compiles only your own code.
 # Precompile only headers that a program uses and that you never edit. A broad list makes GCC slower.
