@@ -8,6 +8,7 @@
 #include "support/measure.hpp"
 #include "support/summary.hpp"
 #include <perdure/detector.hpp>
+#include <perdure/detector/detail/heartbeat_codec.hpp>
 
 #include <boost/asio/io_context.hpp>
 

@@ -27,7 +27,7 @@ double loss = 0;
 std::uint64_t sent = 0, bytes = 0;
 
 // Drops a share of the datagrams, as the transport of memberlist's node does.
-struct lossy_socket : system_datagram_socket {
+struct lossy_socket : perdure::detail::system_datagram_socket {
     using system_datagram_socket::system_datagram_socket;
 
     std::size_t try_send(std::span<outgoing_datagram const> batch, error_code& ec)

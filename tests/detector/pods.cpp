@@ -22,8 +22,6 @@
 
 using namespace perdure;
 using namespace std::chrono_literals;
-using perdure::detail::encode_heartbeat;
-using perdure::detail::heartbeat_size_max;
 
 namespace {
 

@@ -97,7 +97,7 @@ class keyed_with {
 public:
     /// @param stored  the records that the log begins with
     keyed_with(std::uint64_t seed, session_options limits,
-               std::vector<std::vector<std::byte>> stored = {})
+               std::vector<std::vector<std::byte>> const& stored = {})
         : sessions(limits), machines(seed)
     {
         machines.add("a", [this, stored](simulation::world const& w) {

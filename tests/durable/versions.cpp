@@ -301,18 +301,18 @@ TEST_CASE("durable: the record of a command says for which `apply` it is, if not
 {
     using perdure::detail::encode_durable_record;
     auto const command = perdure::as_bytes("xy");
-    auto const plain = detail::encode_durable_record({.version = 2, .command = command, .apply = 7});
+    auto const plain = perdure::detail::encode_durable_record({.version = 2, .command = command, .apply = 7});
     CHECK(perdure::as_text(plain) == std::string_view("\4\7\2\0xy", 6));
-    auto const once = detail::encode_durable_record({.from = perdure::client_command{1, 3},
+    auto const once = perdure::detail::encode_durable_record({.from = perdure::client_command{1, 3},
                                              .clients = 9,
                                              .command = command,
                                              .apply = 255});
-    auto const named = detail::encode_durable_record({.command = command, .state = "stock"});
+    auto const named = perdure::detail::encode_durable_record({.command = command, .state = "stock"});
     CHECK(perdure::as_text(named) == std::string_view("\7\0\1\0\5stockxy", 12));
     CHECK(perdure::detail::decode_durable_record(named)->state == "stock");
     for (std::size_t n = 0; n != 10; ++n)
         CHECK(!perdure::detail::decode_durable_record(std::span(named).first(n)));
-    auto const all = detail::encode_durable_record({.from = perdure::client_command{1, 3},
+    auto const all = perdure::detail::encode_durable_record({.from = perdure::client_command{1, 3},
                                             .clients = 9,
                                             .command = command,
                                             .apply = 255,
@@ -321,7 +321,7 @@ TEST_CASE("durable: the record of a command says for which `apply` it is, if not
         auto const read = perdure::detail::decode_durable_record(bytes);
         REQUIRE(read);
         CHECK(perdure::as_text(read->command) == "xy");
-        CHECK(detail::encode_durable_record(*read) == bytes);
+        CHECK(perdure::detail::encode_durable_record(*read) == bytes);
         for (unsigned const wrong : {0u, 1u}) {
             auto other = bytes;
             other[1] = std::byte(wrong);

@@ -43,9 +43,10 @@ void check_evidence(std::string text)
     auto const check = availability::detail::fnv1a(text);
     text += "end ";
     availability::detail::append_number(text, check, 16);
-    std::vector<availability::named_history> units;
-    if (accepts([&] { units = availability::read_evidence(text + '\n'); }))
-        fuzz::require(availability::read_evidence(availability::write_evidence(units)) == units,
+    std::vector<availability::detail::named_history> units;
+    if (accepts([&] { units = availability::detail::read_evidence(text + '\n'); }))
+        fuzz::require(availability::detail::read_evidence(
+                          availability::detail::write_evidence(units)) == units,
                       "evidence can be stored again");
 }
 

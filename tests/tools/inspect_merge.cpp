@@ -152,8 +152,8 @@ void lost_lock(fs::path const& samples)
 {
     unpack(samples / "trimmed_in_second");
     fs::remove(root / "state/log/wal-lock");
-    fs::copy(samples / "reopened/second", root / "stranger");
-    check(expect("merge state stranger", 3).says("another log"), "the segments name the log", {});
+    fs::copy(samples / "reopened/second", root / "other_log");
+    check(expect("merge state other_log", 3).says("another log"), "the segments name the log", {});
     check_merge("without a lock file");
 }
 

@@ -7,6 +7,8 @@
 #include "support/catch.hpp"
 #include "wal/scenario.hpp"
 
+#include <perdure/wal/detail/format/segment_scanner.hpp>
+
 #include <algorithm>
 #include <optional>
 #include <random>

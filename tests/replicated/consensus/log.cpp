@@ -549,7 +549,7 @@ TEST_CASE("the log keeps no message alive, and needs none", "[replicated][core]"
     REQUIRE(log.extend(1, m.entries, m.batch));
     std::ranges::fill(received, std::byte{});
     CHECK(as_text(log.at(1).bytes()) == "one");
-    CHECK(log.at(2).bytes().size() == 0);
+    CHECK(log.at(2).bytes().empty());
     CHECK(as_text(log.at(3).bytes()) == "three");
 
     // A replica keeps the entries of other kinds as they are.
