@@ -142,7 +142,8 @@ TEST_CASE("tool inputs: what is too large or has no end is refused", "[availabil
 {
     scratch const dir;
     auto const refused = [](std::string const& path) {
-        return message_of<std::runtime_error>([&] { (void)tool::read_input(path); });
+        return message_of<std::runtime_error>(
+            [&] { (void)tool::read_input(tool::input::open(path)); });
     };
     auto const image = dir / "image";
     std::ofstream(image).put('x');
@@ -223,6 +224,8 @@ TEST_CASE("incidents: lists as spreadsheets export them", "[availability]")
              "Beginn;Dauer (min)\n03.11.2026 14:05;90,0\n",
              "start,duration_h\n2026-11-03 14:05,1.5\n",
              "start,downtime\n2026-11-03 14:05,1 h 30 min\n",
+             "timestamp_utc,seconds,minutes\n2026-11-03 14:05,5.400E+03,9.0E+01\n",
+             "start,end\n2026-11-03 14:05:00 +0000 UTC,2026-11-03 16:35:00 +0100 CET m=+0.25\n",
              "Date-Time,Duration\n2026-11-03 14:05,\"1 hrs, 30 mins\"\n",
              "start;duration\n2026-11-03 14:05;1 hour, 29 minutes and 60 seconds\n",
              "start,downtime\n2026-11-03 14:05,5 400 s\n",
@@ -302,7 +305,8 @@ TEST_CASE("incidents: what is unclear is refused with its line", "[availability]
               "line 3: '04/13/2026 14:05' has the month first, but '13/04/2026 14:05' in line 2"},
              {"start,end\n\n2026-11-03,\n", "line 3: '2026-11-03' is no date with a time of day"},
              {"start,end\n2026-02-30 14:05,\n", "line 2: '2026-02-30 14:05' is no date"},
-             {"start,end\n46329.58,\n", "line 2: '46329.58' is no date"},
+             {"start,end\n46329.58,\n", "line 2: '46329.58' is no date with a time of day; if it "
+                                        "is a serial date of Excel"},
              {"start,end\n2026-11-03 14:05 CET,\n", "line 2: '2026-11-03 14:05 CET' is no date"},
              {"start,end,total\n,,90\n", "line 2: the incident has no start"},
              {"start,end\n2026-11-03 14:05,2026-11-03 13:05\n", "line 2: the incident ends before"},
@@ -354,7 +358,7 @@ TEST_CASE("incidents: titles and times as trackers publish them", "[availability
     CHECK(named.incidents.at(0).end == sys_days(year(2026) / 11 / 3) + 15h + 35min);
     CHECK(named.unused ==
           std::vector<std::string>{"the columns 'end'", "cells without a title, first in line 2"});
-    for (auto const* bad : {"start", "start=", "begin=x", "start=a=b"}) {
+    for (auto const* bad : {"start", "start=", "begin=x", "start=,end=b"}) {
         CHECK_THROWS_AS(tool::read_column_names(bad, names), std::invalid_argument);
     }
 }
@@ -614,19 +618,20 @@ TEST_CASE("incidents: an unknown status is not taken for downtime", "[availabili
     using action = tool::row_filter::action;
     // A row starts each hour, so rows of 60 minutes leave no time for being up.
     auto const hourly = [](int minutes, std::vector<char const*> const& statuses) {
-        tool::period_question q{.incidents = "start,minutes,status\n"};
+        std::string text = "start,minutes,status\n";
         int hour = 0;
         for (auto const* status : statuses)
-            q.incidents += "2026-11-03 " + std::to_string(++hour) + ":00," +
-                           std::to_string(minutes) + "," + status + "\n";
-        return q;
+            text += "2026-11-03 " + std::to_string(++hour) + ":00," + std::to_string(minutes) +
+                    "," + status + "\n";
+        return tool::period_question{.incidents = text};
     };
     for (auto const& q : {hourly(5, {"1", "2", "0"}), hourly(5, {"true", "", "false"}),
                           hourly(60, {"2", "9"}), hourly(60, {"1", "1", "1"}),
-                          hourly(60, {"200", "503", "200"}), hourly(60, {"pass", "fail", "pass"})})
-        CHECK(mentions(refusal(q), "--only 'status=VALUE'"));
-    CHECK(judged(hourly(5, {"6", "7", "7"})).down == 15min);
-    CHECK(judged(hourly(5, {"500", "503", "500"})).down == 15min);
+                          hourly(60, {"200", "503", "200"}), hourly(60, {"pass", "fail", "pass"}),
+                          hourly(5, {"6", "7", "7"}), hourly(5, {"resolved", "duplicate"})})
+        CHECK(mentions(refusal(q), "--only 'status=*'  "));
+    CHECK(judged(hourly(5, {"503", "503", "503"})).down == 15min);
+    CHECK(judged(hourly(5, {"resolved", "closed", "outage"})).down == 15min);
     CHECK(judged(hourly(60, {"fail", "fail", "FAIL"})).down == 3h);
 
     auto q = hourly(60, {"1", "2", "0", "0", "1"});

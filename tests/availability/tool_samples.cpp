@@ -198,11 +198,18 @@ TEST_CASE("history: a list of incidents covers the whole period", "[availability
 
 TEST_CASE("history: several statuses that count are named at the top", "[availability]")
 {
-    std::string const list =
-        "start,minutes,status\n2026-11-03 14:00,5,Outage\n2026-11-05 14:00,9,Degraded\n";
+    auto const with = [](std::string const& minutes) {
+        return "start,minutes,status\n2026-11-03 14:00," + minutes +
+               ",Outage\n2026-11-05 14:00,9,Degraded\n";
+    };
+    auto const list = with("90");
     CHECK(has(printed(report(list)),
               " reached\nnote: several values of 'status' count as downtime: 'Degraded' in 1 row, "
               "'Outage' in 1 row; choose with --only 'status=VALUE'\n"));
+    // The unknown word decides about more than a tenth of the downtime.
+    CHECK(has(not_judged(with("80")),
+              "\n  --except 'status=degraded'  missed, with 80.0 min down of 43.2 min allowed"
+              "\n  --only 'status=*'  missed, with 89.0 min down"));
     CHECK_FALSE(
         has(printed(report(list, {tool::read_filter(action::only, "status=outage")})), "note"));
 }
@@ -222,13 +229,29 @@ TEST_CASE("history: a table of checks", "[availability]")
     CHECK(judged({.incidents = checks("seen,duration,outcome", {"1 s,up", "1 s,up", "9 s,down"}),
                   .columns = {.start = "seen", .result = "outcome"}})
               .down == 5min);
+    CHECK(has(not_judged(checks("timestamp,duration,status", {"1 s,up", "1 s,up", "9 s,down"})),
+              "--columns 'result=status'  missed, with 5.00 min down"));
     CHECK(
-        has(printed(report(checks("timestamp,duration,status", {"1 s,up", "1 s,up", "9 s,down"}))),
-            "if each row is one check"));
+        has(not_judged(checks("timestamp,code,duration", std::vector<char const*>(100, "200,1 s"))),
+            "--columns 'result=TITLE'  the rows have the steady pace of checks"));
+    CHECK(has(not_judged(checks("time,up,web-2", {"1,1", "1,1", "1,0"})),
+              "--columns 'result=web-2'  missed"));
+    CHECK(report(checks("time,up", {"1", "1", "0.5", "null", "80 %"})).down == 210s);
+    CHECK(report(checks("time,up", {"1", "1", "NaN"})).watched == 10min);
+    CHECK(report(checks("", {"up", "up", "down"})).watched == 15min);
+    CHECK(report(checks("time,status,reason", {"up,OK", "up,OK", "down,slow"})).down == 5min);
 
-    CHECK(has(printed(report("timestamp,duration,status\n2026-11-03 14:00,1 s,up\n"
-                             "2026-11-03 14:01,1 s,down\n2026-11-03 14:02,1 s,up\n")),
-              "if each row is one check"));
+    std::vector const failed{tool::read_filter(action::only, "result=fail")};
+    CHECK(report(checks("time,result", {"pass", "pass"}), failed).down == 0min);
+    CHECK_THROWS_AS(report(checks("time,result", {"pass", "pass", "fails"}), failed),
+                    std::invalid_argument);
+
+    // The monitor was off for an hour between two failures.
+    std::vector<char const*> paused(20, nullptr);
+    paused[0] = paused[1] = paused[2] = paused[18] = paused[19] = "down";
+    CHECK(report(checks("time,status", paused)).down == 25min);
+    paused[8] = "down";
+    CHECK(report(checks("time,status", paused)).down == 100min);
 
     auto const codes = checks("time,status", {"200", "204", "503", "timeout", "200", "200"});
     CHECK(
@@ -245,8 +268,10 @@ TEST_CASE("history: a table of checks", "[availability]")
 
     auto const two = checks("time,site,status", {"shop,up", "shop,up", "shop,down"}) +
                      checks("", {"blog,up", "blog,up", "blog,up"});
-    CHECK(has(not_judged(two), "the lines 4 and 7 have different results for one time; choose one "
-                               "service, as with --only 'site=shop'"));
+    CHECK(has(not_judged(two), "\n  --only 'site=blog'  met, with 0"));
+    CHECK(has(not_judged(two), "\n  --only 'site=shop'  missed, with 5.00 min down"));
+    CHECK(judged({.incidents = two, .services = tool::service_choice::all}).down == 5min);
+    CHECK(judged({.incidents = two, .services = tool::service_choice::any}).down == 0min);
     CHECK(report(two, {tool::read_filter(action::only, "site=blog")}).down == 0min);
 
     // These rows are changes, so a gap is no missing check.
@@ -278,7 +303,7 @@ TEST_CASE("history: a range query of Prometheus", "[availability]")
     CHECK_FALSE(has(coarse("0.5"), "note"));
 
     auto const two = answer(up + "," + series(R"("instance":"caf\u00e9 \"b\"")", {"1", "1", "1"}));
-    CHECK(has(not_judged(two), "--only 'instance=a', or combine them in the query"));
+    CHECK(has(not_judged(two), "--only 'instance=a'  missed, with 2.00 min down"));
     CHECK(report(two, {tool::read_filter(action::only, "instance=caf\u00e9 \"b\"")}).watched ==
           3min);
     // A new pod continues the series of the old one.
@@ -287,6 +312,12 @@ TEST_CASE("history: a range query of Prometheus", "[availability]")
               .down == 2min);
 
     CHECK(has(not_judged(answer(series("", {"3", "2"}))), "sum(up) >= bool 2"));
+    for (std::string const doubt :
+         {R"({"warnings":["a store is down"],)", R"({"isPartial":true,)"}) {
+        auto const partial = report(doubt + answer(series("", {"1", "1"})).substr(1));
+        CHECK(printed(partial).starts_with("yes, by partial data: "));
+        CHECK(has(printed(partial), "watched\nnote: the server "));
+    }
     CHECK(has(not_judged(answer("")), "found no series"));
     CHECK(has(not_judged(answer(R"({"metric":{},"value":[1793714400,"1"]})")), "query_range"));
     CHECK(has(not_judged(R"({"status":"error","errorType":"bad_data","error":"too many points"})"),
@@ -297,6 +328,20 @@ TEST_CASE("history: a range query of Prometheus", "[availability]")
         CAPTURE(n);
         CHECK_THROWS_AS(tool::read_range_query(two.substr(0, n)), tool::text_error);
     }
+}
+
+TEST_CASE("history: control characters never reach the terminal", "[availability]")
+{
+    auto const r = report("start,minutes,status\n2026-11-03 14:00,5,a\x1b\xc2\x9b\xe2\x80\xaez\n");
+    CHECK(has(printed(r), "'a???z' in 1 row"));
+    CHECK(has(printed(r, tool::print_period_json), R"("a\u001b\u009b\u202ez": 1)"));
+}
+
+TEST_CASE("history: a row has a limit", "[availability]")
+{
+    for (std::string const titles : {"", "time,status\n", "start,end\n"})
+        CHECK(
+            has(not_judged(titles + std::string(tool::row_bytes_max + 1, ',')), "limit of 1 MiB"));
 }
 
 TEST_CASE("history: a rolling period ends now", "[availability]")

@@ -84,6 +84,12 @@ add_test(NAME tools/availability_miss_fails COMMAND perdure-availability --fail-
 set_tests_properties(tools/availability_miss tools/availability_no_miss tools/availability_miss_fails PROPERTIES LABELS tools TIMEOUT 60)
 set_tests_properties(tools/availability_miss_fails PROPERTIES WILL_FAIL ON)
 
+if(Python3_FOUND)
+  add_test(NAME tools/availability_histories COMMAND Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/availability_histories.py
+    $<TARGET_FILE:perdure-availability>)
+  set_tests_properties(tools/availability_histories PROPERTIES LABELS tools TIMEOUT 600)
+endif()
+
 if(Python3_FOUND AND PERDURE_BUILD_EXAMPLES AND PERDURE_BUILD_TESTS AND NOT PERDURE_SANITIZER)
   add_test(NAME tools/availability_prometheus COMMAND Python3::Interpreter -B ${CMAKE_CURRENT_SOURCE_DIR}/availability_prometheus.py
     $<TARGET_FILE:perdure-availability> $<TARGET_FILE:example_1_tutorial_cache>)

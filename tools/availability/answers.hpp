@@ -69,7 +69,6 @@ inline std::string json_number(double x)
 {
     return std::isfinite(x) ? short_number(x, "%.17g") : "null";
 }
-using perdure::detail::json_text;
 
 /// At most `width` characters of a name, and so many spaces that there are as many.
 inline std::string padded(std::string_view name, std::size_t width)

@@ -22,7 +22,10 @@ inline constexpr char const* block_colour = "#e6f0fa";
 inline constexpr char const* gate_colour = "#fdf3d8";
 inline constexpr char const* accent = "#c0392b";
 
-using perdure::detail::xml_text;
+inline std::string xml_text(std::string_view text)
+{
+    return perdure::detail::xml_text(plain(text));
+}
 
 /// At most `most` characters, whole UTF-8 sequences.
 inline std::string shortened(std::string_view text, std::size_t most)

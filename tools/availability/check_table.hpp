@@ -4,207 +4,251 @@
 #ifndef PERDURE_TOOLS_AVAILABILITY_CHECK_TABLE_HPP
 #define PERDURE_TOOLS_AVAILABILITY_CHECK_TABLE_HPP
 
-#include "samples.hpp"
+#include "check_results.hpp"
+#include "check_rows.hpp"
+#include "interleaving.hpp"
+#include "readings.hpp"
 
 #include <algorithm>
-#include <chrono>
 #include <cstddef>
+#include <map>
 #include <optional>
 #include <stdexcept>
 #include <string>
-#include <string_view>
 #include <utility>
 #include <vector>
 
-// Reads a table in which each row is one check, with a time and a result.
-namespace tool {
+namespace tool::detail {
 
-namespace detail {
-
-/// Under these titles, 1 and true mean up. Under "status" or "result", monitors disagree.
-inline bool has_flags_for_up(column_title const& t)
-{
-    return is_one_of(t.name.substr(0, t.name.find('{')), // Grafana exports up{job="shop"}.
-                     {"up", "is up", "success", "probe success", "ok", "available", "online"});
-}
-
-/// The places of the time and the result among a row of titles.
-struct check_columns {
-    static constexpr std::size_t none = incident_columns::none;
-
-    check_columns(table_row const& row, column_names const& names)
+/** Reads a table in which each row is one check, with a time and results.
+ *
+ *  A survey measures the pace, and looks for a column that divides the rows into series. If it finds
+ *  one, the next survey does the same within each series. A last pass collects the outages.
+ */
+class check_reader {
+public:
+    /// @throws std::invalid_argument if a row or a filter is wrong
+    check_reader(input const& in, check_layout layout, reading_options const& options)
+        : layout_(std::move(layout)),
+          options_(options),
+          selection_(layout_.table, options.filters),
+          rows_(in, layout_, selection_, options.dates)
     {
-        std::vector<column_title> const titles(row.cells.begin(), row.cells.end());
-        auto const find = [&](std::string const& named, word_list known) {
-            for (auto const word : known)
-                for (std::size_t c = 0; c != titles.size(); ++c)
-                    if (named.empty() ? titles[c].name == word
-                                      : lower(titles[c].written) == lower(named))
-                        return c;
-            return none;
-        };
-        time = find(names.start, {"timestamp", "date time", "date/time", "datetime", "checked at",
-                                  "check time", "time utc", "time", "zeit", "date", "datum"});
-        day = find(names.start_day, {"date", "day", "datum"});
-        day = day == time ? none : day;
-        auto const flags = std::ranges::find_if(titles, has_flags_for_up);
-        result = names.result.empty() && flags != titles.end()
-                     ? static_cast<std::size_t>(flags - titles.begin())
-                     : find(names.result,
-                            {"result", "status", "state", "status code", "event", "value"});
+        choose_columns();
+        if (!survey()) {
+            rows_.sort();
+            survey();
+        }
+        if (!series_.empty())
+            mixture_ = series_.begin()->second.results.front();
+        while (options.services != service_choice::one && divide())
+            survey();
+        collect();
     }
-    [[nodiscard]] bool complete() const { return time != none && result != none && time != result; }
+    check_reader(check_reader const&) = delete;
+    check_reader& operator=(check_reader const&) = delete;
 
-    std::size_t time = none;
-    std::size_t day = none; ///< where the day stands apart from the time
-    std::size_t result = none;
+    /// Whether the rows may be checks, although their titles fit a list of incidents too.
+    /// @param has_short_lengths  as incidents, they would be as short as response times
+    [[nodiscard]] bool fits(bool has_short_lengths) const
+    {
+        return results_.front().may_be_up && std::ranges::any_of(series_, [&](auto const& entry) {
+                   auto const& t = entry.second.results.front();
+                   return t.repeats && (has_short_lengths || t.is_steady());
+               });
+    }
+
+    std::vector<reading> readings()
+    {
+        bool const has_columns = std::ranges::count(results_, true, &result_column::has_known) >
+                                 (results_.front().has_known ? 1 : 0);
+        std::vector<reading> services;
+        for (auto& [flags, s] : series_)
+            for (std::size_t r = 0; r != results_.size(); ++r)
+                if (r == 0 || results_[r].has_known)
+                    services.push_back(reading_of(flags + (has_columns ? result_flag(r) : ""),
+                                                  s.results[r], results_[r]));
+        auto const first = services.front();
+        auto all = readings_of(std::move(services), options_.services);
+        // Without the series, the rows may be one service that several probes check in turn.
+        auto one = keys_.empty() ? first : reading_of(" --services one", mixture_, results_[0]);
+        bool const is_chosen =
+            options_.services == service_choice::any || options_.services == service_choice::all;
+        if (!is_chosen && (keys_.empty() ? has_columns && all.size() == 1 : !has_columns) &&
+            10 * covered_by(*one.list.watched) > 9 * covered_by(*all.back().list.watched))
+            all.push_back(std::move(one));
+        for (auto& r : all)
+            r.list.zoned = rows_.is_zoned();
+        describe(all.back().list, is_chosen);
+        return all;
+    }
+
+private:
+    static constexpr std::size_t series_max = 20'000;
+
+    struct series {
+        std::vector<timeline> results;
+        std::vector<interleaving> others;
+    };
+
+    [[nodiscard]] std::vector<column_title> const& titles() const
+    {
+        return layout_.table.columns.titles;
+    }
+
+    /// A number names the column if its title does not.
+    [[nodiscard]] std::string result_flag(std::size_t r) const
+    {
+        auto const& title = results_[r].tally.title;
+        bool const is_unique =
+            !title.empty() && std::ranges::count(titles(), title, &column_title::written) == 1;
+        return flag("--columns", "result",
+                    is_unique ? title : std::to_string(results_[r].place + 1));
+    }
+
+    void choose_columns()
+    {
+        std::erase_if(layout_.results, [this, first = layout_.results.front()](std::size_t c) {
+            return c != first && selection_.has_filter(c) && !layout_.is_wide &&
+                   !has_flags_for_up(titles()[c]);
+        });
+        results_.reserve(layout_.results.size());
+        for (std::size_t c : layout_.results)
+            results_.emplace_back(c, titles()[c], selection_,
+                                  layout_.is_wide && !results_.empty() ? results_.data() : nullptr);
+        for (std::size_t c = 0; c != titles().size(); ++c) {
+            auto const& t = titles()[c];
+            bool const is_measured = t.unit != 0 || t.has_word({"ms", "latency", "duration", "rtt",
+                                                                "time", "bytes", "size"});
+            if (!is_measured && !layout_.table.columns.is_used(c) &&
+                std::ranges::count(layout_.results, c) == 0)
+                others_.push_back(c);
+        }
+    }
+
+    series& series_of(table_row const& row)
+    {
+        if (keys_.empty() && !series_.empty())
+            return series_.begin()->second;
+        std::string flags;
+        for (auto const c : keys_)
+            flags += flag("--only", titles()[c].written, row.cell(c));
+        auto const [found, is_new] = series_.try_emplace(flags);
+        if (is_new && series_.size() * results_.size() > series_max)
+            throw text_error(row.line, "the table has more than 20 000 services; choose some, as "
+                                       "with" +
+                                           flags);
+        if (is_new)
+            found->second = {std::vector<timeline>(results_.size()),
+                             std::vector<interleaving>(others_.size())};
+        return found->second;
+    }
+
+    /// Returns false if the checks are not in order of time.
+    bool survey()
+    {
+        series_.clear();
+        bool rises = false, falls = false;
+        std::optional<time_point> before;
+        rows_.for_each([&](table_row const& row, time_point at) {
+            rises = rises || at > before.value_or(at);
+            falls = falls || at < before.value_or(at);
+            before = at;
+            auto& s = series_of(row);
+            auto const first = results_[0].sample_of(row, at, false);
+            for (std::size_t r = 0; r != results_.size(); ++r)
+                s.results[r].measure(r == 0 ? first : results_[r].sample_of(row, at, false));
+            for (std::size_t i = 0; i != others_.size(); ++i)
+                s.others[i].add(row.cell(others_[i]), first, 16 + 2000 / series_.size());
+            return !(rises && falls);
+        });
+        return !(rises && falls);
+    }
+
+    /// Returns whether another column divides the series.
+    bool divide()
+    {
+        long most = 0;
+        std::size_t best = 0;
+        for (std::size_t i = 0; i != others_.size(); ++i) {
+            bool const is_name =
+                titles()[others_[i]].has_word({"site", "service", "monitor", "host", "instance",
+                                               "target", "url", "endpoint", "name"});
+            long evidence = 0;
+            for (auto const& [flags, s] : series_)
+                evidence += is_name ? s.others[i].returns : s.others[i].evidence;
+            if (evidence > most) {
+                most = evidence;
+                best = others_[i];
+            }
+        }
+        if (most != 0)
+            keys_.push_back(best);
+        return most != 0;
+    }
+
+    void collect()
+    {
+        auto const start = [this](timeline& t) {
+            t.start(options_.interval ? options_.interval : t.pace(), sample_side::after);
+        };
+        start(mixture_);
+        for (auto& [flags, s] : series_)
+            std::ranges::for_each(s.results, start);
+        rows_.for_each([this](table_row const& row, time_point at) {
+            auto& s = series_of(row);
+            for (std::size_t r = 0; r != results_.size(); ++r)
+                s.results[r].add(results_[r].sample_of(row, at, true));
+            if (!keys_.empty())
+                mixture_.add(results_[0].sample_of(row, at, false));
+            return true;
+        });
+        selection_.require_matches([this](std::size_t c) {
+            auto const r = std::ranges::find(results_, c, &result_column::place);
+            return r != results_.end() && r->is_all_up();
+        });
+        if (std::ranges::none_of(results_, &result_column::has_known) &&
+            results_[0].obstacle.empty())
+            throw std::invalid_argument(
+                "no check has a result in the column " + in_quotes(results_[0].tally.title) +
+                (options_.filters.empty() ? "" : ", among those that the filters leave"));
+    }
+
+    static reading reading_of(std::string flags, timeline& t, result_column const& column)
+    {
+        return {std::move(flags), t.finish(),
+                column.obstacle.empty() ? t.obstacle : column.obstacle};
+    }
+
+    void describe(incident_list& list, bool with_all_results) const
+    {
+        auto const& columns = layout_.table.columns;
+        for (auto const& r : results_)
+            if (list.statuses.empty() || (with_all_results && r.has_known))
+                list.statuses.push_back(r.tally);
+        for (std::size_t c = 0; c != titles().size(); ++c) {
+            auto const r = std::ranges::find(results_, c, &result_column::place);
+            if (columns.is_used(c) || r == results_.begin())
+                list.columns.emplace_back(c == columns.begin_day ? "start-day"
+                                          : c == columns.begin   ? "time"
+                                                                 : "result",
+                                          titles()[c].written);
+            else if (!selection_.has_filter(c) && std::ranges::count(keys_, c) == 0 &&
+                     (r == results_.end() || !r->has_known))
+                list.unused.push_back("the column " + in_quotes(titles()[c].written));
+        }
+    }
+
+    check_layout layout_;
+    reading_options const& options_;
+    row_selection selection_;
+    check_rows rows_;
+    std::vector<result_column> results_;
+    std::vector<std::size_t> others_, keys_; ///< columns that may divide the rows, and that do
+    std::map<std::string, series> series_;   ///< by the flags that choose them
+    timeline mixture_;                       ///< of all rows
 };
 
-/// The separator with which one of the first rows has the titles of `Columns`.
-template <class Columns>
-std::optional<char> separator_for(std::string_view text, column_names const& names)
-{
-    for (char const separator : separators) {
-        std::optional<std::size_t> ignored;
-        auto rows = read_table(text.substr(0, std::size_t{1} << 18), separator, ignored);
-        rows.resize(std::min(rows.size(), title_rows_max));
-        for (auto const& row : rows)
-            if (Columns(row, names).complete())
-                return separator;
-    }
-    return {};
-}
-
-/// Returns the share of the check's time that is down, or nothing if nobody watched.
-inline std::optional<double> result_of(table_row const& row, std::size_t c,
-                                       column_title const& title, row_selection const& selection)
-{
-    using action = row_filter::action;
-    auto const cell = row.cell(c);
-    if (selection.matches(action::except, row, c))
-        return 0;
-    if (selection.matches(action::only, row, c))
-        return 1;
-    if (cell.empty() || says_unwatched(cell))
-        return {};
-    if (selection.has_filter(action::only, c) || says_up(cell))
-        return 0;
-    if (selection.has_filter(action::except, c) || says_down(cell))
-        return 1;
-    auto const flag = cell.substr(0, cell.size() - (cell.ends_with(".0") ? 2 : 0));
-    if ((is_set(flag) || is_clear(flag)) && has_flags_for_up(title))
-        return is_set(flag) ? 0 : 1;
-    throw text_error(row.line, in_quotes(cell) + " in the column " + in_quotes(title.written) +
-                                   " may or may not be downtime; name the values that are with "
-                                   "--only '" +
-                                   title.written + "=VALUE', or those that are not with --except");
-}
-
-inline std::pair<incident_table, check_columns> find_checks(std::string_view text,
-                                                            column_names const& names)
-{
-    auto const separator = separator_for<check_columns>(text, names);
-    if (!separator)
-        throw text_error(1, "no row has the titles of a table of checks: a column " +
-                                in_quotes(names.start.empty() ? "time" : names.start) +
-                                ", and one " +
-                                in_quotes(names.result.empty() ? "result" : names.result));
-    std::optional<std::size_t> open_quote;
-    auto rows = read_table(text, *separator, open_quote);
-    auto const titles = std::ranges::find_if(
-        rows, [&](table_row const& row) { return check_columns(row, names).complete(); });
-    if (open_quote || titles == rows.end())
-        refuse_open_quote(open_quote.value_or(1));
-    check_columns const found(*titles, names);
-    incident_columns columns(*titles, {});
-    columns.begin = found.time;
-    columns.begin_day = found.day;
-    columns.end = columns.end_day = columns.duration = incident_columns::none;
-    auto const title_cells = std::move(titles->cells);
-    rows.erase(rows.begin(), titles + 1);
-    // Exports that were joined repeat their titles.
-    std::erase_if(rows, [&](table_row const& row) { return row.cells == title_cells; });
-    return {{std::move(columns), {}, std::move(rows), *separator}, found};
-}
-
-} // namespace detail
-
-inline bool has_incident_titles(std::string_view text, column_names const& names)
-{
-    return detail::separator_for<detail::incident_columns>(text, names).has_value();
-}
-
-/// Whether read_checks() is the reader for this text.
-inline bool has_checks(std::string_view text, column_names const& names)
-{
-    return !names.result.empty() || (!names.has_end() && !has_incident_titles(text, names) &&
-                                     detail::separator_for<detail::check_columns>(text, names));
-}
-
-/** Reads checks. Filters on the result say which values are downtime, and the others select rows.
- *  @param interval     how long a check counts; nothing: the usual distance between checks
- *  @throws std::invalid_argument if a row, a filter or the interval is unclear
- */
-inline incident_list read_checks(std::string_view text, date_order order = date_order::unknown,
-                                 column_names const& names = {},
-                                 std::vector<row_filter> const& filters = {},
-                                 std::optional<std::chrono::milliseconds> interval = {})
-{
-    using namespace detail;
-    auto const [table, columns] = find_checks(text, names);
-    auto const& titles = table.columns.titles;
-    row_selection const selection(table, filters);
-    order = order == date_order::unknown ? order_of(table) : order;
-
-    std::vector<sample> samples;
-    status_tally tally{titles[columns.result].written};
-    std::optional<bool> zoned;
-    bool const is_in_utc = table.columns.is_in_utc();
-    for (auto const& row : table.rows) {
-        if (selection.is_filtered_by_other_than(columns.result, row))
-            continue;
-        auto const written = table.begin_of(row);
-        auto const t = read_time(written, order);
-        if (!t)
-            throw text_error(row.line, in_quotes(written) +
-                                           " is no date with a time of day; write 2026-11-03 "
-                                           "14:05, and remove rows that are no checks");
-        bool const has_zone = t->zoned || is_in_utc;
-        if (zoned.value_or(has_zone) != has_zone)
-            throw text_error(row.line, in_quotes(written) + (has_zone ? " has" : " lacks") +
-                                           " a distance from UTC, unlike the times before it");
-        zoned = has_zone;
-        if (!row.cell(titles.size()).empty() && columns.result + 1 == titles.size())
-            throw text_error(row.line, "the row has more cells than there are titles; put quotes "
-                                       "around cells that contain the separator");
-        bool const planned = selection.matches(row_filter::action::maintenance, row);
-        auto const down = planned
-                              ? std::optional(0.)
-                              : result_of(row, columns.result, titles[columns.result], selection);
-        ++(down > 0. ? tally.counted : tally.not_counted)[std::string(row.cell(columns.result))];
-        samples.push_back({t->at, down, &row, planned});
-    }
-    if (std::ranges::none_of(samples, [](sample const& s) { return s.down.has_value(); }))
-        throw std::invalid_argument(
-            "no check has a result in the column " + in_quotes(tally.title) +
-            (filters.empty() ? "" : ", among those that the filters leave"));
-    order_samples(samples, table, columns.result);
-    auto list = list_of(samples, sample_side::after, interval);
-    list.zoned = zoned.value_or(false);
-    list.statuses.push_back(std::move(tally));
-    for (std::size_t c = 0; c != titles.size(); ++c) {
-        auto const& title = titles[c].written;
-        if (c == columns.day || c == columns.time || c == columns.result)
-            list.columns.emplace_back(c == columns.day    ? "start-day"
-                                      : c == columns.time ? "time"
-                                                          : "result",
-                                      title);
-        else if (!selection.uses(c))
-            list.unused.push_back("the column " + in_quotes(title));
-    }
-    return list;
-}
-
-} // namespace tool
+} // namespace tool::detail
 
 #endif

@@ -36,11 +36,11 @@ struct column_names {
 /// Adds "start=Opened,end=Fixed". @throws std::invalid_argument if the text has another form
 inline void read_column_names(std::string_view text, column_names& names)
 {
-    while (!text.empty()) {
-        auto const equals = text.find('=');
-        auto const role = detail::trimmed(text.substr(0, equals));
+    auto const role_of = [](std::string_view rest) {
+        return detail::trimmed(rest.substr(0, rest.find('=') == rest.npos ? 0 : rest.find('=')));
+    };
+    auto const place_of = [&names](std::string_view role) {
         std::string* place = detail::seconds_of_unit(role) != 0 ? &names.duration : nullptr;
-        names.unit = place != nullptr ? detail::seconds_of_unit(role) : names.unit;
         for (auto const& [known, title] : {std::pair{"start", &names.start},
                                            {"end", &names.end},
                                            {"duration", &names.duration},
@@ -50,18 +50,27 @@ inline void read_column_names(std::string_view text, column_names& names)
                                            {"result", &names.result}}) {
             place = role == known ? title : place;
         }
-        // A title may contain commas, so it ends at the last one before the next role.
-        auto const next = text.find('=', equals + 1);
-        auto const comma = next == std::string_view::npos ? text.size() : text.rfind(',', next);
-        if (place == nullptr || equals == std::string_view::npos ||
-            comma == std::string_view::npos || comma <= equals + 1) {
+        return place;
+    };
+    while (!text.empty()) {
+        auto const role = role_of(text);
+        auto const equals = text.find('=');
+        // A title may contain commas and equals signs, so only the next role ends it.
+        auto comma = text.find(',', equals);
+        while (comma != text.npos && place_of(role_of(text.substr(comma + 1))) == nullptr) {
+            comma = text.find(',', comma + 1);
+        }
+        auto const title = detail::trimmed(text.substr(0, comma).substr(equals + 1));
+        if (place_of(role) == nullptr || title.empty()) {
             throw std::invalid_argument(
                 "--columns has '" + std::string(text) +
                 "'; write start=TITLE,end=TITLE. Other roles are duration, "
                 "seconds, minutes, hours, start-day and end-day, or time and result");
         }
-        *place = detail::trimmed(text.substr(equals + 1, comma - equals - 1));
-        text.remove_prefix(std::min(comma + 1, text.size()));
+        *place_of(role) = title;
+        names.unit =
+            detail::seconds_of_unit(role) != 0 ? detail::seconds_of_unit(role) : names.unit;
+        text.remove_prefix(std::min(comma, text.size() - 1) + 1);
     }
 }
 
@@ -162,10 +171,7 @@ public:
     incident_columns(table_row const& row, column_names const& names)
     {
         for (auto const& cell : row.cells) {
-            titles.emplace_back(cell);
-        }
-        while (!titles.empty() && titles.back().written.empty()) {
-            titles.pop_back();
+            titles.emplace_back(std::string(cell));
         }
         name(begin, names.start);
         name(end, names.end);
@@ -283,7 +289,7 @@ private:
         }
         // Titles such as "created_on" may be about the ticket, so they come last.
         guess(begin, starts, &column_title::stem);
-        guess(begin, word_list{"date time", "date/time", "datetime", "timestamp"},
+        guess(begin, word_list{"date time", "date/time", "datetime", "timestamp", "timestamp utc"},
               &column_title::name);
         if (!with_end) {
             return;

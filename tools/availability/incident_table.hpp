@@ -12,6 +12,7 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <iterator>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -30,6 +31,16 @@ inline bool is_number(std::string_view cell)
     return !cell.empty() && std::ranges::all_of(cell, is_digit);
 }
 
+inline text_error no_time(std::size_t line, std::string_view cell)
+{
+    auto const days = cell.substr(0, cell.find_first_of(".,"));
+    return {line, in_quotes(cell) + " is no date with a time of day; " +
+                      (days.size() == 5 && is_number(days)
+                           ? "if it is a serial date of Excel, format the column as "
+                             "yyyy-mm-dd hh:mm:ss, and save the file again"
+                           : "write 2026-11-03 14:05")};
+}
+
 struct incident_table {
     incident_columns columns;
     std::vector<table_row> above; ///< the titles
@@ -44,6 +55,12 @@ struct incident_table {
         return row.cell(day).empty() || cell.empty() || read_time(cell, date_order::unknown)
                    ? cell
                    : std::string(row.cell(day)) + " " + cell;
+    }
+    [[nodiscard]] static std::optional<written_time> time_at(table_row const& row, std::size_t day,
+                                                             std::size_t time, date_order order)
+    {
+        return row.cell(day).empty() ? read_time(row.cell(time), order)
+                                     : read_time(time_in(row, day, time), order);
     }
     [[nodiscard]] std::string begin_of(table_row const& row) const
     {
@@ -73,24 +90,33 @@ struct incident_table {
 inline constexpr char separators[] = {',', ';', '\t', '|'};
 inline constexpr std::size_t title_rows_max = 50; ///< The titles are among the first rows.
 
-inline incident_table find_table(std::string_view text, column_names const& names)
+inline constexpr std::size_t titles_max = 20'000;
+
+inline std::vector<table_row> first_rows(std::string_view text, char separator, std::size_t most)
 {
-    std::optional<std::size_t> first_open_quote;
+    row_splitter splitter{separator};
+    return read_table(text.substr(0, row_bytes_max), splitter, most);
+}
+
+/// Returns the table without its rows, if the text has the titles of a list of incidents.
+inline std::optional<incident_table> find_titles(std::string_view text, column_names const& names)
+{
     for (char const separator : separators) {
-        std::optional<std::size_t> open_quote;
-        auto rows = read_table(text, separator, open_quote);
-        for (auto titles = rows.begin();
-             titles != rows.end() && std::cmp_less(titles - rows.begin(), title_rows_max);
-             ++titles) {
-            if (incident_columns found(*titles, names); found.complete()) {
-                if (open_quote) {
-                    refuse_open_quote(*open_quote);
-                }
-                return {
-                    std::move(found), {rows.begin(), titles}, {titles + 1, rows.end()}, separator};
+        auto const rows = first_rows(text, separator, title_rows_max);
+        for (auto row = rows.begin(); row != rows.end() && row->cells.size() <= titles_max; ++row) {
+            if (incident_columns found(*row, names); found.complete()) {
+                return incident_table{std::move(found), {rows.begin(), row}, {}, separator};
             }
         }
-        first_open_quote = first_open_quote ? first_open_quote : open_quote;
+    }
+    return {};
+}
+
+[[noreturn]] inline void refuse_titles(std::string_view text, column_names const& names)
+{
+    text = text.substr(0, row_bytes_max);
+    if (text.size() == row_bytes_max && text.find('\n') == std::string_view::npos) {
+        refuse_long_row(1);
     }
     std::string message = "no row has the titles of an incident list: a column " +
                           in_quotes(names.start.empty() ? "start" : names.start);
@@ -102,11 +128,29 @@ inline incident_table find_table(std::string_view text, column_names const& name
             ? ""
             : ", and one 'end' or 'duration'. Name others with --columns start=TITLE,end=TITLE, or "
               "those of a table of checks with --columns time=TITLE,result=TITLE";
-    if (first_open_quote) {
-        message += "; or the cause is the quote in line " + std::to_string(*first_open_quote) +
-                   ", which never ends";
+    for (char const separator : separators) {
+        row_splitter splitter{separator};
+        if (read_table(text, splitter, title_rows_max); splitter.open_quote) {
+            throw text_error(1, message + "; or the cause is the quote in line " +
+                                    std::to_string(*splitter.open_quote) + ", which never ends");
+        }
     }
     throw text_error(1, message);
+}
+
+inline incident_table find_table(std::string_view text, column_names const& names)
+{
+    auto table = find_titles(text, names);
+    if (!table) {
+        refuse_titles(text, names);
+    }
+    row_splitter splitter{table->separator};
+    table->rows = read_table(text, splitter);
+    if (splitter.open_quote) {
+        refuse_open_quote(*splitter.open_quote);
+    }
+    table->rows.erase(table->rows.begin(), table->rows.begin() + std::ssize(table->above) + 1);
+    return std::move(*table);
 }
 
 /// A quote that is left open, and a stray one further down, would make a remark of the rows between them.
@@ -114,9 +158,9 @@ inline void refuse_swallowed_rows(incident_table const& table)
 {
     for (auto const& row : table.rows) {
         for (std::string_view const cell : row.cells) {
-            auto const rest = cell.substr(std::min(cell.find('\n'), cell.size()));
-            std::optional<std::size_t> ignored;
-            for (auto const& inside : read_table(rest, table.separator, ignored)) {
+            auto rest = cell.substr(std::min(cell.find('\n'), cell.size()));
+            row_splitter splitter{table.separator};
+            for (table_row inside; !rest.empty() && splitter.take(rest, inside);) {
                 if (table.looks_like_incident(inside)) {
                     throw text_error(row.line,
                                      "a quote begins here, and the next incident is inside it");

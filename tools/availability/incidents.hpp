@@ -5,7 +5,6 @@
 #define PERDURE_TOOLS_AVAILABILITY_INCIDENTS_HPP
 
 #include "bad_rows.hpp"
-#include "counted_rows.hpp"
 #include "incident_columns.hpp"
 #include "incident_table.hpp"
 #include "monitor_log.hpp"
@@ -17,6 +16,8 @@
 #include <algorithm>
 #include <chrono>
 #include <cstddef>
+#include <functional>
+#include <map>
 #include <optional>
 #include <stdexcept>
 #include <string>
@@ -34,6 +35,15 @@ struct incident {
     bool planned = false;          ///< a maintenance window, in which downtime does not count
 };
 
+/// The values of a status column in the whole list, each with its number of rows.
+struct status_tally {
+    using counts = std::map<std::string, std::size_t, std::less<>>;
+
+    std::string title;
+    counts counted{}, not_counted{};
+    bool is_understood = true; ///< or else its rows count, whatever they say
+};
+
 struct incident_list {
     std::vector<incident> incidents; ///< in the order of the file
     bool zoned = false; ///< times are UTC; else they are of the clock on somebody's wall
@@ -46,58 +56,55 @@ struct incident_list {
     std::vector<std::string> warnings{};  ///< readings that the user should check
     std::size_t samples = 0;              ///< if the file has samples
     std::chrono::milliseconds interval{}; ///< between samples
+    bool is_log = false;                  ///< Its rows have lengths, and cover the uptime too.
+    bool is_partial = false;              ///< Its source says that data may be missing.
 };
 
 namespace detail {
 
-/// Japanese and Chinese lists write 3 November 2026 as 26/11/03. As days and years, such dates lie
-/// long ago, or spread over more years than days.
-inline void refuse_year_first(incident_table const& table)
+/// The order that all rows agree on; unknown if each date shows its own.
+/// @param for_each_row  calls its argument with each row
+inline date_order order_of(incident_columns const& columns, auto const& for_each_row)
 {
-    std::vector<int> firsts, lasts;
-    for (auto const& row : table.rows) {
-        auto const t = read_time(table.begin_of(row), date_order::unknown);
-        if (t && !t->short_year) {
-            return;
-        }
-        if (t) {
-            std::chrono::year_month_day const date(std::chrono::floor<std::chrono::days>(t->at));
-            firsts.push_back(static_cast<int>(static_cast<unsigned>(date.day())));
-            lasts.push_back(static_cast<int>(date.year()) - 2000);
-        }
-    }
-    if (firsts.empty()) {
-        return;
-    }
-    auto const first = std::ranges::minmax(firsts), last = std::ranges::minmax(lasts);
-    if (first.min >= 20 && (last.min < 20 || first.max - first.min < last.max - last.min)) {
-        throw text_error(table.rows.front().line,
-                         "dates such as " + in_quotes(table.begin_of(table.rows.front())) +
-                             " may have the year first; write years with four digits, or say "
-                             "--dates dmy if the day is first");
-    }
-}
-
-/// The order that the whole list agrees on; unknown if each date shows its own.
-inline date_order order_of(incident_table const& table)
-{
-    refuse_year_first(table);
     struct example {
         std::size_t line = 0;
         std::string text{};
-    } day_first, month_first, ambiguous, dotted;
-    for (auto const& row : table.rows) {
-        for (auto const& text : {table.begin_of(row), table.end_of(row)}) {
-            auto const t = read_time(text, date_order::unknown).value_or(written_time());
-            for (auto const& [holds, first] : {std::pair{t.only_day_first, &day_first},
-                                               {t.only_month_first, &month_first},
-                                               {t.ambiguous, &ambiguous},
-                                               {t.dotted, &dotted}}) {
-                if (holds && first->line == 0) {
-                    *first = {row.line, text};
-                }
+    } day_first, month_first, ambiguous, dotted, short_year;
+    bool has_long_year = false;
+    std::pair<int, int> firsts(99, 0), lasts(99, 0); // the ranges of the numbers in 26/11/03
+    auto const see = [&](table_row const& row, std::size_t day, std::size_t time) {
+        auto const t = incident_table::time_at(row, day, time, date_order::unknown);
+        if (!t) {
+            return;
+        }
+        for (auto const& [holds, first] : {std::pair{t->only_day_first, &day_first},
+                                           {t->only_month_first, &month_first},
+                                           {t->ambiguous, &ambiguous},
+                                           {t->dotted, &dotted},
+                                           {t->short_year, &short_year}}) {
+            if (holds && first->line == 0) {
+                *first = {row.line, incident_table::time_in(row, day, time)};
             }
         }
+        if (has_long_year = has_long_year || !t->short_year; !has_long_year) {
+            std::chrono::year_month_day const date(std::chrono::floor<std::chrono::days>(t->at));
+            int const a = static_cast<int>(unsigned{date.day()}), b = int{date.year()} - 2000;
+            firsts = {std::min(firsts.first, a), std::max(firsts.second, a)};
+            lasts = {std::min(lasts.first, b), std::max(lasts.second, b)};
+        }
+    };
+    for_each_row([&](table_row const& row) {
+        see(row, columns.begin_day, columns.begin);
+        see(row, columns.end_day, columns.end);
+    });
+    // Japanese and Chinese lists write 3 November 2026 as 26/11/03. As days and years, such dates
+    // lie long ago, or spread over more years than days.
+    if (short_year.line != 0 && !has_long_year && firsts.first >= 20 &&
+        (lasts.first < 20 || firsts.second - firsts.first < lasts.second - lasts.first)) {
+        throw text_error(short_year.line,
+                         "dates such as " + in_quotes(short_year.text) +
+                             " may have the year first; write years with four digits, or say "
+                             "--dates dmy if the day is first");
     }
     if (auto const& other = day_first.line != 0 ? day_first : dotted;
         month_first.line != 0 && other.line != 0) {
@@ -174,12 +181,12 @@ public:
         if (!ignored.empty()) {
             list_.unused.push_back("the columns " + ignored);
         }
-        check_statuses();
         std::erase_if(list_.incidents,
                       [this](incident const& x) { return bad_.skipped().contains(x.line); });
         for (auto const& [line, error] : bad_.skipped()) {
             list_.skipped.push_back(error);
         }
+        count_statuses();
         list_.columns = columns_.roles();
         list_.zoned = zoned_.value_or(false);
         return std::move(list_);
@@ -235,17 +242,19 @@ private:
         }
     }
 
-    void check_statuses()
+    void count_statuses()
     {
-        counted_rows counted{table_, selection_};
-        for (std::size_t i = 0; i != rows_.size(); ++i) {
-            if (auto const& x = list_.incidents[i]; !x.planned) {
-                counted.rows.push_back(rows_[i]);
-                counted.spans.emplace_back(x.begin, x.end.value_or(x.begin));
+        for (auto const c : selection_.status_columns()) {
+            status_tally tally{columns_.titles[c].written, {}, {}, selection_.understands_status()};
+            for (auto const& row : table_.rows) {
+                if (!bad_.skipped().contains(row.line) &&
+                    !selection_.is_filtered_by_other_than(c, row)) {
+                    bool const counts = selection_.kind_of(row) == row_kind::down;
+                    ++(counts ? tally.counted : tally.not_counted)[std::string(row.cell(c))];
+                }
             }
+            list_.statuses.push_back(std::move(tally));
         }
-        counted.refuse_unclear(bad_);
-        list_.statuses = counted.statuses(bad_);
     }
 
     incident read(table_row const& row)
@@ -309,8 +318,7 @@ private:
                                        " first, as --dates says");
         }
         if (!t) {
-            throw text_error(line, in_quotes(text) +
-                                       " is no date with a time of day; write 2026-11-03 14:05");
+            throw no_time(line, text);
         }
         t->zoned = t->zoned || columns_.is_in_utc();
         if (zoned_.value_or(t->zoned) != t->zoned) {
@@ -474,12 +482,16 @@ private:
     bool has_odd_length_ = false;
 };
 
+/// @param order  if it is unknown, it becomes that of the rows
 inline incident_list read_list(incident_table const& table, row_selection const& selection,
-                               date_order order, bool trusts,
+                               date_order& order, bool trusts,
                                std::optional<time_span> const& period)
 {
     refuse_swallowed_rows(table);
-    order = order == date_order::unknown ? order_of(table) : order;
+    if (order == date_order::unknown) {
+        order = order_of(table.columns,
+                         [&](auto const& see) { std::ranges::for_each(table.rows, see); });
+    }
     bad_rows bad(table, order, period);
     auto const refuse = [&](table_row const& row, text_error const& error) {
         bad.refuse_shifted(row, error);
@@ -518,10 +530,16 @@ inline incident_list read_incidents(std::string_view text, date_order order = da
 {
     auto const table = detail::find_table(text, names);
     detail::row_selection const selection(table, filters);
+    selection.require_matches([&](std::size_t c) {
+        return selection.understands_status() && c == selection.status_columns().front() &&
+               std::ranges::all_of(table.rows, [c](table_row const& row) {
+                   return detail::says_up(row.cell(c)) || detail::says_unwatched(row.cell(c));
+               });
+    });
     auto list = detail::read_list(table, selection, order, names.has_end(), period);
     auto log = detail::coverage_of(
-        table, selection, order == date_order::unknown ? detail::order_of(table) : order,
-        period.value_or(time_span(time_point::min(), time_point::max())));
+        table, selection, order, period.value_or(time_span(time_point::min(), time_point::max())));
+    list.is_log = log.is_log;
     if (log.watched && list.incidents.empty()) {
         list.zoned = log.zoned;
     }

@@ -4,6 +4,7 @@
 #ifndef PERDURE_TOOLS_AVAILABILITY_INPUT_TEXT_HPP
 #define PERDURE_TOOLS_AVAILABILITY_INPUT_TEXT_HPP
 
+#include "input.hpp"
 #include "text_error.hpp"
 #include <perdure/detail/valid_text.hpp>
 
@@ -12,17 +13,16 @@
 #include <cstddef>
 #include <cstdint>
 #include <cstdio>
-#include <fstream>
-#include <iostream>
 #include <stdexcept>
 #include <string>
 #include <string_view>
+#include <utility>
 
 // The one way in which the tool reads text: as editors, spreadsheets and other systems save it.
 namespace tool {
 
 inline constexpr std::size_t text_bytes_max = std::size_t{4} << 20;
-inline constexpr std::size_t samples_bytes_max = std::size_t{64} << 20; ///< a year of minutes
+inline constexpr std::size_t table_bytes_max = std::size_t{128} << 20; ///< if it must fit in memory
 inline constexpr std::size_t xml_bytes_max = std::size_t{256} << 20;
 
 /// The text that was read, as UTF-8 without a byte order mark. Lines end with one line feed, and
@@ -234,39 +234,82 @@ inline input_text decode(std::string_view bytes, std::string_view encoding = {})
     return in;
 }
 
-/** Reads a file, or standard input for "-", as far as a model can go: what has no end, as a pipe or
- *  a device, is refused like a file that is too large.
- *  @throws std::runtime_error if it cannot be read or is too large; text_error as decode()
- */
-inline input_text read_input(std::string const& path, std::string_view encoding = {},
-                             std::size_t text_max = text_bytes_max)
+/// Gives the text that decode() would give, piece by piece while it is ASCII.
+class text_reader {
+public:
+    explicit text_reader(input const& in) : in_(in) {}
+
+    /// Returns false at the end.
+    bool append_to(std::string& text)
+    {
+        auto piece = is_done_ ? std::string() : in_.piece(next_++);
+        if (piece.empty()) {
+            return false;
+        }
+        unsigned char beyond_ascii = 0;
+        for (char const c : piece) {
+            beyond_ascii |= static_cast<unsigned char>(c | (c - 1));
+        }
+        if (beyond_ascii >= 0x80) {
+            std::string bytes;
+            for (std::size_t i = 0; !(piece = in_.piece(i)).empty(); ++i) {
+                in_.require_at_most(table_bytes_max, "text beyond ASCII");
+                bytes += piece;
+            }
+            text.append(decode(bytes, in_.encoding).text, given_);
+            is_done_ = true;
+            return true;
+        }
+        bool const splits_line_end = std::exchange(after_return_, piece.back() == '\r');
+        piece.erase(0, splits_line_end && piece.front() == '\n' ? 1 : 0);
+        if (piece.find('\r') != std::string::npos) {
+            detail::unify_lines(piece);
+        }
+        given_ += piece.size();
+        text += piece;
+        return true;
+    }
+
+private:
+    input const& in_;
+    std::size_t next_ = 0, given_ = 0;
+    bool is_done_ = false, after_return_ = false;
+};
+
+/// The first bytes of the text.
+inline std::string head_of(input const& in, std::size_t most)
 {
-    std::ifstream file;
-    if (path != "-") {
-        file.open(path, std::ios::binary);
-        if (!file) {
-            throw std::runtime_error("cannot read '" + path + "'");
-        }
+    std::string text;
+    for (text_reader reader(in); text.size() < most && reader.append_to(text);) {
     }
-    std::istream& in = path == "-" ? std::cin : file;
-    std::string bytes;
-    std::size_t most = text_max;
-    std::string chunk(std::size_t{1} << 16, 0);
-    while (in.read(chunk.data(), static_cast<std::streamsize>(chunk.size())), in.gcount() > 0) {
-        bytes.append(chunk, 0, static_cast<std::size_t>(in.gcount()));
-        if (bytes.size() > most && most == text_max && detail::begins_like_xml(bytes)) {
-            most = xml_bytes_max;
-        }
-        if (bytes.size() > most) {
-            throw std::runtime_error("'" + path + "' is too large: of " +
-                                     (most == xml_bytes_max ? "XML " : "text ") +
-                                     std::to_string(most >> 20) + " MiB are read at most");
-        }
+    return text.substr(0, most);
+}
+
+/// @throws std::runtime_error, which names the `kind`, if the input has more bytes than `most`
+inline std::string whole_text(input const& in, std::size_t most, std::string const& kind)
+{
+    std::string text;
+    for (text_reader reader(in); reader.append_to(text);) {
+        in.require_at_most(most, kind);
     }
-    if (in.bad()) {
-        throw std::runtime_error("cannot read '" + path + "'");
+    return text;
+}
+
+inline bool is_xml(input const& in)
+{
+    return detail::begins_like_xml(in.piece(0));
+}
+
+/// Reads a model. @throws std::runtime_error if it cannot be read or is too large; text_error as decode()
+inline input_text read_input(input const& in)
+{
+    bool const xml = is_xml(in);
+    std::string bytes, piece;
+    for (std::size_t i = 0; !(piece = in.piece(i)).empty(); ++i) {
+        in.require_at_most(xml ? xml_bytes_max : text_bytes_max, xml ? "XML" : "text");
+        bytes += piece;
     }
-    return decode(bytes, encoding);
+    return decode(bytes, in.encoding);
 }
 
 } // namespace tool

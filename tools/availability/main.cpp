@@ -41,7 +41,7 @@ availability --objective <percent> <history>    do we meet it this month? From a
   --json                 everything as JSON instead of a table
   --output <file>        where to write it; standard output otherwise
   --encoding <name>      of the input: windows-1252; otherwise UTF-8 or UTF-16, as it shows itself
-  --fail-on-miss         a missed objective makes the exit status 3
+  --fail-on-miss         a missed objective or a partial answer makes the exit status 3
 
 For a model:
   --svg structure        a picture: block diagram or fault tree
@@ -69,10 +69,11 @@ For a history:
   --columns <roles>      the titles, as start=Opened,end=Fixed. Other roles are duration, seconds,
                          minutes, hours, start-day and end-day. Checks have time and result
   --interval <5min>      how long a sample counts; by default, their usual distance
+  --services <which>     of several services, any or all must be up; one: the rows are of one service
   --gaps-are-up          time that a log or samples do not cover is uptime, and not left out
 
-Exit status: 0 done, 1 the input is wrong (the message says where), 2 wrong usage,
-3 a miss with --fail-on-miss.
+Exit status: 0 done, 1 the input is wrong or has several readings (the message says where),
+2 wrong usage, 3 a miss with --fail-on-miss.
 )";
 
 struct wrong_usage {
@@ -93,6 +94,7 @@ struct options {
     std::vector<std::string> maintenance_files;
     tool::window_choice windows = tool::window_choice::unknown;
     tool::date_order dates = tool::date_order::unknown;
+    tool::service_choice services = tool::service_choice::unknown;
     std::optional<tool::column_names> columns;
     std::optional<std::chrono::milliseconds> last;
     std::optional<std::chrono::milliseconds> interval;
@@ -105,7 +107,8 @@ struct options {
     [[nodiscard]] bool needs_history() const
     {
         return !period.empty() || last || interval || gaps_are_up || dates != tool::date_order::unknown ||
-               columns || !filters.empty() || !maintenance_files.empty() || picture == "budget";
+               columns || !filters.empty() || !maintenance_files.empty() || picture == "budget" ||
+               services != tool::service_choice::unknown;
     }
     [[nodiscard]] bool needs_model() const
     {
@@ -145,7 +148,7 @@ void check_options(options const& o)
     }
     if (o.objective.empty() && (o.needs_history() || o.fails_on_miss)) {
         throw wrong_usage{"periods, filters, maintenance, --dates, --columns, --interval, --gaps-are-up, "
-                          "--svg budget and --fail-on-miss belong to --objective"};
+                          "--services, --svg budget and --fail-on-miss belong to --objective"};
     }
     if (o.last && !o.period.empty()) {
         throw wrong_usage{"give only one of --month, --quarter, --year and --last"};
@@ -234,6 +237,14 @@ options read_options(int argc, char** argv)
                 throw wrong_usage{"--windows is '" + which + "'; allowed are all and matching"};
             }
             o.windows = which == "all" ? tool::window_choice::all : tool::window_choice::matching;
+        } else if (word == "--services") {
+            auto const which = value();
+            if (which != "any" && which != "all" && which != "one") {
+                throw wrong_usage{"--services is '" + which + "'; allowed are any, all and one"};
+            }
+            o.services = which == "any"   ? tool::service_choice::any
+                         : which == "all" ? tool::service_choice::all
+                                          : tool::service_choice::one;
         } else if (word == "--dates") {
             auto const order = value();
             if (order != "dmy" && order != "mdy") {
@@ -284,7 +295,7 @@ tool::time_point clock_now(bool utc)
            minutes(t.tm_min) + seconds(t.tm_sec);
 }
 
-outcome judge_period(options const& o, std::string text, std::ostream& out)
+outcome judge_period(options const& o, tool::input history, std::ostream& out)
 {
     if (o.files.size() > 1) {
         throw wrong_usage{"one list of incidents at a time"};
@@ -297,7 +308,8 @@ outcome judge_period(options const& o, std::string text, std::ostream& out)
     if (!o.period.empty()) {
         q.when = tool::read_period(o.period, o.period_months);
     }
-    q.incidents = std::move(text);
+    q.incidents = std::move(history);
+    q.services = o.services;
     q.last = o.last;
     q.gaps_are_up = o.gaps_are_up;
     q.interval = o.interval;
@@ -307,7 +319,7 @@ outcome judge_period(options const& o, std::string text, std::ostream& out)
     q.windows = o.windows;
     for (auto const& file : o.maintenance_files) {
         try {
-            q.maintenance.emplace_back(file, tool::read_input(file, o.encoding).text);
+            q.maintenance.emplace_back(file, tool::read_input(tool::input::open(file, o.encoding)).text);
         } catch (std::exception const& e) {
             throw std::invalid_argument(file + ": " + e.what());
         }
@@ -330,7 +342,8 @@ outcome judge_period(options const& o, std::string text, std::ostream& out)
         notes.push_back("outside the period, " + std::to_string(skipped.size() - shown_max) +
                         " more");
     }
-    return {notes, o.picture.empty() ? std::vector<std::string>() : tool::detail::warnings_of(report.source), !report.met()};
+    return {notes, o.picture.empty() ? std::vector<std::string>() : tool::detail::warnings_of(report.source),
+            !report.met() || report.source.is_partial};
 }
 
 /// Reads the model again for each time. `notes` gets the first time at which it has no value.
@@ -464,20 +477,24 @@ outcome solve(options const& o, std::vector<tool::input_text> const& inputs, std
 
 outcome run(options const& o, std::ostream& out)
 {
+    auto first = tool::input::open(o.files.front(), o.encoding);
+    if (!o.objective.empty() && !tool::is_xml(first)) {
+        auto const head = tool::head_of(first, tool::row_bytes_max);
+        if (!tool::looks_like_model(head) ||
+            tool::detail::find_titles(head, o.columns.value_or(tool::column_names()))) {
+            return judge_period(o, std::move(first), out);
+        }
+    }
     std::vector<tool::input_text> inputs;
     for (auto const& file : o.files) {
         try {
-            inputs.push_back(tool::read_input(
-                file, o.encoding, o.objective.empty() ? tool::text_bytes_max : tool::samples_bytes_max));
+            inputs.push_back(inputs.empty() ? tool::read_input(first)
+                                            : tool::read_input(tool::input::open(file, o.encoding)));
         } catch (tool::text_error const& e) {
             throw std::invalid_argument((o.files.size() > 1 ? file + ", " : "") + e.what());
         }
     }
-    auto& [text, xml] = inputs.front();
-    bool const is_model =
-        o.objective.empty() || xml ||
-        (tool::looks_like_model(text) && !tool::has_incident_titles(text, o.columns.value_or(tool::column_names())));
-    return is_model ? solve(o, inputs, out) : judge_period(o, std::move(text), out);
+    return solve(o, inputs, out);
 }
 
 } // namespace
@@ -505,8 +522,11 @@ int main(int argc, char** argv)
         }
         return o.fails_on_miss && result.missed ? 3 : 0;
     } catch (wrong_usage const& e) {
-        std::cerr << e.why << "\n\n" << usage;
+        std::cerr << tool::detail::plain(e.why) << "\n\n" << usage;
         return 2;
+    } catch (tool::several_readings const& e) {
+        std::cerr << "perdure-availability: " << e.what() << "\n";
+        return 1;
     } catch (std::exception const& e) {
         std::cerr << "perdure-availability: " << tool::detail::plain(e.what()) << "\n";
         return 1;

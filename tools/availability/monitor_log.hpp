@@ -24,6 +24,7 @@ struct log_coverage {
     std::optional<std::vector<time_span>> watched{}; ///< Nothing if the rows do not show it.
     bool zoned = false;
     std::vector<std::string> warnings{}; ///< about times that count as uptime without a row
+    bool is_log = false;
 };
 
 /// Each row that is not a pause shows that the monitor has watched, even if it is no downtime.
@@ -203,10 +204,9 @@ inline log_coverage coverage_of(incident_table const& table, row_selection const
     bool const shows_coverage = has_uptime && is_log(rows);
     auto result = shows_coverage ? coverage_of_log(rows, period) : coverage_of_list(rows);
     result.zoned = std::ranges::any_of(rows, &log_row::zoned);
+    result.is_log = shows_coverage;
     if (has_uptime && !shows_coverage)
-        result.warnings.emplace_back(
-            "the rows leave gaps, which count as uptime; if each row is one "
-            "check, say --columns time=TITLE,result=TITLE");
+        result.warnings.emplace_back("the rows leave gaps, which count as uptime");
     return result;
 }
 

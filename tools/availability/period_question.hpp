@@ -4,13 +4,12 @@
 #ifndef PERDURE_TOOLS_AVAILABILITY_PERIOD_QUESTION_HPP
 #define PERDURE_TOOLS_AVAILABILITY_PERIOD_QUESTION_HPP
 
-#include "check_table.hpp"
-#include "incidents.hpp"
+#include "history.hpp"
 #include "period_report.hpp"
-#include "range_query.hpp"
 
 #include <algorithm>
 #include <chrono>
+#include <iterator>
 #include <optional>
 #include <stdexcept>
 #include <string>
@@ -27,7 +26,7 @@ enum class window_choice { unknown, all, matching };
 struct period_question {
     double percent = 0;
     std::optional<period> when{};                                   ///< nothing: the current month
-    std::string incidents{};                                        ///< the list's text
+    input incidents{};                                              ///< or samples
     std::vector<std::pair<std::string, std::string>> maintenance{}; ///< names and texts of files
     date_order dates = date_order::unknown;
     column_names columns{};
@@ -36,6 +35,7 @@ struct period_question {
     std::optional<std::chrono::milliseconds> last{};     ///< a rolling period, in place of `when`
     std::optional<std::chrono::milliseconds> interval{}; ///< of samples
     bool gaps_are_up = false;                            ///< in place of being left out
+    service_choice services = service_choice::unknown;
 
     [[nodiscard]] period period_at(time_point now) const
     {
@@ -45,21 +45,12 @@ struct period_question {
     }
 };
 
-namespace detail {
+/// The readings of a file disagree. The text has a line for each, and is safe for a terminal.
+struct several_readings : std::invalid_argument {
+    using std::invalid_argument::invalid_argument;
+};
 
-inline incident_list read_any_list(period_question const& q, time_span const& period)
-{
-    if (trimmed(q.incidents).empty())
-        throw std::invalid_argument("the input is empty");
-    if (is_json(q.incidents))
-        return read_range_query(q.incidents, q.filters, q.interval);
-    if (has_checks(q.incidents, q.columns))
-        return read_checks(q.incidents, q.dates, q.columns, q.filters, q.interval);
-    if (q.interval)
-        throw std::invalid_argument("--interval is for samples; if each row is one check, say "
-                                    "--columns time=TITLE,result=TITLE");
-    return read_incidents(q.incidents, q.dates, q.columns, q.filters, period);
-}
+namespace detail {
 
 /// report_period() refuses incidents in the future, but those after the period cannot change it.
 inline void skip_future(incident_list& list, period when, time_point now)
@@ -83,36 +74,32 @@ inline std::vector<row_filter> filters_of_windows(std::vector<row_filter> filter
     return filters;
 }
 
-} // namespace detail
-
-/** Answers the question. The list's times decide which of the two clocks applies.
- *  @throws std::invalid_argument if a list is wrong, or the answer would be a guess
- */
-inline period_report judge(period_question const& q, time_point utc_now, time_point local_now)
+/// The list's times decide which of the two clocks applies.
+inline period_report report_of(period_question const& q, incident_list list,
+                               std::vector<row_filter> const& filters, time_point utc_now,
+                               time_point local_now)
 {
-    time_span const by_either_clock(q.period_at(std::min(utc_now, local_now)).span().first,
-                                    q.period_at(std::max(utc_now, local_now)).span().second);
-    auto list = detail::read_any_list(q, by_either_clock);
     if (q.gaps_are_up)
         list.watched.reset();
     auto const now = list.zoned ? utc_now : local_now;
     auto when = q.period_at(now);
-    detail::skip_future(list, when, now);
+    skip_future(list, when, now);
     if (q.last) // The list's clock may be ahead, and its newest incidents must count.
-        when = q.period_at(detail::present_of(list, now));
+        when = q.period_at(present_of(list, now));
+    if (q.maintenance.empty())
+        return report_period(std::move(list), q.percent, when, now);
 
-    auto const report_with = [&](std::vector<row_filter> const& filters) {
+    auto const report_with = [&](std::vector<row_filter> const& wanted) {
         auto whole = list;
         for (auto const& [file, text] : q.maintenance) {
             try {
-                add_maintenance(whole, read_maintenance(text, q.dates, filters, when.span()));
+                add_maintenance(whole, read_maintenance(text, q.dates, wanted, when.span()));
             } catch (std::invalid_argument const& e) {
                 throw std::invalid_argument(file + ": " + e.what());
             }
         }
-        return report_period(whole, q.percent, when, now);
+        return report_period(std::move(whole), q.percent, when, now);
     };
-    auto const filters = detail::filters_of_windows(q.filters, list);
     if (q.windows == window_choice::matching)
         return report_with(filters);
     auto report = report_with({});
@@ -126,6 +113,52 @@ inline period_report judge(period_question const& q, time_point utc_now, time_po
                 " of downtime; say --windows matching to leave them out, or --windows all");
     }
     return report;
+}
+
+/// Whether the verdicts are the same, and the downtimes differ by at most a tenth.
+inline bool agree(std::vector<period_report> const& reports)
+{
+    auto const [least, most] = std::ranges::minmax_element(reports, {}, &period_report::down);
+    return 10 * (most->down - least->down) <= most->down &&
+           std::ranges::all_of(reports, [&](auto const& r) { return r.met() == reports[0].met(); });
+}
+
+} // namespace detail
+
+/** Answers the question, if all readings of the file agree.
+ *  @throws several_readings if they do not; std::invalid_argument if a list is wrong
+ */
+inline period_report judge(period_question const& q, time_point utc_now, time_point local_now)
+{
+    using namespace detail;
+    time_span const by_either_clock(q.period_at(std::min(utc_now, local_now)).span().first,
+                                    q.period_at(std::max(utc_now, local_now)).span().second);
+    auto readings = read_history(
+        q.incidents, {q.dates, q.columns, q.filters, q.interval, q.services}, by_either_clock);
+    auto const filters = filters_of_windows(q.filters, readings.back().list);
+    std::vector<period_report> reports;
+    std::string lines;
+    bool has_obstacle = false;
+    for (auto& [flags, list, obstacle] : readings) {
+        auto const span = q.period_at(list.zoned ? utc_now : local_now).span();
+        if (!obstacle.empty()) {
+            has_obstacle = true;
+            lines += "\n " + plain(flags + "  " + obstacle);
+        } else if (&list == &readings.back().list || !list.watched ||
+                   without({span}, *list.watched) != std::vector{span}) { // not a retired service
+            reports.push_back(report_of(q, std::move(list), filters, utc_now, local_now));
+            lines += "\n " + plain(flags) + "  " + (reports.back().met() ? "met" : "missed") +
+                     ", " + amounts(reports.back());
+        }
+    }
+    if (!has_obstacle && agree(reports))
+        return std::move(reports.back());
+    if (std::ranges::count(readings, readings[0].obstacle, &reading::obstacle) ==
+            std::ssize(readings) &&
+        has_obstacle)
+        throw std::invalid_argument(readings[0].obstacle);
+    throw several_readings("the file has several readings, so there is no verdict; choose one:" +
+                           lines);
 }
 
 } // namespace tool

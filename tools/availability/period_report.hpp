@@ -9,7 +9,6 @@
 #include "time_spans.hpp"
 #include <perdure/availability/slo.hpp>
 #include <perdure/availability/text.hpp>
-#include <perdure/detail/valid_text.hpp>
 
 #include <algorithm>
 #include <charconv>
@@ -17,7 +16,6 @@
 #include <cmath>
 #include <cstddef>
 #include <cstdio>
-#include <map>
 #include <optional>
 #include <ostream>
 #include <set>
@@ -151,18 +149,18 @@ inline time_point present_of(incident_list const& list, time_point now)
  *  @throws std::invalid_argument if the period has not begun or was never watched, or an incident
  *          lies further ahead
  */
-inline period_report report_period(incident_list const& list, double percent, period when,
+inline period_report report_period(incident_list source, double percent, period when,
                                    time_point now)
 {
     using namespace std::chrono;
-    now = detail::present_of(list, now);
+    now = detail::present_of(source, now);
     time_point const begin = when.span().first;
     time_point const end = when.span().second;
     if (now < begin) {
         throw std::invalid_argument("the " + when.kind() + " has not begun yet");
     }
     period_report r{percent, when, end - begin, std::min(now, end) - begin, {}, {}, 0, false, {}};
-    r.source = list;
+    auto const& list = r.source = std::move(source);
     auto const clipped = [&](incident const& x) {
         return time_span(std::clamp(x.begin, begin, begin + r.gone),
                          std::clamp(x.end.value_or(now), begin, begin + r.gone));
@@ -197,7 +195,7 @@ inline period_report report_period(incident_list const& list, double percent, pe
     }
     r.longest = r.longest ? r.longest : longest_of_all;
     r.windows = windows;
-    r.outages = detail::without(detail::merged(spans), windows);
+    r.outages = detail::without(detail::merged(std::move(spans)), windows);
     r.down = detail::covered_by(r.outages);
     if (!windows.empty()) {
         r.maintenance = detail::covered_by(windows);
@@ -306,7 +304,7 @@ inline std::string percentage(double x, char const* format = "%.10g %%")
 }
 
 /// "'Down' in 2 rows, 'Slow' in 1 row"
-inline std::string tally_text(std::map<std::string, std::size_t> const& values)
+inline std::string tally_text(status_tally::counts const& values)
 {
     constexpr std::size_t shown_max = 10;
     std::string text;
@@ -335,14 +333,18 @@ inline std::string watched_share(period_report const& r)
                          : rounded_down(std::min(percent, r.unwatched.empty() ? 100 : 99.9), 1);
 }
 
-inline std::string verdict(period_report const& r)
+inline std::string amounts(period_report const& r)
 {
     using perdure::availability::duration;
     using perdure::availability::to_text;
-    return std::string(r.met() ? "yes" : "no") + (r.over() || !r.met() ? "" : ", so far") + ": " +
-           percentage(r.percent) + " is " + (r.met() ? "met" : "missed") + " in " +
-           period_name(r.when) + ", with " + to_text(duration(r.down)) + " down of " +
-           to_text(duration(r.budget)) + " allowed";
+    return "with " + to_text(duration(r.down)) + " down of " + to_text(duration(r.budget)) +
+           " allowed";
+}
+inline std::string verdict(period_report const& r)
+{
+    return std::string(r.met() ? "yes" : "no") + (r.over() || !r.met() ? "" : ", so far") +
+           (r.source.is_partial ? ", by partial data: " : ": ") + percentage(r.percent) + " is " +
+           (r.met() ? "met" : "missed") + " in " + period_name(r.when) + ", " + amounts(r);
 }
 
 inline std::string reached_text(period_report const& r)
@@ -399,7 +401,6 @@ inline void print_reading(incident_list const& list, std::ostream& out)
 
 inline void print_reading_json(incident_list const& list, std::ostream& out)
 {
-    using perdure::detail::json_text;
     auto const object = [](auto const& pairs, auto const& to_json) {
         std::string text;
         for (auto const& [key, value] : pairs) {
@@ -420,7 +421,7 @@ inline void print_reading_json(incident_list const& list, std::ostream& out)
     for (auto const& warning : warnings_of(list)) {
         out << std::exchange(separator, ", ") << json_text(warning);
     }
-    out << "]";
+    out << "]" << (list.is_partial ? ",\n  \"partial\": true" : "");
     if (list.samples != 0) {
         out << ",\n  \"samples\": " << list.samples << ",\n  \"interval_seconds\": "
             << percentage(static_cast<double>(list.interval.count()) / 1000, "%.15g");

@@ -74,12 +74,24 @@ inline bool says_up(std::string_view cell)
 inline bool says_down(std::string_view cell)
 {
     return is_one_of(cell, {"down", "downtime", "offline", "outage", "major outage", "unavailable",
-                            "unhealthy", "critical"});
+                            "unhealthy", "critical", "fail", "failed"});
 }
 /// These events concern the monitor, not the service.
 inline bool says_unwatched(std::string_view cell)
 {
     return is_one_of(cell, {"started", "paused", "resumed"});
+}
+inline bool is_missing(std::string_view cell)
+{
+    return cell.empty() ||
+           is_one_of(cell, {"null", "none", "nan", "n/a", "#n/a", "undefined", "no data", "-"});
+}
+/// These are the stages of a ticket, so the row is an incident whichever it has.
+inline bool says_ticket(std::string_view cell)
+{
+    return is_one_of(cell, {"new", "open", "triggered", "acknowledged", "investigating",
+                            "identified", "monitoring", "ongoing", "in progress", "mitigated",
+                            "resolved", "fixed", "closed", "postmortem", "offen", "behoben"});
 }
 
 inline bool is_status_title(column_title const& t)
@@ -105,16 +117,35 @@ enum class row_kind { down, maintenance, not_down, filtered };
 
 class row_selection {
 public:
-    /// @throws std::invalid_argument if a filter names no column, or --only matches no row
+    /// @throws std::invalid_argument if a filter names no column
     row_selection(incident_table const& table, std::vector<row_filter> const& filters)
         : table_(table)
     {
         for (auto const& f : filters)
-            filters_.push_back({f.does, column_named(f.title), lower(f.value)});
-        for (auto const& f : filters_)
-            if (f.does == action::only)
-                require_match(f);
+            if (auto const& added = filters_.emplace_back(resolved(f)); f.does == action::only)
+                unmatched_.push_back(added);
+        for (auto const& row : table.rows)
+            see(row);
         find_status();
+    }
+
+    /// For require_matches(), with a row that the table does not keep.
+    void see(table_row const& row)
+    {
+        if (!unmatched_.empty())
+            std::erase_if(unmatched_, [&](filter const& f) { return f(row); });
+    }
+    /** Refuses an --only that matches no row, because a misspelled value would meet every objective.
+     *  @param is_all_up  says of a column that no other value in it can be the failure that was meant
+     */
+    void require_matches(auto const& is_all_up) const
+    {
+        for (auto const& f : unmatched_)
+            if (!table_.rows.empty() && !is_all_up(f.column))
+                throw std::invalid_argument("--only finds no row with " + in_quotes(f.pattern) +
+                                            " in the column " + in_quotes(title(f.column)) +
+                                            ", which has values such as " +
+                                            in_quotes(table_.rows.front().cell(f.column)));
     }
 
     /// Selects maintenance windows. A filter applies only if the table has its column.
@@ -155,7 +186,7 @@ public:
     {
         return {row.line, in_quotes(row.cell(c)) + " in the column " + in_quotes(title(c)) +
                               " may or may not be downtime; name each value that is with --only '" +
-                              title(c) + "=VALUE', or leave this one out with --except"};
+                              title(c) + "=VALUE', or each that is not with --except"};
     }
 
     /// The column whose words kind_of() understands, or else those with the title of a status.
@@ -194,10 +225,21 @@ public:
         return any_filter([&](filter const& f) { return f.column != c && rejects(f, row); });
     }
 
+    [[nodiscard]] bool is_filtered_by_other_than(std::vector<std::size_t> const& columns,
+                                                 table_row const& row) const
+    {
+        return any_filter([&](filter const& f) {
+            return std::ranges::count(columns, f.column) == 0 && rejects(f, row);
+        });
+    }
+
+    [[nodiscard]] bool has_filter(std::size_t c) const
+    {
+        return any_filter([c](filter const& f) { return f.column == c; });
+    }
     [[nodiscard]] bool uses(std::size_t c) const
     {
-        return (c == status_ && !of_windows_) ||
-               any_filter([c](filter const& f) { return f.column == c; });
+        return (c == status_ && !of_windows_) || has_filter(c);
     }
     /// Precondition: a row is row_kind::not_down.
     [[nodiscard]] std::string const& status_title() const { return title(status_); }
@@ -257,25 +299,18 @@ private:
         return f.does == action::only ? !any_filter(wants) : f.does == action::except && f(row);
     }
 
-    [[nodiscard]] std::size_t column_named(std::string const& name) const
+    /// A title may contain equals signs, so the titles decide where the value begins.
+    [[nodiscard]] filter resolved(row_filter const& f) const
     {
+        auto const text = lower(f.title + "=" + f.value);
         std::string all;
         for (std::size_t c = 0; c != table_.columns.titles.size(); ++c) {
-            if (lower(title(c)) == lower(name))
-                return c;
+            if (text.starts_with(lower(title(c)) + "="))
+                return {f.does, c, text.substr(title(c).size() + 1)};
             all += (c == 0 ? "" : ", ") + in_quotes(title(c));
         }
-        throw std::invalid_argument("the list has no column " + in_quotes(name) + ", only " + all);
-    }
-
-    /// A misspelled value would otherwise meet every objective.
-    void require_match(filter const& f) const
-    {
-        if (!table_.rows.empty() && std::ranges::none_of(table_.rows, f))
-            throw std::invalid_argument("--only finds no row with " + in_quotes(f.pattern) +
-                                        " in the column " + in_quotes(title(f.column)) +
-                                        ", which has values such as " +
-                                        in_quotes(table_.rows.front().cell(f.column)));
+        throw std::invalid_argument("the list has no column " + in_quotes(f.title) + ", only " +
+                                    all);
     }
 
     [[nodiscard]] bool may_be_status(std::size_t c) const
@@ -328,7 +363,7 @@ private:
     }
 
     incident_table const& table_;
-    std::vector<filter> filters_;
+    std::vector<filter> filters_, unmatched_;
     std::size_t status_ = incident_columns::none;
     bool is_log_ = false; ///< The table lists the times of being up too.
     bool of_windows_ = false;

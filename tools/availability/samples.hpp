@@ -11,116 +11,167 @@
 #include <chrono>
 #include <cmath>
 #include <cstddef>
+#include <map>
 #include <optional>
-#include <stdexcept>
 #include <string>
-#include <vector>
+#include <utility>
 
-// Turns a monitor's samples into incidents, and into the times that it has watched.
 namespace tool::detail {
 
 struct sample {
     time_point at;
-    std::optional<double> down; ///< The share of its time. Nothing if the check has no result.
-    table_row const* row;       ///< For a series of Prometheus, its labels.
+    std::optional<double> down{}; ///< The share of its time. Nothing if the check has no result.
+    std::size_t line = 0;
     bool planned = false;
 };
 
 /// A check stands for the time after it. A query such as avg_over_time() looks back.
 enum class sample_side { after, before };
 
-/// Sorts the samples, and keeps one for each moment.
-/// @throws std::invalid_argument if two differ, because only the user knows whether one suffices
-inline void order_samples(std::vector<sample>& samples, incident_table const& table,
-                          std::size_t result_column)
-{
-    std::ranges::stable_sort(samples, {}, &sample::at);
-    auto const clash = std::ranges::adjacent_find(
-        samples, [](sample const& a, sample const& b) { return a.at == b.at && a.down != b.down; });
-    if (clash != samples.end()) {
-        auto const &a = *clash[0].row, &b = *clash[1].row;
-        std::string remedy;
-        for (std::size_t c = 0; c != table.columns.titles.size() && remedy.empty(); ++c)
-            if (c != result_column && a.cell(c) != b.cell(c))
-                remedy = "; choose one service, as with --only '" +
-                         table.columns.titles[c].written + "=" + std::string(a.cell(c)) + "'";
-        throw std::invalid_argument(
-            a.line == 0 ? "two series have different values at one time" + remedy +
-                              ", or combine them in the query: max(up) if one suffices, min(up) "
-                              "if all are needed"
-                        : "the lines " + std::to_string(a.line) + " and " + std::to_string(b.line) +
-                              " have different results for one time" + remedy);
-    }
-    auto const repeated = std::ranges::unique(samples, {}, &sample::at);
-    samples.erase(repeated.begin(), repeated.end());
-}
+/** Turns the samples of one service into incidents and watched times, and keeps only the changes.
+ *
+ *  How long a sample counts depends on the distances between all of them. So measure() takes each
+ *  sample first, and after start(), add() takes each again. They come by rising or by falling time.
+ */
+class timeline {
+public:
+    using length = std::chrono::milliseconds;
 
-/// The median distance. @throws std::invalid_argument if the rows may be changes instead of checks
-inline std::chrono::milliseconds interval_of(std::vector<sample> const& samples)
-{
-    std::vector<std::chrono::milliseconds> gaps;
-    bool repeats = false;
-    for (std::size_t i = 1; i < samples.size(); ++i) {
-        gaps.push_back(samples[i].at - samples[i - 1].at);
-        repeats = repeats || samples[i].down == samples[i - 1].down;
+    void measure(sample const& s)
+    {
+        if (last_ && last_->at == s.at) {
+            if (last_->down != s.down && obstacle.empty())
+                obstacle = "the lines " + std::to_string(last_->line) + " and " +
+                           std::to_string(s.line) + " have different results for one time";
+            return;
+        }
+        if (last_) {
+            auto const gap = std::chrono::abs(s.at - last_->at);
+            ++gaps_[gap];
+            if (both_failed(s))
+                ++failure_gaps_[gap];
+            repeats = repeats || s.down == last_->down;
+            falls_ = s.at < last_->at;
+        }
+        last_ = s;
+        ++list_.samples;
     }
-    std::ranges::sort(gaps);
-    if (repeats) {
-        auto const median = gaps[(gaps.size() - 1) / 2];
-        auto const usual = std::ranges::count_if(
-            gaps, [&](auto gap) { return 2 * gap >= median && 2 * gap <= 3 * median; });
-        if (2 * static_cast<std::size_t>(usual) > gaps.size())
-            return median;
+
+    [[nodiscard]] std::size_t samples() const { return list_.samples; }
+
+    /// The median distance. Nothing if the samples may be changes instead of checks.
+    [[nodiscard]] std::optional<length> pace() const
+    {
+        auto const median = median_of(gaps_);
+        std::size_t usual = 0;
+        for (auto const& [gap, count] : gaps_)
+            usual += 2 * gap >= median && 2 * gap <= 3 * median ? count : 0;
+        return repeats && 2 * usual >= samples() ? std::optional(median) : std::nullopt;
     }
-    throw std::invalid_argument(
-        "the samples show no regular interval; name it, as with --interval 5min. If each row is a "
-        "change that holds until the next one, name the longest such time, as with --interval "
-        "365d");
-}
 
-/// A sample reaches to its neighbour, unless that is over 1.5 intervals away, so that one is missing.
-inline time_span span_of(std::vector<sample> const& samples, std::size_t i, sample_side side,
-                         std::chrono::milliseconds interval)
-{
-    auto const at = samples[i].at;
-    auto const reach = [&](std::size_t neighbour) {
-        auto const gap =
-            neighbour < samples.size() ? std::chrono::abs(samples[neighbour].at - at) : interval;
-        return 2 * gap <= 3 * interval ? gap : interval;
-    };
-    return side == sample_side::after ? time_span(at, at + reach(i + 1))
-                                      : time_span(at - reach(i - 1), at);
-}
+    /// Whether the pace is no chance, as it often is among a few incidents.
+    [[nodiscard]] bool is_steady() const { return samples() >= 100 && pace(); }
 
-/// @param samples  as order_samples() leaves them
-inline incident_list list_of(std::vector<sample> const& samples, sample_side side,
-                             std::optional<std::chrono::milliseconds> interval)
-{
-    incident_list list;
-    list.samples = samples.size();
-    list.interval = interval ? *interval : interval_of(samples);
-    std::vector<time_span> watched;
-    for (std::size_t i = 0; i != samples.size(); ++i) {
-        auto const& s = samples[i];
-        auto const [from, until] = span_of(samples, i, side, list.interval);
-        if (s.down || s.planned)
+    void start(std::optional<length> interval, sample_side side)
+    {
+        if (!interval && obstacle.empty())
+            obstacle = "the samples show no regular interval; name it, as with --interval 5min. If "
+                       "each row is a change that holds until the next one, name the longest such "
+                       "time, as with --interval 365d";
+        list_.interval = interval.value_or(length());
+        failure_pace_ = std::max(list_.interval, median_of(failure_gaps_, 2));
+        looks_back_ = side == sample_side::before;
+        list_.watched.emplace();
+        last_.reset();
+    }
+
+    void add(sample const& s)
+    {
+        if (!obstacle.empty() || (last_ && last_->at == s.at))
+            return;
+        if (last_)
+            cover(looks_back_ == falls_ ? *last_ : s, reach_to(s));
+        else if (looks_back_ != falls_)
+            cover(s, list_.interval);
+        last_ = s;
+    }
+
+    incident_list finish()
+    {
+        if (last_ && looks_back_ == falls_)
+            cover(*last_, list_.interval);
+        list_.watched = merged(std::move(*list_.watched));
+        return std::move(list_);
+    }
+
+    std::string obstacle; ///< why the samples give no result
+    bool repeats = false; ///< Two samples in a row have the same result.
+
+private:
+    using histogram = std::map<length, std::size_t>;
+
+    /// 0 if there are fewer distances than `least`.
+    static length median_of(histogram const& gaps, std::size_t least = 1)
+    {
+        std::size_t all = 0, shorter = 0;
+        for (auto const& entry : gaps)
+            all += entry.second;
+        for (auto const& [gap, count] : gaps)
+            if (shorter += count; 2 * shorter >= all && all >= least)
+                return gap;
+        return {};
+    }
+
+    [[nodiscard]] bool both_failed(sample const& s) const
+    {
+        return s.down == 1. && last_->down == 1.;
+    }
+
+    /// A sample reaches to its neighbour, unless a check is missing between them. Failed checks
+    /// have their own pace, because they wait for timeouts or back off.
+    length reach_to(sample const& s)
+    {
+        auto const gap = std::chrono::abs(s.at - last_->at);
+        auto const before = std::exchange(last_failure_gap_, both_failed(s) ? gap : length());
+        if (both_failed(s) && gap <= std::max(10 * failure_pace_, 2 * before))
+            return gap;
+        bool const failed = (looks_back_ == falls_ ? last_->down : s.down) == 1.;
+        auto const usual = failed ? failure_pace_ : list_.interval;
+        return 2 * gap <= 3 * usual ? gap : list_.interval;
+    }
+
+    void cover(sample const& s, length reach)
+    {
+        auto const from = looks_back_ ? s.at - reach : s.at, until = from + reach;
+        if (!s.down)
+            return;
+        auto& watched = *list_.watched;
+        if (watched.empty() || (watched.back().second != from && watched.back().first != until))
             watched.emplace_back(from, until);
-        double const share = s.planned ? 1 : s.down.value_or(0);
-        if (share == 0)
-            continue;
+        auto& joined = watched.back();
+        joined = {std::min(joined.first, from), std::max(joined.second, until)};
+        if (*s.down == 0 && !s.planned)
+            return;
         // A mean does not show when in its step the service was down. The outage of the previous
         // step continues, and a new one is put at the end, where the next step can continue it.
-        std::chrono::milliseconds const length(
-            std::llround(share * static_cast<double>((until - from).count())));
-        if (!list.incidents.empty() && list.incidents.back().end == from &&
-            list.incidents.back().planned == s.planned)
-            list.incidents.back().end = from + length;
+        length const down(
+            std::llround((s.planned ? 1 : *s.down) * static_cast<double>(reach.count())));
+        auto& all = list_.incidents;
+        bool const is_alike = !all.empty() && all.back().planned == s.planned;
+        if (is_alike && all.back().end == from)
+            all.back().end = from + down;
+        else if (is_alike && all.back().begin == until)
+            all.back() = {s.line, until - down, all.back().end, s.planned};
         else
-            list.incidents.push_back({s.row->line, until - length, until, s.planned});
+            all.push_back({s.line, until - down, until, s.planned});
     }
-    list.watched = merged(std::move(watched));
-    return list;
-}
+
+    histogram gaps_, failure_gaps_;
+    length failure_pace_{}, last_failure_gap_{};
+    bool falls_ = false, looks_back_ = false;
+    std::optional<sample> last_;
+    incident_list list_;
+};
 
 } // namespace tool::detail
 

@@ -138,7 +138,7 @@ inline double seconds_of_unit(std::string_view word)
     return 0;
 }
 
-/// 14:05, 14:05:30.250, 2:05 pm; then nothing, Z, UTC, GMT or +01:00.
+/// 14:05, 14:05:30.250, 2:05 pm; then nothing, Z, UTC, GMT, +01:00 or Go's +0100 CET.
 inline bool read_clock(time_scanner& in, written_time& t)
 {
     using namespace std::chrono;
@@ -192,8 +192,43 @@ inline bool read_clock(time_scanner& in, written_time& t)
         }
         t.at -= (plus ? 1 : -1) * (hours(h) + minutes(m));
         t.zoned = true;
+        if (first.size() == 4 && in.accept(' ')) { // Go names the zone, and may add " m=+0.25".
+            in.skip("ABCDEFGHIJKLMNOPQRSTUVWXYZ+-0123456789");
+            return in.done() || in.rest().starts_with(" m=");
+        }
     }
     return in.done();
+}
+
+/// A shortcut for 2026-11-03T14:05:00Z, because programs write millions of rows in this form.
+inline std::optional<written_time> read_iso_time(std::string_view text)
+{
+    using namespace std::chrono;
+    if ((text.size() != 19 && (text.size() != 20 || text[19] != 'Z')) || text[4] != '-' ||
+        text[7] != '-' || (text[10] != 'T' && text[10] != ' ') || text[13] != ':' ||
+        text[16] != ':') {
+        return {};
+    }
+    bool has_digits = true;
+    auto const two = [&](std::size_t at) {
+        has_digits = has_digits && is_digit(text[at]) && is_digit(text[at + 1]);
+        return static_cast<unsigned>(10 * (text[at] - '0') + text[at + 1] - '0');
+    };
+    auto const date = year(static_cast<int>(100 * two(0) + two(2))) / month(two(5)) / day(two(8));
+    unsigned const h = two(11), m = two(14), s = two(17);
+    if (!has_digits || !date.ok() || h > 23 || m > 59 || s > 59) {
+        return {};
+    }
+    return written_time{sys_days(date) + seconds(3600 * h + 60 * m + s), text.size() == 20};
+}
+
+/// The "E+01" at the front of a text, as spreadsheets write it after a number; else nothing.
+inline std::string_view exponent_at(std::string_view text)
+{
+    time_scanner in(text);
+    bool const found = (in.accept('E') || in.accept('e')) && (in.accept('+') || in.accept('-')) &&
+                       !in.digits().empty();
+    return text.substr(0, found ? text.size() - in.rest().size() : 0);
 }
 
 /// Since 1970, in seconds, or in their thousandths, millionths or billionths. These have 10, 13, 16
@@ -292,6 +327,9 @@ inline std::optional<written_time> read_day(std::string_view text, date_order or
  */
 inline std::optional<written_time> read_time(std::string_view text, date_order order)
 {
+    if (auto const t = detail::read_iso_time(text)) {
+        return t;
+    }
     if (auto const t = detail::read_unix_time(text)) {
         return t;
     }
@@ -366,7 +404,11 @@ inline std::chrono::milliseconds read_length(std::string_view text, double unit,
             number += thousands ? "" : ".";
             in.skip(rest.substr(0, 1));
         }
-        if (marks > 1 || (marks == 1 && after.size() == 3 && !number.starts_with("0."))) {
+        auto const exponent = exponent_at(in.rest());
+        number += exponent;
+        in = time_scanner(in.rest().substr(exponent.size()));
+        if (marks > 1 ||
+            (marks == 1 && after.size() == 3 && !number.starts_with("0.") && exponent.empty())) {
             refuse("may have a mark for decimals or for thousands; write it without thousands, and "
                    "not with three decimals");
         }
@@ -419,11 +461,16 @@ inline std::optional<std::chrono::milliseconds> try_length(std::string_view cell
 /// How far a written length may be off: one step of its last digit, and at least a minute.
 inline std::chrono::milliseconds rounding_of(std::string_view cell, double unit)
 {
-    auto const last = cell.find_last_of("0123456789") + 1;
+    auto last = cell.find_last_of("0123456789") + 1;
     time_scanner after(cell.substr(last));
     after.skip(" ");
     double step = seconds_of_unit(after.word());
     step = step != 0 || cell.find(':') != std::string_view::npos ? step : unit;
+    if (auto const e = cell.find_first_of("eE"); e < last && !exponent_at(cell.substr(e)).empty()) {
+        int const power = small_number(exponent_at(cell.substr(e)).substr(2));
+        step *= std::pow(10., cell[e + 1] == '-' ? -power : std::min(power, 9));
+        last = e;
+    }
     auto const mark = cell.substr(0, last).find_last_not_of("0123456789");
     if (mark != std::string_view::npos && (cell[mark] == '.' || cell[mark] == ',')) {
         step /= std::pow(10., static_cast<double>(last - mark - 1));

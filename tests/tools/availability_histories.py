@@ -1,0 +1,146 @@
+#!/usr/bin/env python3
+# Copyright (c) 2026 The perdure authors
+# SPDX-License-Identifier: BSL-1.0
+"""availability_histories.py TOOL [SEED]: writes known histories in every layout, with several sites, gaps and uneven paces.
+
+Without flags, the tool must give the downtime of every site, or ask. With the flags that choose a site, it must give that site's.
+"""
+
+from __future__ import annotations
+
+import csv
+import dataclasses
+import io
+import json
+import random
+import shlex
+import subprocess
+import sys
+import time
+
+BEGIN, LENGTH = 1761955200, 2 * 86400  # From 1 November 2025.
+LAYOUTS = ("checks", "response times", "no titles", "columns", "changes", "incidents", "log", "range query")
+WORDS = (("status", "up", "down"), ("success", "true", "false"), ("up", "1", "0"), ("result", "OK", "failed"))
+CLOCKS = ("%Y-%m-%dT%H:%M:%SZ", "%Y-%m-%d %H:%M:%S", "%d.%m.%Y %H:%M:%S", "%Y-%m-%d %H:%M:%S +0000 UTC", "")
+
+
+@dataclasses.dataclass
+class Site:
+    name: str
+    checks: list[tuple[int, bool]]  # The time, and whether the site was up.
+    outages: list[tuple[int, int]]  # From the first failed check to the next good one.
+    pace: int
+
+    @property
+    def down(self) -> int:
+        return sum(end - start for start, end in self.outages)
+
+
+def site_of(rng: random.Random, name: str, pace: int, is_even: bool) -> Site:
+    starts = rng.sample(range(BEGIN + 20000, BEGIN + LENGTH - 20000, 20000), rng.randrange(3) + 1)
+    gap, failures = starts[0], [(start + rng.randrange(3000), rng.randrange(3600, 9000)) for start in starts[1:]]
+    jitter, timeout = (0, 0) if is_even else (rng.choice((0, 3)), rng.choice((0, 2 * pace)))
+    site, at = Site(name, [], [], pace), BEGIN + (0 if is_even else rng.randrange(pace))
+    while at < BEGIN + LENGTH:
+        is_up = not any(0 <= at - start < length for start, length in failures)
+        after = at + pace + rng.randint(-jitter, jitter) + (0 if is_up else timeout)
+        if not 0 <= at - gap < 5000:
+            if not is_up:
+                site.outages.append((at if site.checks[-1][1] else site.outages.pop()[0], after))
+            site.checks.append((at, is_up))
+        at = after
+    return site
+
+
+def changes_of(site: Site) -> list[tuple[int, bool]]:
+    return [(BEGIN, True), *(change for start, end in site.outages for change in ((start, False), (end, True)))]
+
+
+def file_of(rng: random.Random, layout: str, sites: list[Site]) -> tuple[str, dict[str, list[str]]]:
+    """The text, and for each site the flags that choose it."""
+    if layout == "range query":
+        result = [{"metric": {"job": s.name}, "values": [[at, str(int(up))] for at, up in s.checks]} for s in sites]
+        return json.dumps({"data": {"result": result}}), {s.name: ["--only", f"job={s.name}"] for s in sites}
+    clock = rng.choice(CLOCKS)
+    title, good, bad = WORDS[0] if layout in ("no titles", "log") else rng.choice(WORDS)
+    key = "2" if layout == "no titles" else rng.choice(("site", "shop floor"))
+    flags = {s.name: ["--only", f"{key}={s.name}"] for s in sites}
+    titles: list[object] = [rng.choice(("time", "timestamp_utc", "Checked at")), key, title]
+    rows: list[list[object]]
+    if layout == "columns":
+        titles[1:] = (f'up{{instance="{s.name}", job="web"}}' for s in sites)
+        flags = {s.name: ["--columns", f"result={name}"] for s, name in zip(sites, titles[1:])}
+        known = [dict(s.checks) for s in sites]
+        rows = [[at, *(int(k[at]) if at in k else "null" for k in known)] for at in range(BEGIN, BEGIN + LENGTH, sites[0].pace)]
+    elif layout == "incidents":
+        titles = ["start", key, "duration (s)"]
+        rows = [[start, s.name, end - start] for s in sites for start, end in [*s.outages, (BEGIN, BEGIN)]]
+    elif layout == "log":
+        titles = ["start", key, "event", "duration (s)"]
+        rows = [[at, s.name, good if up else bad, end - at] for s in sites
+                for (at, up), (end, _) in zip(changes_of(s), [*changes_of(s)[1:], (BEGIN + LENGTH, True)])]
+    else:
+        rows = [[at, s.name, good if up else bad] for s in sites for at, up in (changes_of(s) if layout == "changes" else s.checks)]
+        if layout == "changes":
+            flags = {name: [*chosen, "--interval", "365d"] for name, chosen in flags.items()}
+        elif layout == "response times":
+            titles = ["timestamp", key, title, "duration_seconds"]
+            rows = [[*row, rng.randrange(10, 99) / 100] for row in rows]
+            flags = {name: [*chosen, "--columns", f"result={title}"] for name, chosen in flags.items()}
+        else:  # These columns must not look like sites.
+            titles += ["ping", "message"]
+            rows = [[*row, rng.randrange(11, 15), "fine" if row[2] == good else "timeout"] for row in rows]
+    order = rng.choice(("rising", "rising", "falling", "by site"))
+    if order != "by site":
+        rows.sort(key=lambda row: str(row[0]), reverse=order == "falling")
+    for row in rows:
+        row[0] = time.strftime(clock, time.gmtime(int(str(row[0])))) or row[0]
+    text = io.StringIO()
+    writer = csv.writer(text, delimiter=rng.choice(",;\t"), lineterminator=rng.choice(("\n", "\r\n")),
+                        quoting=rng.choice((csv.QUOTE_MINIMAL, csv.QUOTE_ALL)))
+    writer.writerows(rows if layout == "no titles" else [titles, *rows])
+    return text.getvalue(), flags
+
+
+def answer(tool: str, text: str, flags: list[str]) -> tuple[float | None, str]:
+    """The downtime, or nothing if the tool asks; and what it printed."""
+    run = subprocess.run([tool, "--objective", "99.9", "--month", "2025-11", "--json", *flags, "-"], input=text.encode(),
+                         capture_output=True, check=False)
+    said = f"with {flags}: {run.stdout.decode()}{run.stderr.decode()}"
+    assert run.returncode == 0 or (run.returncode == 1 and not run.stdout and b" --" in run.stderr), f"it neither answers nor asks {said}"
+    return json.loads(run.stdout)["down_seconds"] if run.returncode == 0 else None, said
+
+
+def check(tool: str, seed: int) -> None:
+    rng, layout = random.Random(seed), LAYOUTS[seed % len(LAYOUTS)]
+    is_even, pace = layout in ("columns", "range query"), rng.choice((60, 120))
+    sites = [site_of(rng, name, pace if is_even else rng.choice((pace, pace, 300)), is_even)
+             for name in ("shop", "blog", "café 2")[:rng.randint(1, 3)]]
+    text, flags = file_of(rng, layout, sites)
+    for site in sites:
+        down, said = answer(tool, text, flags[site.name])
+        # No check shows exactly when an outage ends, so each may be off by one.
+        assert down is not None and abs(down - site.down) <= len(site.outages) * 3 * site.pace, f"{site.down} s were down, but {said}"
+    down, said = answer(tool, text, ["--interval", "365d"] if layout == "changes" and rng.random() < 0.5 else [])
+    if layout in ("incidents", "log"):  # In a list, each outage counts.
+        assert down == len({at for site in sites for start, end in site.outages for at in range(start, end)}), said
+    elif down is None:
+        assert len(sites) > 1 or layout in ("response times", "changes"), f"it asks without need {said}"
+    else:
+        assert all(abs(down - site.down) <= max(down, site.down) / 10 for site in sites), f"{[s.down for s in sites]} s were down, but {said}"
+
+
+def main() -> int:
+    seeds = [int(sys.argv[2])] if len(sys.argv) > 2 else range(20 * len(LAYOUTS))
+    for seed in seeds:
+        try:
+            check(sys.argv[1], seed)
+        except AssertionError as failure:
+            print(f"FAILED for {LAYOUTS[seed % len(LAYOUTS)]}: {failure}\nreplay: {shlex.join(['python3', *sys.argv[:2], str(seed)])}")
+            return 1
+    print(f"{len(seeds)} histories were read rightly")
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

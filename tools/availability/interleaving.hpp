@@ -1,0 +1,67 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_TOOLS_AVAILABILITY_INTERLEAVING_HPP
+#define PERDURE_TOOLS_AVAILABILITY_INTERLEAVING_HPP
+
+#include "samples.hpp"
+
+#include <chrono>
+#include <cstddef>
+#include <functional>
+#include <map>
+#include <string>
+#include <string_view>
+
+namespace tool::detail {
+
+/** Collects the evidence that a column names services whose checks are interleaved.
+ *
+ *  It looks at each return of a value after rows with other values. A service returns at its own
+ *  pace, or with another result if the rows are changes. A message or a response time returns by
+ *  chance, and later than usual, because the other rows have taken its turn.
+ */
+class interleaving {
+public:
+    /// @param most  values beyond this number are ignored, because a few suffice as evidence
+    void add(std::string_view value, sample const& s, std::size_t most)
+    {
+        ++rows_;
+        if (auto const found = values_.find(value); found != values_.end()) {
+            auto& last = found->second;
+            seen const now{s, rows_, rows_ - last.row, std::chrono::abs(s.at - last.check.at)};
+            bool const changes = s.down != last.check.down;
+            bool const keeps_pace = 2 * now.gap <= 3 * last.gap && 2 * last.gap <= 3 * now.gap;
+            // The changes of one service take turns too, but with alternating results.
+            bool const keeps_turn = now.rows_apart == last.rows_apart && s.down == previous_.down;
+            if (now.rows_apart > 1) {
+                ++returns;
+                if (changes || last.rows_apart != 0) // Otherwise no pace is known yet.
+                    evidence += changes || keeps_pace || keeps_turn ? 1 : -1;
+            }
+            last = now;
+        } else if (values_.size() < most) {
+            values_.emplace(value, seen{s, rows_});
+        }
+        previous_ = s;
+    }
+
+    long returns = 0;
+    long evidence = 0; ///< returns like those of a service, minus the others
+
+private:
+    struct seen {
+        sample check;
+        std::size_t row;
+        std::size_t rows_apart = 0;
+        std::chrono::milliseconds gap{};
+    };
+
+    std::map<std::string, seen, std::less<>> values_;
+    std::size_t rows_ = 0;
+    sample previous_{};
+};
+
+} // namespace tool::detail
+
+#endif
