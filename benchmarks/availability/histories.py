@@ -13,7 +13,7 @@ import subprocess
 import sys
 import tempfile
 from collections.abc import Iterator
-from datetime import date, datetime, timedelta
+from datetime import UTC, date, datetime, timedelta
 from pathlib import Path
 
 BASELINE = """
@@ -38,7 +38,7 @@ print(down)
 
 def checks(step_ms: int, monitor: str) -> Iterator[str]:
     yield f"time,{'monitor,' if monitor else ''}result\n"
-    moments = [(datetime.min + timedelta(milliseconds=ms), ms) for ms in range(0, 86_400_000, step_ms)]
+    moments = [(datetime.fromtimestamp(ms / 1000, UTC), ms) for ms in range(0, 86_400_000, step_ms)]
     day = [f"T{t.time().isoformat('milliseconds' if step_ms % 1000 else 'seconds')}Z,{monitor}{'down' if ms // 60_000 == 600 else 'up'}\n"
            for t, ms in moments]
     for number in range(365):
@@ -55,7 +55,7 @@ def incidents() -> Iterator[str]:
     yield "service,start,end,title\n"
     rng = random.Random(1)
     for i in range(100_000):
-        start = datetime(2026, 1, 1) + timedelta(seconds=rng.randrange(364 * 86400))
+        start = datetime.fromisoformat("2026-01-01") + timedelta(seconds=rng.randrange(364 * 86400))
         yield f"svc{i % 200},{start},{start + timedelta(seconds=rng.randrange(1, 60))},timeout in request {i}\n"
 
 

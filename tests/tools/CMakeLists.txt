@@ -32,6 +32,8 @@ perdure_tool_run(table "nines.*from the components' data.*most probable causes"
   ${tool_availability_models}/three_tiers.txt)
 perdure_tool_run(json "\"minimal_cut_sets\": 8" --json ${tool_availability_models}/three_tiers.txt)
 perdure_tool_run(blocks "db-standby.*</svg>" --svg structure ${tool_availability_models}/three_tiers.txt)
+perdure_tool_run(brackets ">front</text>\n<path class='group'.*>storage</text>\n<path class='group'"
+  --svg structure ${tool_availability_models}/three_zones.txt)
 perdure_tool_run(curve "<polyline.*</svg>" --svg curve ${tool_availability_models}/three_tiers.txt)
 perdure_tool_run(importance "share of the unavailability.*</svg>" --svg importance ${tool_availability_models}/data_loss.txt)
 perdure_tool_run(tree "AND.*</svg>" --svg structure ${tool_availability_models}/data_loss.txt)

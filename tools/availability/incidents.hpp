@@ -390,7 +390,9 @@ private:
                 bad_.refuse(*rows_[i], error, c);
             }
         }
-        refuse_hidden_end(c);
+        if (!std::ranges::all_of(list_.incidents, [](auto& x) { return x.end.has_value(); })) {
+            refuse_hidden_end(c);
+        }
     }
 
     void compare_unused(table_row const& row, std::size_t c, incident const& x) const
@@ -398,8 +400,10 @@ private:
         if (columns_.is_length(c) && row.cell(c) != "0") {
             compare_length(row, c, columns_.titles[c].unit, x);
         }
-        if (auto const end = table_.end_of(row); x.end && !end.empty() && !read_time(end, order_) &&
-                                                 has_later_day(row.cell(c), *x.end)) {
+        if (auto const end = row.cell(columns_.end);
+            x.end && !end.empty() &&
+            !incident_table::time_at(row, columns_.end_day, columns_.end, order_) &&
+            has_later_day(row.cell(c), *x.end)) {
             throw text_error(x.line, "the end " + in_quotes(end) + " has no day, and " +
                                          place(row, c) +
                                          " may be that; name the columns that count with "

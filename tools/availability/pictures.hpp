@@ -212,19 +212,31 @@ private:
             }
             d.width -= gap;
         }
-        // A name above a group.
+        // A name above a group, and a bracket around it.
         if (d.is != formula::kind::name && !d.label.empty()) {
             d.height += 2 * label_room;
-            d.width = std::max(d.width, 7.5 * static_cast<double>(d.label.size()));
+            d.width = std::max(d.width, 7.5 * static_cast<double>(d.label.size())) + 2 * bracket_room;
         }
     }
     static constexpr double label_room = 17;
+    static constexpr double bracket_room = 10;
 
     void place(drawn const& d, double x, double y)
     {
         if (d.is != formula::kind::name && !d.label.empty()) {
-            c_.text(x + (d.width - badge(d)) / 2, y - d.height / 2 + 11, shortened(d.label, 40), "middle", 11,
-                    line_colour, "font-style='italic'");
+            double const top = y - d.height / 2, bottom = y + d.height / 2 - label_room / 2;
+            c_.text(x + d.width / 2, top + 11, shortened(d.label, 40), "middle", 11, line_colour,
+                    "font-style='italic'");
+            for (auto const& [side, inward] : {std::pair{x, bracket_room}, {x + d.width, -bracket_room}}) {
+                std::ostringstream path;
+                path << "M" << side + inward << " " << top << " H" << side << " V" << bottom << " h" << inward;
+                c_.raw("<path class='group' d='" + path.str() + "' fill='none' stroke='#9aa5b1'/>");
+                c_.line(side, y, side + inward, y);
+            }
+            auto inside = d;
+            inside.label.clear();
+            inside.width -= 2 * bracket_room;
+            return place(inside, x + bracket_room, y);
         }
         switch (d.is) {
         case formula::kind::name:

@@ -12,9 +12,11 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <set>
 #include <stdexcept>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 // Decides which rows of a table are downtime: by the user's filters, and by a status column.
@@ -58,28 +60,43 @@ inline bool matches_pattern(std::string_view text, std::string_view pattern)
     return text.ends_with(pattern);
 }
 
-/// "Up (200)" and "Monitor is up" count as "up".
-inline bool is_one_of(std::string_view cell, word_list words)
+/// "Up (200)" and "Monitor is up" become "up".
+inline std::string word_of(std::string_view cell)
 {
     auto text = lower(trimmed(cell.substr(0, cell.find('('))));
     std::ranges::replace(text, '_', ' ');
     if (std::string_view const subject = "monitor is "; text.starts_with(subject))
         text.erase(0, subject.size());
-    return std::ranges::find(words, std::string_view(text)) != words.end();
+    return text;
 }
+inline bool has(word_list words, std::string_view word)
+{
+    return std::ranges::find(words, word) != words.end();
+}
+inline bool is_one_of(std::string_view cell, word_list words)
+{
+    return has(words, word_of(cell));
+}
+
+inline word_list const up_words = {"up",          "uptime",    "ok",     "online",
+                                   "operational", "available", "healthy"};
+inline word_list const down_words = {"down",         "downtime",    "offline",   "outage",
+                                     "major outage", "unavailable", "unhealthy", "critical",
+                                     "fail",         "failed"};
+/// These events concern the monitor, not the service.
+inline word_list const monitor_words = {"started", "paused", "resumed"};
+
 inline bool says_up(std::string_view cell)
 {
-    return is_one_of(cell, {"up", "uptime", "ok", "online", "operational", "available", "healthy"});
+    return is_one_of(cell, up_words);
 }
 inline bool says_down(std::string_view cell)
 {
-    return is_one_of(cell, {"down", "downtime", "offline", "outage", "major outage", "unavailable",
-                            "unhealthy", "critical", "fail", "failed"});
+    return is_one_of(cell, down_words);
 }
-/// These events concern the monitor, not the service.
 inline bool says_unwatched(std::string_view cell)
 {
-    return is_one_of(cell, {"started", "paused", "resumed"});
+    return is_one_of(cell, monitor_words);
 }
 inline bool is_missing(std::string_view cell)
 {
@@ -325,14 +342,19 @@ private:
         int best = 0;
         for (std::size_t c = 0; c != table_.columns.titles.size(); ++c) {
             auto const& t = table_.columns.titles[c];
-            if (!may_be_status(c))
+            std::set<std::string> words; // One pass over a long table finds the few that matter.
+            for (std::size_t r = 0; r != table_.rows.size() && may_be_status(c); ++r)
+                if (auto word = word_of(table_.rows[r].cell(c));
+                    detail::has(up_words, word) || detail::has(down_words, word) ||
+                    detail::has(monitor_words, word) || word == "1" || word == "true")
+                    words.insert(std::move(word));
+            if (words.empty())
                 continue;
-            auto const has = [this, c](std::string_view word) {
-                return any_cell(c, [word](auto cell) { return is_one_of(cell, {word}); });
-            };
+            auto const has = [&](char const* word) { return words.contains(word); };
+            auto const any = [&](auto const& says) { return std::ranges::any_of(words, says); };
             // A "backup status" or a "type" may be "ok" or "operational" during an outage.
             bool const is_titled = is_status_title(t);
-            bool const has_up = (is_titled && any_cell(c, says_up)) || has("up") ||
+            bool const has_up = (is_titled && any(says_up)) || has("up") ||
                                 (has("online") && has("offline")) ||
                                 (has("uptime") && has("downtime")) || (has("ok") && has("down"));
             // Unless a finished row is down, "OK" may as well mean that an incident is resolved.
@@ -341,8 +363,8 @@ private:
                        !(table_.end_of(row).empty() && row.cell(table_.columns.duration).empty());
             });
             bool const is_event = t.name == "event";
-            bool const has_unwatched = is_event ? any_cell(c, says_unwatched) : has("paused");
-            bool const shows_down = has_up ? has_down : any_cell(c, says_down);
+            bool const has_unwatched = is_event ? any(says_unwatched) : has("paused");
+            bool const shows_down = has_up ? has_down : any(says_down);
             bool const is_log = (has_up && (has_down || is_event)) ||
                                 (is_titled && shows_down && has_unwatched) || has_only_flags(c);
             if (int const rank = (has_up ? 2 : 0) + (is_log ? 1 : 0); rank > best) {

@@ -60,9 +60,13 @@ struct row_splitter {
         row.line = line;
         row.cells.clear();
         row.edited.clear();
+        auto const first_line = text.substr(0, text.find('\n'));
+        bool const has_quotes = first_line.find('"') != std::string_view::npos;
         std::size_t at = 0;
         do {
             auto const begin = at;
+            if (!has_quotes) // The library's search is faster than the loop below.
+                at = std::min(first_line.find(separator, at), first_line.size());
             while (at < text.size() && text[at] != separator && text[at] != '\n' && text[at] != '"')
                 ++at;
             row.cells.push_back(at < text.size() && text[at] == '"'

@@ -15,7 +15,8 @@ namespace tool::detail {
 /// Sorts spans, and joins those that touch.
 inline std::vector<time_span> merged(std::vector<time_span> spans)
 {
-    std::ranges::sort(spans);
+    if (!std::ranges::is_sorted(spans))
+        std::ranges::sort(spans);
     std::vector<time_span> out;
     for (auto const& span : spans) {
         if (out.empty() || out.back().second < span.first)

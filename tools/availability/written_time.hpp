@@ -250,6 +250,9 @@ inline std::optional<written_time> read_unix_time(std::string_view text)
 /// Takes a date off the front of the text.
 inline std::optional<written_time> scan_day(time_scanner& in, date_order order)
 {
+    if (in.done()) {
+        return {};
+    }
     std::string_view part[3];
     int named = -1; // the part that is the month's name
     int month = 0;
@@ -327,7 +330,7 @@ inline std::optional<written_time> read_day(std::string_view text, date_order or
  */
 inline std::optional<written_time> read_time(std::string_view text, date_order order)
 {
-    if (auto const t = detail::read_iso_time(text)) {
+    if (auto const t = detail::read_iso_time(text); t || text.empty()) {
         return t;
     }
     if (auto const t = detail::read_unix_time(text)) {
