@@ -42,12 +42,15 @@ boost_release() {
 # boost_fits PREFIX: its headers are new enough, and of the release that PERDURE_BOOST names, if any.
 boost_fits() { (( $(boost_version "$1") >= 108100 )) && [[ -z ${PERDURE_BOOST:-} || $(boost_release "$1") == "$PERDURE_BOOST" ]]; }
 
-# boost_libraries PREFIX: its directory that has Serialization and JSON. Fails if it has none.
+# boost_libraries PREFIX: its directory that has Serialization, JSON and ProgramOptions. Fails if it has none.
 boost_libraries() {
-    local directory
+    local directory library
     for directory in "$1"/lib64 "$1"/lib "$1"/lib/*-linux-*; do
-        if [[ ( -e $directory/libboost_serialization.so || -e $directory/libboost_serialization.a ) &&
-              ( -e $directory/libboost_json.so || -e $directory/libboost_json.a ) ]]; then echo "$directory"; return; fi
+        for library in serialization json program_options; do
+            [[ -e $directory/libboost_$library.so || -e $directory/libboost_$library.a ]] || continue 2
+        done
+        echo "$directory"
+        return
     done
     return 1
 }
@@ -63,7 +66,7 @@ offered_boost() {
     done
 }
 
-# need_boost: Boost 1.81 or newer with the compiled libraries Serialization and JSON. Debian's releases of Boost exclude each other, so
+# need_boost: Boost 1.81 or newer with the compiled libraries Serialization, JSON and ProgramOptions. Debian's releases of Boost exclude each other, so
 # this never installs a second one, but unpacks it. Boost_ROOT names your own, and PERDURE_BOOST=1.88 one of the distribution's releases.
 need_boost() {
     local system= prefix release
@@ -86,15 +89,15 @@ need_boost() {
         [[ -n $release ]] || refuse_boost "This system has ${system:+Boost $(boost_release "$system") in $system, and }no package of it that apt could supply."
         if [[ -n $system ]]; then boost_to_unpack=$release; choose_boost "$unpacked_boost"; return; fi
     fi
-    perdure_packages+=("libboost$release-dev" "libboost-serialization$release-dev" "libboost-json$release-dev")
+    perdure_packages+=("libboost$release-dev" "libboost-serialization$release-dev" "libboost-json$release-dev" "libboost-program-options$release-dev")
 }
 
 refuse_boost() {
     cat >&2 <<REFUSAL
-perdure needs Boost ${PERDURE_BOOST:-1.81 or newer}, with the compiled libraries Serialization and JSON. $1
+perdure needs Boost ${PERDURE_BOOST:-1.81 or newer}, with the compiled libraries Serialization, JSON and ProgramOptions. $1
 With apt, 'sudo apt-get update' may find one. Otherwise install your system's package if that is new enough, or build one
 from the sources at https://www.boost.org:
-  ./bootstrap.sh --prefix=\$HOME/boost --with-libraries=serialization,json && ./b2 install
+  ./bootstrap.sh --prefix=\$HOME/boost --with-libraries=serialization,json,program_options && ./b2 install
 Then run this command again with Boost_ROOT=\$HOME/boost in the environment. Nothing was changed.
 REFUSAL
     exit 3
@@ -124,7 +127,7 @@ follow_boost() {
 # unpack_boost RELEASE: needs no root. The directory appears only when it is complete.
 unpack_boost() {
     local work=$unpacked_boost.partial library package packages=("libboost$1-dev")
-    for library in serialization json container system; do # CMake's package of JSON names the last two.
+    for library in serialization program-options json container system; do # CMake's package of JSON names the last two.
         for package in "libboost-$library$1-dev" "libboost-$library$1.0"; do
             if offered "$package"; then packages+=("$package"); fi
         done
@@ -149,6 +152,7 @@ need_build_tools() {
     need ccache ccache
     need /usr/include/xxhash.h libxxhash-dev
     need /usr/include/pugixml.hpp libpugixml-dev
+    need /usr/include/unicode/ucsdet.h libicu-dev
     need /usr/include/cereal/cereal.hpp libcereal-dev
     need /usr/include/uv.h libuv1-dev
     need /usr/include/lz4.h liblz4-dev
@@ -201,8 +205,8 @@ install_needed() {
     if ! command -v apt-get >/dev/null || [[ $(id -u) != 0 && -z $(command -v sudo) ]]; then
         echo "This system lacks what perdure is built with, and this script cannot install it here." >&2
         echo "Install these, under the names your system gives them, then run this command again:" >&2
-        echo "  a C++20 compiler (GCC 12, Clang 16 or newer), CMake 3.25, ninja, Boost 1.81 with Serialization and JSON," >&2
-        echo "  xxHash (headers), pugixml, Catch2 (2.13.5 or 3) for the tests" >&2
+        echo "  a C++20 compiler (GCC 12, Clang 16 or newer), CMake 3.25, ninja, Boost 1.81 with Serialization, JSON and ProgramOptions," >&2
+        echo "  xxHash (headers), pugixml, ICU, Catch2 (2.13.5 or 3) for the tests" >&2
         echo "In Debian's names: ${perdure_packages[*]}" >&2
         exit 3
     fi

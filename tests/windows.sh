@@ -15,7 +15,7 @@ tests/windows.sh: compiles tests for Windows by mingw-w64, and runs them by Wine
   tests/windows.sh ring ...    only of these
 
 Each part's headers are compiled behind windows.h and its macros, too. A killed durable counter is started again, with the part durable.
-Left out are files of tests that include headers of POSIX, OpenSSL, pugixml, LZ4 or Zstandard, which mingw-w64 does not bring, and those
+Left out are files of tests that include headers of POSIX, OpenSSL, ICU, pugixml, LZ4 or Zstandard, which mingw-w64 does not bring, and those
 that run in the simulator, where nothing depends on the system. Also tests marked [posix], and those marked [derived]: beside types
 of anonymous namespaces GCC's std::type_info::before is no order there, and Boost.Serialization does not find derived classes.
 
@@ -79,7 +79,7 @@ if [[ " ${parts[*]} " =~ \ (retry|detector|wal|snapshot|durable)\  ]]; then
     mapfile -t engines < <(objects -O1 -DPERDURE_SEPARATE_COMPILATION <<<cmake/perdure.cpp)
 fi
 
-left_out='<(openssl|sys|netinet|arpa)/|<(unistd|fcntl|signal|poll|lz4|zstd)\.h>|pugixml|open_psa|ketama\.hpp|owners\.hpp|create_symlink'
+left_out='<(openssl|sys|netinet|arpa)/|<(unistd|fcntl|signal|poll|lz4|zstd)\.h>|pugixml|open_psa|tools/availability/|ketama\.hpp|owners\.hpp|create_symlink'
 left_out+='|/(lz4|zstd|aes_gcm|tls|s3)\.hpp|scripted_http_server|aligned_alloc|operator new|perdure/simulation'
 # marked WORD: the files that CMake builds with that word, or a name that no file has.
 marked() { cat "tests/$part"/{CMakeLists.txt,*.cmake} 2>/dev/null | sed -nE "s|^perdure_test\((\S+) .*\b$1\b.*|/\1|p; \$ a none"; }

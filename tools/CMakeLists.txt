@@ -1,4 +1,4 @@
-# The command-line tools. They need only the dependencies of the parts that they use. tests/tools has their tests.
+# The command-line tools. tests/tools has their tests.
 if(PERDURE_IS_TOP_LEVEL AND NOT CMAKE_BUILD_TYPE AND NOT CMAKE_CONFIGURATION_TYPES)
   set(CMAKE_BUILD_TYPE Release CACHE STRING "" FORCE)
 endif()
@@ -44,6 +44,7 @@ function(perdure_tool name)
     list(TRANSFORM arg_PARTS PREPEND perdure::)
     target_link_libraries(${name} PRIVATE ${arg_PARTS})
   endif()
+  target_link_libraries(${name} PRIVATE Boost::json Boost::program_options)
   if(PERDURE_INSTALL)
     install(TARGETS ${name} DESTINATION ${CMAKE_INSTALL_BINDIR})
   endif()
@@ -54,3 +55,7 @@ perdure_tool(perdure-inspect SOURCES inspect/main.cpp inspect/from_s3.cpp
 perdure_tool(perdure-ctl SOURCES ctl/main.cpp ctl/backups.cpp PARTS replicated_tls backup standby snapshot_s3 wal_aes_gcm)
 perdure_tool(perdure-watch SOURCES watch/main.cpp PARTS detector)
 perdure_tool(perdure-availability SOURCES availability/main.cpp PARTS availability_open_psa)
+
+# After the parts, which find their own Boost first.
+include(${PROJECT_SOURCE_DIR}/cmake/tool_libraries.cmake)
+target_link_libraries(perdure-availability PRIVATE ${perdure_text_libraries})

@@ -66,7 +66,7 @@ TEST_CASE("model text: block diagrams and fault trees", "[availability]")
     // A shared component is one, also through named formulas, in any order of lines.
     CHECK_THAT(down("system = x & y\nx = a | b\ny = a | c\n" + abc),
                WithinRel(.1 * (1 - .8 * .7), 1e-14));
-    auto const m = tool::read_model("mission 2 hours\r\ncomponent x mtbf 99 h mttr 60 minutes\r\nsystem = x\r\n");
+    auto const m = tool::read_model(tool::whole_text("mission 2 hours\r\ncomponent x mtbf 99 h mttr 60 minutes\r\nsystem = x\r\n"));
     CHECK(m.mission == hours(2));
     CHECK_THAT(diagram(m.tree()).evaluate().yes, WithinRel(.01, 1e-14));
     CHECK_THAT(m.tree().events()[0].failures, WithinRel(1. / 99, 1e-14));

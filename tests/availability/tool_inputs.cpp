@@ -48,20 +48,22 @@ std::string wide(std::string_view text, bool big)
     }
     return out;
 }
-std::string not_decoded(std::string_view bytes)
+std::string decoded(std::string bytes, std::string encoding = {})
 {
-    return message_of<tool::text_error>([&] { (void)tool::decode(bytes); });
+    tool::input in(std::move(bytes));
+    in.encoding = std::move(encoding);
+    return tool::whole_text(in);
 }
 
 tool::period_report november(std::string const& list, double percent = 99.9,
                              tool::time_point now = sys_days(year(2026) / 12 / 18))
 {
-    return tool::report_period(tool::read_incidents(tool::decode(list).text), percent,
-                               {year(2026) / 11}, now);
+    return tool::report_period(tool::read_incidents(decoded(list)), percent, {year(2026) / 11},
+                               now);
 }
 std::string no_list(std::string const& list)
 {
-    return message_of<tool::text_error>([&] { (void)november(list); });
+    return message_of<std::invalid_argument>([&] { (void)november(list); });
 }
 
 /// As the tool answers for November 2026, in December.
@@ -103,39 +105,34 @@ struct scratch {
 
 TEST_CASE("tool inputs: text is the same however it was saved", "[availability]")
 {
-    CHECK(tool::decode(line).text == line);
-    CHECK(tool::decode("\xef\xbb\xbf" + line).text == line);
+    CHECK(decoded(line) == line);
+    CHECK(decoded("\xef\xbb\xbf" + line) == line);
     for (bool const big : {false, true}) {
-        CHECK(tool::decode((big ? "\xfe\xff" : "\xff\xfe") + wide(line, big)).text == line);
-        CHECK(tool::decode(wide(line, big)).text == line); // without a mark
+        CHECK(decoded((big ? "\xfe\xff" : "\xff\xfe") + wide(line, big)) == line);
     }
-    CHECK(tool::decode(replaced(line, "\n", "\r\n")).text == line);
-    CHECK(tool::decode(replaced(line, "\n", "\r")).text == line);
-    CHECK(tool::decode(replaced(line, "\n", "\u2028")).text == line);
-    CHECK(tool::decode(replaced(line, " ", "\u00a0")).text == line);
-    CHECK(tool::decode(replaced(line, " ", "\u202f")).text == line);
-    CHECK(tool::decode("x\u200b = \u22121").text == "x = -1");
+    CHECK(decoded(replaced(line, "\n", "\r\n")) == line);
+    CHECK(decoded(replaced(line, "\n", "\r")) == line);
+    CHECK(decoded(replaced(line, "\n", "\u2028")) == line);
+    CHECK(decoded(replaced(line, " ", "\u00a0")) == line);
+    CHECK(decoded(replaced(line, " ", "\u202f")) == line);
+    CHECK(decoded("x\u200b = \u22121") == "x = -1");
     auto const western = replaced(line, "\u00e9", "\xe9");
-    CHECK(tool::decode(western, "windows-1252").text == line);
-    CHECK(tool::decode("100 \x80", "windows-1252").text == "100 \u20ac");
-    CHECK(
-        not_decoded("\n" + western) ==
-        "line 2: the byte 0xE9 is no UTF-8; save the file as UTF-8, or say --encoding windows-1252 "
-        "if it comes from an older Windows program");
+    CHECK(decoded(western) == line);
+    CHECK(decoded(western, "windows-1252") == line);
+    CHECK(decoded("100 \x80", "windows-1252") == "100 \u20ac");
     for (auto const* bad : {"\xc0\x80", "\xed\xa0\x80", "\xf4\x90\x80\x80", "\xe2\x82", "\x80"}) {
-        CHECK_FALSE(not_decoded(bad).empty());
+        CHECK_THROWS_AS(decoded(bad, "utf-8"), std::invalid_argument);
     }
-    CHECK(not_decoded(std::string_view("\xff\xfe\x00\xd8\x41\x00", 6)) ==
-          "line 1: the text is cut off or damaged: it is no UTF-16");
-    CHECK(not_decoded("\xff\xfe"
-                      "a") == "line 1: the text is cut off or damaged: it is no UTF-16");
-    CHECK(tool::decode(std::string_view("\xff\xfe\x3d\xd8\x00\xde", 6)).text == "\U0001f600");
+    CHECK_THROWS_AS(decoded(line, "runes"), std::invalid_argument);
+    CHECK(decoded({"\xff\xfe\x3d\xd8\x00\xde", 6}) == "\U0001f600");
+    // A line end and a character may each lie in two pieces.
+    std::string const filler(tool::input::piece_bytes - 1, 'x');
+    CHECK(decoded(filler + "\r\n" + line) == filler + "\n" + line);
+    CHECK(decoded(line + filler.substr(line.size()) + "\u00e9").ends_with("x\u00e9"));
     // XML says its encoding itself, and its blanks are its own affair.
-    auto const xml =
-        tool::decode("<?xml version='1.0' encoding='ISO-8859-1'?>\r\n<a n='\xe9\xa0'/>");
-    CHECK(xml.xml);
-    CHECK(xml.text.substr(xml.text.find('\n')) == "\n<a n='\u00e9\u00a0'/>");
-    CHECK(xml.text.find("encoding") == std::string::npos);
+    std::string const xml = "<?xml version='1.0' encoding='ISO-8859-1'?>\r\n<a n='\xe9\xa0'/>";
+    CHECK(tool::read_input(xml).xml);
+    CHECK(tool::read_input(xml).text == xml);
 }
 
 TEST_CASE("tool inputs: what is too large or has no end is refused", "[availability]")
@@ -240,7 +237,7 @@ TEST_CASE("incidents: lists as spreadsheets export them", "[availability]")
          }) {
         CAPTURE(list);
         CHECK(november(list).down == 90min);
-        CHECK(tool::read_incidents(tool::decode(list).text).incidents.front().begin ==
+        CHECK(tool::read_incidents(decoded(list)).incidents.front().begin ==
               sys_days(year(2026) / 11 / 3) + 14h + 5min);
     }
 }

@@ -323,10 +323,10 @@ TEST_CASE("history: a range query of Prometheus", "[availability]")
     CHECK(has(not_judged(R"({"status":"error","errorType":"bad_data","error":"too many points"})"),
               "refused the query: too many points"));
     CHECK(has(not_judged(R"({"incidents":[]})"), "has no 'result'"));
-    CHECK(has(not_judged("{\"a\":" + std::string(100'000, '[')), "nested more than 100 deep"));
+    CHECK(has(not_judged("{\"a\":" + std::string(100'000, '[')), "too deep"));
     for (std::size_t n = 2; n < two.size(); ++n) {
         CAPTURE(n);
-        CHECK_THROWS_AS(tool::read_range_query(two.substr(0, n)), tool::text_error);
+        CHECK_THROWS_AS(tool::read_range_query(two.substr(0, n)), std::invalid_argument);
     }
 }
 

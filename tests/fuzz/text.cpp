@@ -69,7 +69,7 @@ void check_history(std::string_view text)
     tool::time_point const now = std::chrono::sys_days(2026y / 12 / 18);
     accepts([&] {
         auto const r = tool::judge(
-            {.percent = 99.9, .incidents = tool::decode(text).text, .last = 500 * 24h}, now, now);
+            {.percent = 99.9, .incidents = std::string(text), .last = 500 * 24h}, now, now);
         fuzz::require(0s <= r.down && r.down <= r.watched && r.watched <= r.length,
                       "downtime lies in the watched part of the period");
     });
@@ -106,7 +106,7 @@ PERDURE_FUZZER(std::uint8_t const* data, std::size_t size)
     else if (data[0] == 'h')
         check_http_field(text);
     else if (data[0] == 'm')
-        accepts([&] { (void)tool::read_model(text).tree(); });
+        accepts([&] { (void)tool::read_model(tool::whole_text(std::string(text))).tree(); });
     else if (data[0] == 'i')
         check_history(text);
     return 0;

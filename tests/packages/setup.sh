@@ -29,7 +29,7 @@ cat >"$work/bin/apt-get" <<'MOCK'
 if [[ $1 != update ]]; then echo "apt-get $*"; fi
 if [[ $1 == download ]]; then : >boost.deb; fi
 MOCK
-printf '#!/usr/bin/env bash\n%s\nboost usr 81 serialization json\n' "$(declare -f boost)" >"$work/bin/dpkg"
+printf '#!/usr/bin/env bash\n%s\nboost usr 81 serialization json program_options\n' "$(declare -f boost)" >"$work/bin/dpkg"
 printf '#!/usr/bin/env bash\nexec "$@"\n' >"$work/bin/sudo"
 chmod +x "$work"/bin/*
 PATH=$work/bin:$PATH
@@ -55,16 +55,18 @@ expect "1.83 1.81 1.88" 0 'install .* libboost1.83-dev' '1\.81|1\.88'
 boost "$work/usr" 88 serialization
 expect "1.83 1.88" 0 'install .* libboost-json1.88-dev' '1\.83'
 boost "$work/usr" 88 json
+expect "1.83 1.88" 0 'install .* libboost-program-options1.88-dev' '1\.83'
+boost "$work/usr" 88 program_options
 expect "1.83 1.88" 0 'flags: \.' ^apt-get
 
 boost "$work/usr" 74
 expect "1.74" 3 'has Boost 1.74 in' ^apt-get
-expect "1.74 1.81" 0 'download .* libboost1.81-dev' ' install '
+expect "1.74 1.81" 0 'download .* libboost1.81-dev .* libboost-program-options1.81-dev' ' install '
 expect "1.74 1.81" 0 "flags: -isystem .*/unpacked/include" ^apt-get
 
 boost "$work/own" 85 serialization
 Boost_ROOT=$work/own expect "1.74" 3 'Boost_ROOT is ' ^apt-get
-boost "$work/own" 85 json
+boost "$work/own" 85 json program_options
 mkdir "$work/own/lib64"
 Boost_ROOT=$work/own expect "1.74" 0 "flags: -isystem .*/own/include -L .*/own/lib/x86_64-linux-gnu " ^apt-get
 echo passed

@@ -10,7 +10,7 @@ shift
 rm -rf "$place"/{build,first,moved}
 
 cmake -S "$checkout" -B "$place/build" -G Ninja --no-warn-unused-cli -DPERDURE_BUILD_TOOLS=ON -DCMAKE_CXX_FLAGS_RELEASE=-O0 \
-    -DCMAKE_DISABLE_FIND_PACKAGE_{PostgreSQL,Catch2,boost_json}=ON "$@"
+    -DCMAKE_DISABLE_FIND_PACKAGE_{PostgreSQL,Catch2}=ON "$@"
 if grep -q -e -Werror "$place/build/build.ninja"; then
     echo "a warning of a newer compiler would stop a user's build"
     exit 1

@@ -54,6 +54,7 @@ perdure_tool_run(usage "which model\\?")
 
 perdure_tool_run(month "yes: 99\\.9 % is met in November 2026, with 31\\.0 min down of 43\\.2 min allowed"
   --objective 99.9 --month 2026-11 ${tool_availability_models}/incidents.csv)
+perdure_tool_run(equals "with 31\\.0 min down" --objective=99.9 --month=2026-11 --only=service=orders ${tool_availability_models}/incidents.csv)
 perdure_tool_run(month_missed "no: 99\\.95 % is missed in November 2026.*9\\.40 min overspent"
   --objective 99.95% --month 2026-11 ${tool_availability_models}/incidents.csv)
 perdure_tool_run(month_exported "yes: 99\\.9 % is met in November 2026, with 30\\.5 min down"

@@ -4,9 +4,9 @@
 #ifndef PERDURE_TOOLS_AVAILABILITY_ANSWERS_HPP
 #define PERDURE_TOOLS_AVAILABILITY_ANSWERS_HPP
 
+#include "../common/plain_text.hpp"
 #include "curve.hpp"
 #include "model_objective.hpp"
-#include "plain_text.hpp"
 #include <perdure/availability/estimate.hpp>
 #include <perdure/availability/structure/cut_sets.hpp>
 #include <perdure/availability/structure/diagram.hpp>

@@ -521,7 +521,7 @@ inline incident_list read_list(incident_table const& table, row_selection const&
 /** Reads incidents from separated values, as spreadsheets and incident trackers export them.
  *
  *  Separators are commas, semicolons, tabs or strokes. The result lists the cells that it does not use.
- *  @param text     as decode() gives it
+ *  @param text     as whole_text() gives it
  *  @param order    of dates like 03/04/2026; unknown: as the other dates of the list tell
  *  @param period   bad rows outside it are skipped
  *  @throws text_error with the line, if a row is unclear or contradicts itself; std::invalid_argument

@@ -5,6 +5,7 @@
 // prints a table, JSON, or a picture. Was it available? Reads incidents or samples, and says whether
 // a period meets its objective.
 
+#include "../common/command_line.hpp"
 #include "budget_chart.hpp"
 #include "calculation.hpp"
 #include "input_text.hpp"
@@ -40,7 +41,7 @@ availability --objective <percent> <history>    do we meet it this month? From a
 
   --json                 everything as JSON instead of a table
   --output <file>        where to write it; standard output otherwise
-  --encoding <name>      of the input: windows-1252; otherwise UTF-8 or UTF-16, as it shows itself
+  --encoding <name>      of text, such as windows-1252, if the detected one is wrong
   --fail-on-miss         a missed objective or a partial answer makes the exit status 3
 
 For a model:
@@ -161,55 +162,52 @@ void check_options(options const& o)
     }
 }
 
-options read_options(int argc, char** argv)
+/// Returns the place of the value among those that are allowed.
+int choice(std::string const& option, std::string const& value, std::vector<std::string> const& allowed)
 {
+    auto const found = std::ranges::find(allowed, value);
+    std::string all = allowed.front();
+    for (std::size_t i = 1; i != allowed.size(); ++i) {
+        all += (i + 1 == allowed.size() ? " and " : ", ") + allowed[i];
+    }
+    if (found == allowed.end()) {
+        throw wrong_usage{option + " is '" + value + "'; allowed are " + all};
+    }
+    return static_cast<int>(found - allowed.begin());
+}
+
+options read_options(int argc, char** argv)
+try {
+    using action = tool::row_filter::action;
+    tool::command_line const given(
+        {argv + 1, argv + argc}, {"--json", "--fail-on-miss", "--gaps-are-up", "--probability-only"},
+        {"--svg", "--output", "--top", "--objective", "--month", "--quarter", "--year", "--last",
+         "--interval", "--cut-set-order", "--only", "--except", "--maintenance", "--maintenance-file",
+         "--windows", "--services", "--dates", "--columns", "--encoding", "--mission"});
     options o;
-    for (int i = 1; i < argc; ++i) {
-        std::string_view const word = argv[i];
-        auto const value = [&]() -> std::string {
-            if (i + 1 >= argc || *argv[i + 1] == 0) { // A script's variable may be unset.
-                throw wrong_usage{std::string(word) + " needs a value"};
-            }
-            return argv[++i];
-        };
-        auto const set_period = [&](int months) {
-            if (!o.period.empty() && o.period_months != months) {
-                throw wrong_usage{"give only one of --month, --quarter and --year"};
-            }
-            o.period = value();
-            o.period_months = months;
-        };
-        auto const add_filter = [&](tool::row_filter::action does) {
-            try {
-                o.filters.push_back(tool::read_filter(does, value()));
-            } catch (std::invalid_argument const& e) {
-                throw wrong_usage{std::string(word) + ": " + e.what()};
-            }
-        };
+    o.files = given.operands;
+    for (auto const& [word, value] : given.options) {
         if (word == "--json") {
             o.json = true;
         } else if (word == "--svg") {
-            o.picture = value();
-            if (o.picture != "structure" && o.picture != "curve" && o.picture != "importance" && o.picture != "budget") {
-                throw wrong_usage{"--svg is '" + o.picture +
-                                  "'; allowed are structure, curve, importance and budget"};
-            }
+            choice(word, o.picture = value, {"structure", "curve", "importance", "budget"});
         } else if (word == "--output") {
-            o.output = value();
+            o.output = value;
         } else if (word == "--top") {
-            o.top = value();
+            o.top = value;
         } else if (word == "--objective") {
-            o.objective = value();
-        } else if (word == "--month") {
-            set_period(1);
-        } else if (word == "--quarter") {
-            set_period(3);
-        } else if (word == "--year") {
-            set_period(12);
+            o.objective = value;
+        } else if (word == "--month" || word == "--quarter" || word == "--year") {
+            int const months = word == "--month" ? 1 : word == "--quarter" ? 3 : 12;
+            if (!o.period.empty() && o.period_months != months) {
+                throw wrong_usage{"give only one of --month, --quarter and --year"};
+            }
+            o.period = value;
+            o.period_months = months;
         } else if (word == "--last") {
-            o.last = length_option(word, value(), "30d");
+            o.last = length_option(word, value, "30d");
         } else if (word == "--interval") {
-            o.interval = length_option(word, value(), "5min");
+            o.interval = length_option(word, value, "5min");
         } else if (word == "--fail-on-miss") {
             o.fails_on_miss = true;
         } else if (word == "--gaps-are-up") {
@@ -217,72 +215,45 @@ options read_options(int argc, char** argv)
         } else if (word == "--probability-only") {
             o.probability_only = true;
         } else if (word == "--cut-set-order") {
-            auto const text = value();
-            int const order = tool::detail::is_number(text) ? tool::detail::small_number(text) : 0;
+            int const order = tool::detail::is_number(value) ? tool::detail::small_number(value) : 0;
             if (order < 1) {
-                throw wrong_usage{"--cut-set-order is '" + text + "'; it must be a whole number from 1"};
+                throw wrong_usage{"--cut-set-order is '" + value + "'; it must be a whole number from 1"};
             }
             o.order_max = static_cast<std::uint32_t>(order);
         } else if (word == "--only") {
-            add_filter(tool::row_filter::action::only);
+            o.filters.push_back(tool::read_filter(action::only, value));
         } else if (word == "--except") {
-            add_filter(tool::row_filter::action::except);
+            o.filters.push_back(tool::read_filter(action::except, value));
         } else if (word == "--maintenance") {
-            add_filter(tool::row_filter::action::maintenance);
+            o.filters.push_back(tool::read_filter(action::maintenance, value));
         } else if (word == "--maintenance-file") {
-            o.maintenance_files.push_back(value());
+            o.maintenance_files.push_back(value);
         } else if (word == "--windows") {
-            auto const which = value();
-            if (which != "all" && which != "matching") {
-                throw wrong_usage{"--windows is '" + which + "'; allowed are all and matching"};
-            }
-            o.windows = which == "all" ? tool::window_choice::all : tool::window_choice::matching;
+            o.windows = tool::window_choice{1 + choice(word, value, {"all", "matching"})};
         } else if (word == "--services") {
-            auto const which = value();
-            if (which != "any" && which != "all" && which != "one") {
-                throw wrong_usage{"--services is '" + which + "'; allowed are any, all and one"};
-            }
-            o.services = which == "any"   ? tool::service_choice::any
-                         : which == "all" ? tool::service_choice::all
-                                          : tool::service_choice::one;
+            o.services = tool::service_choice{1 + choice(word, value, {"any", "all", "one"})};
         } else if (word == "--dates") {
-            auto const order = value();
-            if (order != "dmy" && order != "mdy") {
-                throw wrong_usage{"--dates is '" + order + "'; allowed are dmy and mdy"};
-            }
-            o.dates = order == "dmy" ? tool::date_order::day_first : tool::date_order::month_first;
+            o.dates = tool::date_order{1 + choice(word, value, {"dmy", "mdy"})};
         } else if (word == "--columns") {
-            o.columns = o.columns.value_or(tool::column_names());
-            try {
-                tool::read_column_names(value(), *o.columns);
-            } catch (std::invalid_argument const& e) {
-                throw wrong_usage{e.what()};
-            }
+            tool::read_column_names(value, o.columns ? *o.columns : o.columns.emplace());
         } else if (word == "--encoding") {
-            o.encoding = value();
-            if (o.encoding != "windows-1252" && o.encoding != "utf-8") {
-                throw wrong_usage{"--encoding is '" + o.encoding +
-                                  "'; allowed are utf-8 and windows-1252"};
-            }
+            tool::detail::converter_for(o.encoding = value);
         } else if (word == "--mission") {
-            auto const text = value();
             char* end = nullptr;
-            double const hours = std::strtod(text.c_str(), &end);
-            if (end == text.c_str() || *end != 0 || !(hours >= 0 && hours < 1e15)) {
-                throw wrong_usage{"--mission is '" + text + "'; it must be a number of hours"};
+            double const hours = std::strtod(value.c_str(), &end);
+            if (end == value.c_str() || *end != 0 || !(hours >= 0 && hours < 1e15)) {
+                throw wrong_usage{"--mission is '" + value + "'; it must be a number of hours"};
             }
             o.mission = hours;
-        } else if (word == "--help" || word == "-h") {
+        } else if (word == "--help") {
             std::cout << usage;
             std::exit(0);
-        } else if (word.size() > 1 && word.front() == '-') {
-            throw wrong_usage{"unknown option '" + std::string(word) + "'"};
-        } else {
-            o.files.emplace_back(word);
         }
     }
     check_options(o);
     return o;
+} catch (std::invalid_argument const& e) {
+    throw wrong_usage{e.what()};
 }
 
 /// What the clock shows: in UTC, or here.
@@ -355,7 +326,8 @@ tool::model_at open_psa_at(std::vector<perdure::availability::open_psa_file> con
 {
     using namespace perdure::availability;
     if (std::ranges::all_of(files, [](open_psa_file const& file) {
-            return file.text.find("system-mission-time") == std::string_view::npos;
+            return file.text.find("system-mission-time") == std::string_view::npos &&
+                   file.text.find('\0') == std::string_view::npos; // UTF-16 hides the word.
         })) {
         return [&tree](duration) { return tree; };
     }

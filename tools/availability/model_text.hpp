@@ -520,7 +520,7 @@ inline bool looks_like_model(std::string_view text)
     return false;
 }
 
-/** Reads a text model, however it was saved.
+/** Reads a text model, as whole_text() gives it.
  *  @throws text_error with the line; nothing else, whatever the text
  */
 inline model read_model(std::string_view text)
@@ -529,7 +529,7 @@ inline model read_model(std::string_view text)
         throw text_error(1, "the text has " + std::to_string(text.size()) +
                                 " bytes; at most 4 MiB are read");
     }
-    return detail::model_reader().read(decode(text).text);
+    return detail::model_reader().read(text);
 }
 
 } // namespace tool

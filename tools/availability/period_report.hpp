@@ -4,8 +4,8 @@
 #ifndef PERDURE_TOOLS_AVAILABILITY_PERIOD_REPORT_HPP
 #define PERDURE_TOOLS_AVAILABILITY_PERIOD_REPORT_HPP
 
+#include "../common/plain_text.hpp"
 #include "incidents.hpp"
-#include "plain_text.hpp"
 #include "time_spans.hpp"
 #include <perdure/availability/slo.hpp>
 #include <perdure/availability/text.hpp>

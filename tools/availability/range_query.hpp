@@ -4,12 +4,11 @@
 #ifndef PERDURE_TOOLS_AVAILABILITY_RANGE_QUERY_HPP
 #define PERDURE_TOOLS_AVAILABILITY_RANGE_QUERY_HPP
 
-#include "json_scanner.hpp"
+#include "range_answers.hpp"
 #include "readings.hpp"
 #include "samples.hpp"
 
 #include <algorithm>
-#include <charconv>
 #include <chrono>
 #include <cmath>
 #include <cstddef>
@@ -19,115 +18,13 @@
 #include <stdexcept>
 #include <string>
 #include <string_view>
-#include <system_error>
 #include <utility>
 #include <vector>
 
-// Reads the JSON of Prometheus's /api/v1/query_range, or of `promtool query range -o json`.
+// Turns the series of a range query into readings.
 namespace tool {
 
 namespace detail {
-
-/// What the answers say besides their points.
-struct range_answers {
-    std::vector<std::map<std::string, std::string>> labels; ///< of each series
-    std::vector<std::string> warnings;
-};
-
-/// Takes the number of a series, and one of its points.
-using point_visitor = std::function<void(std::size_t, time_point, double)>;
-
-class series_reader {
-public:
-    series_reader(std::string_view text, point_visitor visit) : in_(text), visit_(std::move(visit))
-    {
-    }
-
-    /// Several answers may follow each other, because Prometheus limits the points of one.
-    range_answers read()
-    {
-        while (!in_.done())
-            in_.peek() == '[' ? read_result() : read_answer();
-        if (!has_result_)
-            throw std::invalid_argument("the JSON has no 'result'; the tool reads the answers of "
-                                        "Prometheus's /api/v1/query_range");
-        if (all_.labels.empty())
-            throw std::invalid_argument(
-                "the query found no series; check its labels and its times");
-        return std::move(all_);
-    }
-
-private:
-    [[noreturn]] static void refuse_instant()
-    {
-        throw std::invalid_argument("the JSON has no 'values' over time; ask Prometheus's "
-                                    "/api/v1/query_range, with a start, an end and a step");
-    }
-    void read_answer()
-    {
-        in_.object([this](std::string const& key) {
-            if (key == "error" && in_.peek() == '"')
-                throw std::invalid_argument("Prometheus refused the query: " + in_.scalar());
-            if (key == "data" && in_.peek() == '{')
-                read_answer();
-            else if (key == "result")
-                read_result();
-            else if (key == "warnings" && in_.peek() == '[')
-                in_.array([this] { all_.warnings.push_back("the server warns: " + in_.scalar()); });
-            else if (key != "isPartial")
-                in_.skip();
-            else if (in_.scalar() == "true")
-                all_.warnings.emplace_back("the server says that its answer is partial");
-        });
-    }
-    void read_result()
-    {
-        has_result_ = true;
-        in_.array([this] {
-            if (in_.peek() != '{' && !in_.done())
-                refuse_instant();
-            auto& labels = all_.labels.emplace_back();
-            has_points_ = false;
-            in_.object([&](std::string const& key) {
-                if (key == "metric")
-                    in_.object([&](std::string const& label) { labels[label] = in_.scalar(); });
-                else if (key == "values")
-                    in_.array([this] { read_point(); });
-                else
-                    in_.skip();
-            });
-            if (!has_points_)
-                refuse_instant();
-        });
-    }
-    void read_point()
-    {
-        std::vector<double> numbers;
-        in_.array([&] {
-            auto const text = in_.scalar();
-            auto const* const first = text.data() + (text.starts_with('+') ? 1 : 0); // "+Inf"
-            auto const* const last = text.data() + text.size();
-            auto const [end, error] = std::from_chars(first, last, numbers.emplace_back());
-            if (error != std::errc{} || end != last)
-                in_.refuse(in_quotes(text) + " is no number");
-        });
-        if (numbers.size() != 2 || !(numbers[0] >= 0 && numbers[0] < 1e11))
-            in_.refuse("a point must have a Unix time in seconds, and a value");
-        has_points_ = true;
-        visit_(all_.labels.size() - 1,
-               time_point(std::chrono::milliseconds(std::llround(1000 * numbers[0]))), numbers[1]);
-    }
-
-    json_scanner in_;
-    point_visitor visit_;
-    range_answers all_;
-    bool has_result_ = false, has_points_ = false;
-};
-
-inline range_answers read_answers(input const& in, point_visitor const& visit)
-{
-    return series_reader(whole_text(in, table_bytes_max, "JSON"), visit).read();
-}
 
 /// Each series is a row, and its labels are columns, so that filters work as on a table.
 inline incident_table table_of_labels(range_answers const& answers)

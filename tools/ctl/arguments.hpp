@@ -4,6 +4,7 @@
 #ifndef PERDURE_TOOLS_CTL_ARGUMENTS_HPP
 #define PERDURE_TOOLS_CTL_ARGUMENTS_HPP
 
+#include "../common/command_line.hpp"
 #include "../inspect/url.hpp"
 #include <perdure/replicated/ballot.hpp>
 #include <perdure/world/detail/host_port.hpp>
@@ -147,21 +148,22 @@ inline std::string checked_address(std::string const& name, std::string const& t
 /// The words of a command line, sorted by their kind.
 struct sorted_words {
     explicit sorted_words(std::vector<std::string> const& words)
-    {
-        for (std::size_t i = 0; i != words.size(); ++i) {
-            auto const& w = words[i];
-            auto const name = w.substr(0, w.find('='));
-            if (!w.starts_with("--")) {
-                operands.push_back(w);
-            } else if (auto const option = values.find(name); option == values.end()) {
-                flags.push_back(w);
-            } else {
-                bool const follows = name == w && ++i != words.size();
-                option->second =
-                    follows ? words[i] : w.substr((std::min)(name.size() + 1, w.size()));
-                require(!option->second.empty(), name + " needs a value");
-            }
-        }
+    try {
+        std::vector<std::string> with_value;
+        with_value.reserve(values.size());
+        for (auto const& option : values)
+            with_value.push_back(option.first);
+        ::tool::command_line const given(
+            words, {"--json", "--watch", "--wait", "--observer", "--voter", "--continue-backup"},
+            with_value);
+        operands = given.operands;
+        for (auto const& [name, value] : given.options)
+            if (value.empty())
+                flags.push_back(name);
+            else
+                values[name] = value;
+    } catch (std::invalid_argument const& e) {
+        require(false, e.what());
     }
     static std::string variable(char const* name)
     {

@@ -4,6 +4,7 @@
 #ifndef PERDURE_TOOLS_CTL_OVERVIEW_HPP
 #define PERDURE_TOOLS_CTL_OVERVIEW_HPP
 
+#include "../common/plain_text.hpp"
 #include "arguments.hpp"
 #include "session.hpp"
 #include <perdure/detail/valid_text.hpp>
@@ -23,15 +24,13 @@
 // What `status` and `health` print, for people and as JSON.
 namespace ctl {
 
-using perdure::detail::json_text;
+using ::tool::detail::json_text;
 
 /// Members choose parts of the text, so it must not control the terminal.
 inline std::string printable(std::string_view text)
 {
-    auto out = perdure::detail::valid_text(text);
-    std::ranges::replace_if(
-        out, [](unsigned char c) { return (c < 0x20 && c != '\n') || c == 0x7f; }, '?');
-    return out;
+    return ::tool::detail::replace_controls(perdure::detail::valid_text(text),
+                                            [](unsigned c) { return c == '\n' ? "\n" : "?"; });
 }
 
 inline std::string no_leader(perdure::replicated_status const& s)

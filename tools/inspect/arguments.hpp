@@ -4,6 +4,7 @@
 #ifndef PERDURE_TOOLS_INSPECT_ARGUMENTS_HPP
 #define PERDURE_TOOLS_INSPECT_ARGUMENTS_HPP
 
+#include "../common/command_line.hpp"
 #include "asked_time.hpp"
 #include "url.hpp"
 #include <perdure/wal/detail/format/layout.hpp>
@@ -16,6 +17,7 @@
 #include <iterator>
 #include <map>
 #include <optional>
+#include <stdexcept>
 #include <string>
 #include <string_view>
 #include <system_error>
@@ -177,37 +179,25 @@ private:
     }
 };
 
+inline tool::command_line command_line_of(std::vector<std::string> const& words)
+try {
+    std::vector<std::string> switches, with_value;
+    for (auto const& o : options)
+        if (std::ranges::count(with_value, o.name) == 0)
+            (o.value.empty() ? switches : with_value).emplace_back(o.name);
+    return {words, switches, with_value};
+} catch (std::invalid_argument const& e) {
+    throw bad_usage{e.what()};
+}
+
 inline arguments parse(std::vector<std::string> const& words)
 {
     arguments a;
-    std::vector<std::pair<std::string, std::string>>
-        given; // The command may come after its options.
-    for (std::size_t i = 0; i != words.size(); ++i) {
-        auto const& w = words[i];
-        if (!w.starts_with("--")) {
-            if (w.empty())
-                throw bad_usage{"an argument is empty"};
-            if (a.command.empty())
-                a.command = w;
-            else
-                a.paths.push_back(w);
-            continue;
-        }
-        auto const equals = std::min(w.find('='), w.size());
-        auto const name = w.substr(0, equals);
-        auto const* const known = std::ranges::find(options, name, &option::name);
-        if (known == std::end(options))
-            throw bad_usage{"there is no option " + name};
-        std::string value;
-        if (equals != w.size() && known->value.empty())
-            throw bad_usage{name + " takes no value"};
-        if (equals != w.size())
-            value = w.substr(equals + 1);
-        else if (!known->value.empty() && ++i == words.size())
-            throw bad_usage{name + " needs a value: " + std::string(known->value)};
-        else if (!known->value.empty())
-            value = words[i];
-        given.emplace_back(name, value);
+    auto const [operands, given] = command_line_of(words);
+    for (auto const& w : operands) {
+        if (w.empty())
+            throw bad_usage{"an argument is empty"};
+        (a.command.empty() ? a.command : a.paths.emplace_back()) = w;
     }
     if (!is_for(all_commands, a.command))
         throw bad_usage{"there is no command '" + a.command + "'"};

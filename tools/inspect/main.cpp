@@ -29,6 +29,7 @@
 #include <functional>
 #include <optional>
 #include <random>
+#include <sstream>
 #include <stdexcept>
 #include <thread>
 
@@ -48,7 +49,8 @@ public:
     int run()
     {
         auto const& c = args_.command;
-        bool const two = c == "backup" || c == "restore" || c == "convert" || c == "compare" || c == "merge";
+        bool const two =
+            c == "backup" || c == "restore" || c == "convert" || c == "compare" || c == "merge";
         if (args_.paths.size() != (two ? 2u : 1u))
             throw bad_usage{c + " takes " +
                             (c == "compare" ? "two files"
@@ -261,7 +263,8 @@ private:
     }
 
     // A durable state skips no commands, so a snapshot must lie after the last gap in its log.
-    int check_gaps(perdure::detail::recovered_log const& log, std::vector<position_range> const& gaps)
+    int check_gaps(perdure::detail::recovered_log const& log,
+                   std::vector<position_range> const& gaps)
     {
         if (gaps.empty() || !at_.state || !at_.identity || at_.identity->log != log.log ||
             at_.identity->of != manifest::kind::alone)
@@ -538,8 +541,7 @@ private:
         using perdure::detail::log_tail;
         using clock = std::chrono::steady_clock;
         auto const tail_from = [&](position p) {
-            return log_tail(*at_.log, packing(), {}, p,
-                            perdure::detail::tail_records::written);
+            return log_tail(*at_.log, packing(), {}, p, perdure::detail::tail_records::written);
         };
         auto tail = tail_from(from);
         files disk;
@@ -567,10 +569,11 @@ private:
                 failures = 0;
             }
             for (auto const& group : tail.groups())
-                perdure::detail::for_each_record(group, [&](position p, std::span<std::byte const> b) {
-                    if (p >= tail.first_new())
-                        print_record(p, perdure::as_text(b), group.seal.written_ms);
-                });
+                perdure::detail::for_each_record(
+                    group, [&](position p, std::span<std::byte const> b) {
+                        if (p >= tail.first_new())
+                            print_record(p, perdure::as_text(b), group.seal.written_ms);
+                    });
             output::flush();
             if (!has_records)
                 std::this_thread::sleep_for(std::chrono::milliseconds(200));
@@ -1047,7 +1050,8 @@ private:
 
     // A cut leaves a gap, which a durable state refuses, and snapshots, which undo the cut.
     // A member skips gaps, and its snapshots have only commands that its group has chosen.
-    bool needs_restore(perdure::detail::recovered_log const& log, position last, bool has_only_commands)
+    bool needs_restore(perdure::detail::recovered_log const& log, position last,
+                       bool has_only_commands)
     {
         if (!at_.state)
             return false;

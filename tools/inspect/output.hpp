@@ -4,11 +4,12 @@
 #ifndef PERDURE_TOOLS_INSPECT_OUTPUT_HPP
 #define PERDURE_TOOLS_INSPECT_OUTPUT_HPP
 
+#include "../common/plain_text.hpp"
+
 #include <concepts>
 #include <cstdint>
 #include <iomanip>
 #include <iostream>
-#include <sstream>
 #include <stdexcept>
 #include <string>
 #include <string_view>
@@ -31,21 +32,16 @@ struct field {
     }
 };
 
-inline std::string json_text(std::string_view text)
+/// Each byte becomes the character of its number, because JSON has no bytes.
+inline std::string json_text(std::string_view bytes)
 {
-    std::ostringstream out;
-    out << '"';
-    for (char const c : text) {
-        auto const u = static_cast<unsigned char>(c);
-        if (c == '"' || c == '\\')
-            out << '\\' << c;
-        else if (u < 0x20 || u >= 0x7f) // Bytes, not characters: JSON has no others.
-            out << "\\u00" << std::hex << std::setw(2) << std::setfill('0') << unsigned{u};
+    std::string utf8;
+    for (char const c : bytes)
+        if (auto const u = static_cast<unsigned char>(c); u < 0x80)
+            utf8 += c;
         else
-            out << c;
-    }
-    out << '"';
-    return std::move(out).str();
+            utf8 += {static_cast<char>(0xc0 | u >> 6), static_cast<char>(u & 0xbf)};
+    return tool::detail::json_text(utf8);
 }
 
 inline std::string hex(std::string_view bytes)

@@ -3,7 +3,8 @@
 
 /* Watches hosts and ports: who is up, who is late, and what the verdicts rest on. */
 
-#include <perdure/detail/valid_text.hpp>
+#include "../common/command_line.hpp"
+#include "../common/plain_text.hpp"
 #include <perdure/detector/check.hpp>
 #include <perdure/detector/detector.hpp>
 #include <perdure/detector/prober.hpp>
@@ -29,7 +30,7 @@
 
 namespace asio = boost::asio;
 using namespace std::chrono_literals;
-using perdure::detail::json_text;
+using tool::detail::json_text;
 
 namespace {
 
@@ -52,27 +53,22 @@ struct arguments {
 
 arguments parse(int argc, char** argv)
 {
-    arguments a;
-    for (int i = 1; i != argc; ++i) {
-        std::string const word = argv[i];
-        if (word == "--help" || word == "-h") {
+    tool::command_line const given({argv + 1, argv + argc}, {"--json", "--once"}, {"--interval"});
+    arguments a{given.operands};
+    for (auto const& [word, value] : given.options) {
+        if (word == "--help") {
             std::cout << usage;
             std::exit(0);
         } else if (word == "--json") {
             a.json = true;
         } else if (word == "--once") {
             a.once = true;
-        } else if (word == "--interval") {
-            std::string const value = ++i < argc ? argv[i] : "";
-            if (value.empty() || value.size() > 8 ||
+        } else {
+            if (value.size() > 8 ||
                 value.find_first_not_of("0123456789") != value.npos || std::stol(value) < 10)
                 throw std::invalid_argument("--interval is '" + value +
                                             "'; milliseconds, at least 10");
             a.interval = std::chrono::milliseconds(std::stol(value));
-        } else if (word.starts_with('-')) {
-            throw std::invalid_argument("unknown option '" + word + "'");
-        } else {
-            a.targets.push_back(word);
         }
     }
     if (a.targets.empty())

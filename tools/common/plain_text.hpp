@@ -1,10 +1,12 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-#ifndef PERDURE_TOOLS_AVAILABILITY_PLAIN_TEXT_HPP
-#define PERDURE_TOOLS_AVAILABILITY_PLAIN_TEXT_HPP
+#ifndef PERDURE_TOOLS_COMMON_PLAIN_TEXT_HPP
+#define PERDURE_TOOLS_COMMON_PLAIN_TEXT_HPP
 
 #include <perdure/detail/valid_text.hpp>
+
+#include <boost/json/serialize.hpp>
 
 #include <cstddef>
 #include <string>
@@ -39,11 +41,13 @@ inline std::string plain(std::string_view text)
 /// The same as a string of JSON, with its quotes.
 inline std::string json_text(std::string_view text)
 {
-    return replace_controls(perdure::detail::json_text(text), [](unsigned c) {
-        using perdure::detail::hex_digits_of;
-        return "\\u" + hex_digits_of(static_cast<char>(c >> 8)) +
-               hex_digits_of(static_cast<char>(c));
-    });
+    auto const valid = perdure::detail::valid_text(text);
+    return replace_controls(boost::json::serialize(boost::json::string_view(valid)),
+                            [](unsigned c) {
+                                using perdure::detail::hex_digits_of;
+                                return "\\u" + hex_digits_of(static_cast<char>(c >> 8)) +
+                                       hex_digits_of(static_cast<char>(c));
+                            });
 }
 
 } // namespace tool::detail
