@@ -337,7 +337,8 @@ private:
          {"descriptors", 1, true},
          {"traffic", 1000},
          {"events", 100},
-         {"us_per_call", 1000}}};
+         // Some calls stall after about half of all restarts, so the median day is a coin toss.
+         {"us_per_call", 1000, false, given_.event == routine::restart}}};
 };
 
 } // namespace month
