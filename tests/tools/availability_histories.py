@@ -102,9 +102,9 @@ def file_of(rng: random.Random, layout: str, sites: list[Site]) -> tuple[str, di
     return text.getvalue(), flags
 
 
-def answer(tool: str, text: str, flags: list[str]) -> tuple[float | None, str]:
+def answer(tool: str, text: str, flags: list[str], encoding: str = "utf-8") -> tuple[float | None, str]:
     """The downtime, or nothing if the tool asks; and what it printed."""
-    run = subprocess.run([tool, "--objective", "99.9", "--month", "2025-11", "--json", *flags, "-"], input=text.encode(),
+    run = subprocess.run([tool, "--objective", "99.9", "--month", "2025-11", "--json", *flags, "-"], input=text.encode(encoding),
                          capture_output=True, check=False)
     said = f"with {flags}: {run.stdout.decode()}{run.stderr.decode()}"
     assert run.returncode == 0 or (run.returncode == 1 and not run.stdout and b" --" in run.stderr), f"it neither answers nor asks {said}"
@@ -130,7 +130,34 @@ def check(tool: str, seed: int) -> None:
         assert all(abs(down - site.down) <= max(down, site.down) / 10 for site in sites), f"{[s.down for s in sites]} s were down, but {said}"
 
 
+def check_fixed_cases(tool: str) -> None:
+    """Each file has an outage of two hours."""
+    def checks(titles: str, good: str, bad: str) -> str:
+        return titles + "".join(f"\n{BEGIN + 300 * i},{bad if 100 <= i < 124 else good}" for i in range(600))
+
+    def expect(want: float | None, text: str, flags: list[str], encoding: str = "utf-8") -> str:
+        down, said = answer(tool, text, flags, encoding)
+        assert down == want, f"{want} was expected, but {said}"
+        return said
+
+    prose = "The connection to the database was lost and the site was not available for the customers"
+    for encoding in ("utf-8", "utf-8-sig", "utf-16", "cp1252"):
+        expect(7200, f"start,minutes,site,text\n{BEGIN},120,café,{prose}\n", ["--only", "site=café"], encoding)
+    for end in ("", "\n"):  # Any even number of bytes is valid as UTF-16.
+        down, said = answer(tool, checks("time,status,Büro", "up,", "down,") + end, [], "cp1252")
+        assert down == 7200 or "does not show its encoding" in said, said
+
+    for no_code in ("None", "N/A", "-"):
+        expect(7200, checks("time,status", "200", no_code), ["--except", "status=2*"])
+    expect(0, checks("time,value", "1", "null"), ["--except", "value=1"])
+
+    timed = checks("timestamp,http_code,duration_seconds", "200,0.3", "503,0.3")
+    assert "steady pace" in expect(None, timed, ["--except", "http_code=200"])
+    expect(7200, timed, ["--except", "http_code=200", "--columns", "result=http_code"])
+
+
 def main() -> int:
+    check_fixed_cases(sys.argv[1])
     seeds = [int(sys.argv[2])] if len(sys.argv) > 2 else range(20 * len(LAYOUTS))
     for seed in seeds:
         try:

@@ -88,7 +88,9 @@ private:
         auto const cell = row.cell(place);
         bool const is_excepted = selection_.matches(action::except, row, place);
         bool const is_named = is_excepted || selection_.matches(action::only, row, place);
-        if (!is_named && (is_missing(cell) || says_unwatched(cell)))
+        // A check that gets no answer has "none" or "-" in place of a code such as 200.
+        bool const lacks_code = has_except_ && !has_only_ && !is_one_up_ && !cell.empty();
+        if (!is_named && ((is_missing(cell) && !lacks_code) || says_unwatched(cell)))
             return {};
         may_be_up = may_be_up || !(says_down(cell) || says_ticket(cell));
         auto const share = is_one_up_ ? share_in(cell) : std::nullopt;

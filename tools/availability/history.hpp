@@ -92,6 +92,16 @@ inline bool has_steady_pace(incident_list const& list)
     return starts.is_steady();
 }
 
+/// The filters may leave only the failed checks, which are too few to show a pace.
+inline bool has_steady_pace_unfiltered(input const& in, reading_options const& o,
+                                       time_span const& period)
+try {
+    return !o.filters.empty() && has_steady_pace(read_incidents(whole_text(in, table_bytes_max),
+                                                                o.dates, o.columns, {}, period));
+} catch (std::invalid_argument const&) {
+    return false; // The filters leave out the bad rows of a list.
+}
+
 /// Each row may be an incident, or a check whose length is its response time.
 inline std::vector<reading> readings_with_lengths(input const& in,
                                                   std::optional<check_layout> const& layout,
@@ -116,7 +126,8 @@ inline std::vector<reading> readings_with_lengths(input const& in,
         if (layout) {
             if (check_reader checks(in, *layout, o); checks.fits(is_short))
                 all = checks.readings();
-        } else if (is_short && has_steady_pace(lists.back().list)) {
+        } else if (is_short && (has_steady_pace(lists.back().list) ||
+                                has_steady_pace_unfiltered(in, o, period))) {
             all.push_back(
                 {{},
                  {},

@@ -46,8 +46,17 @@ inline std::string encoding_of(std::string_view bytes)
     UErrorCode status = U_ZERO_ERROR;
     std::shared_ptr<UCharsetDetector> const detector(ucsdet_open(&status), ucsdet_close);
     ucsdet_setText(detector.get(), bytes.data(), static_cast<std::int32_t>(bytes.size()), &status);
-    auto const* const match = ucsdet_detect(detector.get(), &status);
-    std::string const name = match != nullptr ? ucsdet_getName(match, &status) : "of this file";
+    std::int32_t count = 0;
+    auto const* const matches = ucsdet_detectAll(detector.get(), &count, &status);
+    // ICU gives 80 to valid UTF-8 with few accents, and more to the same prose as Latin-1.
+    for (std::int32_t i = 0; i < count && ucsdet_getConfidence(matches[i], &status) >= 80; ++i)
+        if (std::string name = ucsdet_getName(matches[i], &status); name.starts_with("UTF-"))
+            return name;
+    std::string const name = count != 0 ? ucsdet_getName(matches[0], &status) : "";
+    // It gives 10 to UTF-16 without any sign of it.
+    if (count == 0 || (name.starts_with("UTF-") && ucsdet_getConfidence(matches[0], &status) <= 10))
+        throw std::invalid_argument("the text does not show its encoding; save it as UTF-8, or "
+                                    "name it, as with --encoding windows-1252");
     return name == "ISO-8859-1" ? "windows-1252" : name; // A later piece may have its extra signs.
 }
 
