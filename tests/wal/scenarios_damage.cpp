@@ -483,18 +483,13 @@ TEST_CASE("scenario WALWithChecksumHandoff: bytes that change on their way to th
             {
             }
             using simulation::disk_files::file::write_at;
-            void write_at(std::uint64_t at, std::span<std::span<std::byte const> const> parts,
-                          error_code& ec)
+            void write_at(std::uint64_t at, std::span<std::byte const> bytes, error_code& ec)
             {
-                ec = {};
-                for (auto const part : parts) {
-                    script::bytes b(part.begin(), part.end());
-                    auto const text = as_text(b);
-                    if (auto const n = text.find("handed over"); n != text.npos)
-                        b[n] ^= std::byte{0x20};
-                    simulation::disk_files::file::write_at(at, b, ec);
-                    at += b.size();
-                }
+                script::bytes b(bytes.begin(), bytes.end());
+                auto const text = as_text(b);
+                if (auto const n = text.find("handed over"); n != text.npos)
+                    b[n] ^= std::byte{0x20};
+                simulation::disk_files::file::write_at(at, b, ec);
             }
         };
         file open(std::string const& path, open_mode mode, error_code& ec)
