@@ -64,8 +64,8 @@ arguments parse(int argc, char** argv)
         } else if (word == "--once") {
             a.once = true;
         } else {
-            if (value.size() > 8 ||
-                value.find_first_not_of("0123456789") != value.npos || std::stol(value) < 10)
+            if (value.size() > 8 || value.find_first_not_of("0123456789") != value.npos ||
+                std::stol(value) < 10)
                 throw std::invalid_argument("--interval is '" + value +
                                             "'; milliseconds, at least 10");
             a.interval = std::chrono::milliseconds(std::stol(value));
