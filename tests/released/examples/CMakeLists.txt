@@ -48,3 +48,7 @@ add_test(NAME example/starter/counter_test COMMAND counter_test --open ${starter
 set(tutorial ${PROJECT_SOURCE_DIR}/examples/1_tutorial)
 add_test(NAME example/starter/durable COMMAND ${tutorial}/counter.sh $<TARGET_FILE:durable>)
 add_test(NAME example/starter/replicated COMMAND ${tutorial}/replicated.sh $<TARGET_FILE:replicated>)
+
+# The release is tested with GCC and its linker. Clang takes a flag that a handler sets for a constant, and mold drops the mark of weak references.
+set_source_files_properties(examples/2_patterns/replicated_upgrade.cpp DIRECTORY examples/2_patterns PROPERTIES COMPILE_OPTIONS -Wno-for-loop-analysis)
+target_link_options(example_2_patterns_sqlite_existing_code PRIVATE -fuse-ld=bfd)
