@@ -10,6 +10,7 @@
 #include <perdure/world/loop_thread.hpp>
 #include <perdure/world/posix_calls.hpp>
 #include <perdure/world/posix_files.hpp>
+#include <perdure/world/security.hpp>
 #include <perdure/world/shutdown.hpp>
 #include <perdure/world/system_world.hpp>
 #include <perdure/world/waiter_queue.hpp>

@@ -9,13 +9,13 @@
 #include <perdure/replicated/detail/link/peer_format.hpp>
 #include <perdure/replicated/peer_link_event.hpp>
 #include <perdure/world/detail/host_port.hpp>
+#include <perdure/world/security.hpp>
 
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <memory>
-#include <optional>
 #include <string>
 #include <vector>
 
@@ -28,26 +28,6 @@ struct member_address {
     /// every connection. Empty: the member is not dialled, and must connect to this side.
     std::string address{};
     friend bool operator==(member_address const&, member_address const&) = default;
-};
-
-namespace detail {
-struct streams_inside;
-}
-
-/// A security layer for both ends of connections, such as tls().
-/// @par Thread safety  safe.
-class stream_security {
-public:
-    virtual ~stream_security() = default;
-    /// Wraps the streams of a World in this security layer.
-    virtual std::shared_ptr<detail::streams_inside const>
-        over(std::shared_ptr<detail::streams_inside const>) const = 0;
-    /// When the certificate for new connections expires, or one of the authorities that it needs.
-    /// Empty if there is no certificate.
-    virtual std::optional<std::chrono::sys_seconds> expires() const { return std::nullopt; }
-    /// For people: why changed credentials cannot be loaded, so that older ones stay in use. Empty
-    /// if the newest are in use.
-    virtual std::string renewal_error() const { return {}; }
 };
 
 /// The peers and limits of a peer_link.
