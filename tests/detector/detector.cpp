@@ -446,6 +446,7 @@ TEST_CASE("detector: heartbeats reach listeners of IPv4 and of IPv6", "[detector
     if (ec)
         SKIP("no IPv6 here");
     o.listener.listen = {asio::ip::udp::v6(), 0};
+    o.listener.security = trusted_network();
     fixed_detector both(context, o), four(context, quick());
     both.open();
     four.open();

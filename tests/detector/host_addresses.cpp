@@ -207,7 +207,9 @@ TEST_CASE("heartbeats: a node that is listed by name hears IPv4 and IPv6", "[det
     auto const port = taken.local_endpoint().port();
     taken.close();
 
-    heartbeats one(io, {.node = 1, .peers = {{.node = 1, .host = "one:" + std::to_string(port)}}});
+    heartbeats one(io, {.node = 1,
+                        .peers = {{.node = 1, .host = "one:" + std::to_string(port)}},
+                        .security = trusted_network()});
     heartbeats two(io, {.node = 2, .peers = {{1, {asio::ip::address_v4::loopback(), port}}}});
     heartbeats three(io, {.node = 3, .peers = {{1, {asio::ip::address_v6::loopback(), port}}}});
     one.add_peer(2);

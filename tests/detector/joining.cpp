@@ -388,7 +388,7 @@ TEST_CASE("join: by a DNS name, over real sockets", "[detector][asio]")
 TEST_CASE("join: bad options are named", "[detector][asio]")
 {
     asio::io_context io;
-    auto const error = [&](join_options join, char const* listen = "") {
+    auto const error = [&](join_options join, char const* listen = "localhost:0") {
         heartbeats::options_type const o{.listen = listen, .join = std::move(join)};
         return test::thrown([&] { heartbeats const refused(io, o); });
     };

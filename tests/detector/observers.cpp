@@ -273,7 +273,10 @@ TEST_CASE("observers: a bad tolerated_pause is named", "[detector][asio]")
 {
     asio::io_context io;
     for (auto const pause : {299ms, 10'001ms})
-        CHECK(test::thrown([&] { heartbeats(io, {.observers = true, .tolerated_pause = pause}); }) %
+        CHECK(test::thrown([&] {
+                  heartbeats(
+                      io, {.listen = "localhost:0", .observers = true, .tolerated_pause = pause});
+              }) %
               "tolerated_pause is");
     CHECK(heartbeats(io, {.node = 1, .tolerated_pause = 1s})
               .problems()

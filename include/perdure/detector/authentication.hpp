@@ -4,6 +4,7 @@
 #ifndef PERDURE_DETECTOR_AUTHENTICATION_HPP
 #define PERDURE_DETECTOR_AUTHENTICATION_HPP
 
+#include <algorithm>
 #include <array>
 #include <cassert>
 #include <concepts>
@@ -77,6 +78,15 @@ public:
                       "a tag has 8 to 64 bytes");
         keys_.push_back(std::make_shared<model<Key>>(std::move(key)));
         return *this;
+    }
+
+    /// Whether it was given nothing, not even no_key.
+    bool empty() const noexcept { return keys_.empty(); }
+    /// Whether it has a key other than no_key.
+    bool has_key() const
+    {
+        return std::any_of(keys_.begin(), keys_.end(),
+                           [](auto const& key) { return key->tag_size != 0; });
     }
 
     /// Of the tags that sign() writes; 0 without keys.

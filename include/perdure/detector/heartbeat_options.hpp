@@ -11,6 +11,7 @@
 #include <perdure/detector/authentication.hpp>
 #include <perdure/detector/heartbeat.hpp>
 #include <perdure/time.hpp>
+#include <perdure/world/security.hpp>
 
 #include <boost/asio/ip/udp.hpp>
 
@@ -18,6 +19,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <string>
 #include <vector>
 
@@ -25,7 +27,8 @@ namespace perdure {
 
 /// The address, cluster and keys of a heartbeat listener.
 struct heartbeat_listener_options {
-    /// The local address; port 0 lets the system choose.
+    /// The local address; port 0 lets the system choose. An address beyond loopback, such as the
+    /// default, needs `security` or `keys`.
     asio::ip::udp::endpoint listen{asio::ip::udp::v4(), 0};
     /// Heartbeats of other clusters are counted and dropped.
     cluster_id cluster = 0;
@@ -39,6 +42,8 @@ struct heartbeat_listener_options {
     /// The size of the socket's receive buffer; 0 keeps the system's default. Linux grants at most
     /// net.core.rmem_max. Only waiting datagrams take memory.
     std::size_t buffer_bytes = std::size_t{4} << 20;
+    /// secret() or trusted_network(), instead of `keys`.
+    std::shared_ptr<stream_security const> security{};
 };
 
 /// Counts received datagrams. Only valid ones were passed on; all others were dropped.
@@ -74,6 +79,8 @@ struct heartbeat_sender_options {
     authentication keys{};
     /// If set, each heartbeat carries its result, instead of the value of set_progress(). Called on the sender's executor while it is open; must not throw.
     std::function<work_progress()> progress{};
+    /// The listeners' secret(), instead of `keys`. A sender reads nothing, so it may have neither.
+    std::shared_ptr<stream_security const> security{};
 };
 
 /// Counts a sender's datagrams since its construction.
@@ -86,7 +93,7 @@ struct heartbeat_sender_counters {
 
 /** Discovery: how a node joins a cluster, and learns the addresses of the other nodes.
  *
- *  The messages are signed with the heartbeats' keys. Without keys, everybody who can reach the port
+ *  The messages are signed like heartbeats. With trusted_network(), everybody who can reach the port
  *  can join, and can direct heartbeats to any address.
  */
 struct join_options {

@@ -9,6 +9,7 @@
 
 #include <perdure/detector/description.hpp>
 #include <perdure/detector/detail/encoded_description.hpp>
+#include <perdure/detector/detail/heartbeat_keys.hpp>
 #include <perdure/detector/detail/host_addresses.hpp>
 #include <perdure/detector/detail/list_mistakes.hpp>
 #include <perdure/detector/detail/roster_engine.hpp>
@@ -18,6 +19,7 @@
 #include <perdure/fwd.hpp>
 #include <perdure/world/detail/any_address.hpp>
 #include <perdure/world/detail/any_datagrams.hpp>
+#include <perdure/world/detail/loopback.hpp>
 
 #include <boost/asio/ip/udp.hpp>
 #include <boost/system/system_error.hpp>
@@ -52,8 +54,8 @@ struct heartbeat_peer {
     asio::ip::udp::endpoint at{}; ///< The address at which it listens.
     /// A host name and port instead of `at`: "orders-3:7100". The name is resolved at once, then
     /// every 5 s while the node is not up, and every 15 s while it is. If this node's own entry has a
-    /// name, it listens at that port on all its addresses, of IPv4 and IPv6. White space around the
-    /// text is ignored.
+    /// name, it listens at that port on all its addresses, of IPv4 and IPv6; "localhost" means
+    /// 127.0.0.1 there. White space around the text is ignored.
     std::string host{};
 };
 
@@ -66,8 +68,9 @@ struct basic_heartbeats_options {
     std::vector<heartbeat_peer> peers{};
     /// The time between two heartbeats of this node. Default tolerances follow it; see monitor_options.
     std::chrono::microseconds interval = heartbeat_sender_options().interval;
-    authentication keys{};     ///< The first key signs, and any of the keys is accepted.
-    monitor_options monitor{}; ///< How peers are watched.
+    authentication
+        keys{}; ///< Your own keys, instead of `security`. The first signs, and all are accepted.
+    monitor_options monitor{};                    ///< How peers are watched.
     typename Estimator::options_type estimator{}; ///< When silence becomes suspicious.
 
     /** Returns this node's progress for each heartbeat: `[&] { return perdure::progress_of(orders); }`. It replaces set_progress().
@@ -104,11 +107,18 @@ struct basic_heartbeats_options {
     /// On Linux, a killed peer is down after three intervals, if its machine reports its port as closed.
     /// See monitor::handle_closed_port. Observers always use these reports.
     bool watches_closed_ports = false;
+    /** secret() or trusted_network(). A node that listens beyond loopback needs this or `keys`.
+     *
+     *  A node that only sends needs neither, and then listens on loopback: it has no `listen`, is not in
+     *  `peers`, and does not join. With trusted_network(), a node that joins needs a `cluster` other than 0.
+     */
+    std::shared_ptr<stream_security const> security{};
 };
 
 /** Exchanges heartbeats with the other nodes: a detector and a sender with one set of options.
  *
- *      perdure::heartbeats nodes(io, {.cluster = perdure::id_of("orders"), .node = 2, .peers = {{1, at("10.0.0.1")}, {2, at("10.0.0.2")}}});
+ *      perdure::heartbeats nodes(io, {.cluster = perdure::id_of("orders"), .node = 2, .peers = {{1, at("10.0.0.1")}, {2, at("10.0.0.2")}},
+ *                                     .security = perdure::secret("orders.secret")});
  *      nodes.open();
  *      auto const event = co_await nodes.async_wait_event();
  *
@@ -319,26 +329,50 @@ private:
             return world;
     }
 
+    static asio::ip::udp::endpoint listening_address(detail::any_world const& world,
+                                                     options_type const& o)
+    {
+        bool const is_secured = detail::may_listen_anywhere(o);
+        if (!is_secured && detail::only_sends(o) && !detail::is_in_simulator(world.get_executor()))
+            return {asio::ip::address_v4::loopback(), 0};
+        auto [at, name] = own_place(o);
+        char const* field = "heartbeats_options::peers: this node's address";
+        if (!o.listen.empty()) {
+            field = "heartbeats_options::listen";
+            at = detail::endpoint_option(field, o.listen);
+            name = {};
+        }
+        if (!is_secured)
+            detail::require_loopback(
+                world.get_executor(), field,
+                name.host.empty() ? detail::host_port{at.address().to_string(), at.port()} : name,
+                ".security");
+        if (name.host.empty())
+            return at;
+        if (name.host == "localhost")
+            return {asio::ip::address_v4::loopback(), name.port};
+        error_code ec;
+        auto const all = detail::any_address<detail::any_world::datagram_socket>(world, ec);
+        if (ec)
+            throw boost::system::system_error(ec, "heartbeats: listening as " + name.host);
+        return {all, name.port};
+    }
     template <class Source>
     static auto for_detector(Source& source, options_type const& o,
                              std::shared_ptr<work_watch> const& work)
     {
+        detail::heartbeat_keys("heartbeats_options::", o); // Its errors name these options.
+        if (o.security && o.security->trusts_network() && detail::joins_others(o) && o.cluster == 0)
+            detail::throw_bad_value(
+                "heartbeats_options::cluster", 0,
+                "nodes that join on a trusted network need one, such as "
+                "perdure::id_of(\"orders\"), or two services merge when one reuses an address");
         basic_detector_options<Estimator> d;
-        auto const [at, name] = own_place(o);
-        if (!o.listen.empty()) {
-            d.listener.listen = detail::endpoint_option("heartbeats_options::listen", o.listen);
-        } else if (name.host.empty()) {
-            d.listener.listen = at;
-        } else {
-            error_code ec;
-            d.listener.listen = {detail::any_address<detail::any_world::datagram_socket>(
-                                     detail::erase_source_with_datagrams<World>(source), ec),
-                                 name.port};
-            if (ec)
-                throw boost::system::system_error(ec, "heartbeats: listening as " + name.host);
-        }
-        d.listener.cluster = o.cluster;
         d.listener.keys = o.keys;
+        d.listener.security = o.security;
+        d.listener.listen =
+            listening_address(detail::erase_source_with_datagrams<World>(source), o);
+        d.listener.cluster = o.cluster;
         if (!o.observers) // Their roster passes on its own heartbeats.
             d.listener.heard = [work](heartbeat const& h, time_point at) { work->hear(h, at); };
         d.monitor = o.monitor;
@@ -351,7 +385,7 @@ private:
         s.cluster = o.cluster;
         s.node = o.node;
         s.interval = o.interval;
-        s.keys = o.keys;
+        s.keys = detail::heartbeat_keys("heartbeats_options::", o);
         s.progress = o.progress;
         return s;
     }

@@ -38,9 +38,10 @@ struct prober_options {
 
 /** Runs periodic health checks of peers that send no heartbeats, such as a database.
  *
+ *      perdure::detector watcher(io, {.listener = {.listen = {asio::ip::address_v4::loopback(), 0}}}); // It gets no heartbeats.
  *      perdure::prober probes(io, {.on_result = [&](perdure::node_id node, perdure::check_result const& r) {
  *          if (r.alive())
- *              watcher.hear(node);                    // a perdure::detector, whose events say the rest
+ *              watcher.hear(node);                    // Its events say the rest.
  *      }});
  *      watcher.add_peer(7, probes.interval());
  *      probes.add(7, "db.internal:5432");

@@ -68,7 +68,7 @@ struct work_event {
  *  pass the heartbeats to a work_monitor:
  *
  *      perdure::work_monitor work;
- *      perdure::detector nodes(io, {.listener = {.heard = [&](perdure::heartbeat const& h, perdure::time_point at) {
+ *      perdure::detector nodes(io, {.listener = {.keys = keys, .heard = [&](perdure::heartbeat const& h, perdure::time_point at) {
  *          if (auto const change = work.hear(h, at))
  *              std::cout << *change << '\n';          // node 3 is hung: 17 wait, nothing was done for 12.1 s
  *      }}});

@@ -5,6 +5,7 @@
 #define PERDURE_DETECTOR_DETAIL_MAKE_SENDER_ENGINE_HPP
 
 #include <perdure/detector/detail/heartbeat_codec.hpp>
+#include <perdure/detector/detail/heartbeat_keys.hpp>
 #include <perdure/detector/detail/heartbeat_schedule.hpp>
 #include <perdure/detector/detail/require.hpp>
 #include <perdure/detector/detail/sender_engine.hpp>
@@ -168,6 +169,7 @@ private:
 template <class World>
 std::shared_ptr<sender_engine> make_sender_engine(World world, heartbeat_sender_options options)
 {
+    options.keys = heartbeat_keys("heartbeat_sender_options::", options);
     return std::make_shared<sender_state<World>>(std::move(world), std::move(options));
 }
 

@@ -298,13 +298,13 @@ private:
         if (misses_peer)
             all.push_back(
                 "this node hears none of its peers; check that they run with the same "
-                "`cluster` and `keys`, and that UDP passes from this node and to its port " +
+                "`cluster` and secret, and that UDP passes from this node and to its port " +
                 std::to_string(own_.port));
         if (now - called_at_ >= wait &&
             std::any_of(seeds_.begin(), seeds_.end(),
                         [&](node_address const& at) { return at != own_ && at != own_seed_; }))
             all.push_back("no seed answers: " + seeds_text_ +
-                          "; check that one runs with the same `cluster` and `keys`, and that UDP "
+                          "; check that one runs with the same `cluster` and secret, and that UDP "
                           "passes in both directions");
     }
 

@@ -48,12 +48,15 @@ inline std::optional<asio::ip::udp::endpoint> numeric_endpoint(host_port const& 
     return asio::ip::udp::endpoint(address, place.port);
 }
 
-/// @throws std::invalid_argument unless the text is an IP address with a port.
+/// @throws std::invalid_argument unless the text is an IP address or "localhost", with a port.
 inline asio::ip::udp::endpoint endpoint_option(char const* field, std::string const& text)
 {
-    if (host_port place; place.parse(bare_address(text)))
+    if (host_port place; place.parse(bare_address(text))) {
+        if (place.host == "localhost")
+            return {asio::ip::address_v4::loopback(), place.port};
         if (auto const at = numeric_endpoint(place))
             return *at;
+    }
     throw_bad_value(field, '\'' + text + '\'',
                     "it must be an IP address and a port, such as 10.0.0.2:7100 or [fd00::2]:7100");
 }

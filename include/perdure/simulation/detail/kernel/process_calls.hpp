@@ -120,6 +120,7 @@ inline long getrandom(process& p, std::byte* to, std::size_t size)
 
 inline long uname(process& p, utsname* names)
 {
+    // perdure::detail::is_in_simulator looks for this version.
     *names = {"Linux", "", "6.1.0", "perdure", "x86_64", ""};
     p.machine().name.copy(names->nodename, sizeof names->nodename - 1);
     return 0;
