@@ -64,6 +64,9 @@ perdure_part(core EXTERNAL Boost::headers)
 perdure_part(world PARTS core bytes EXTERNAL Boost::headers Threads::Threads)
 target_link_libraries(perdure_world INTERFACE # for Asio's sockets
   $<$<PLATFORM_ID:Windows>:ws2_32> $<$<PLATFORM_ID:Windows>:mswsock>)
+perdure_part(secret OPTIONAL PARTS world EXTERNAL OpenSSL::SSL OpenSSL::Crypto
+  HEADERS secret.hpp world/detail/secret_keys.hpp world/detail/secret_security.hpp world/detail/tls_cipher.hpp
+    world/detail/tls_stream.hpp)
 perdure_part(detector PARTS world)
 perdure_part(retry PARTS world)
 perdure_part(repair PARTS core bytes)
@@ -91,7 +94,7 @@ perdure_part(durable_rocksdb OPTIONAL PARTS durable EXTERNAL perdure::rocksdb_li
   HEADERS durable/rocksdb.hpp durable/detail/database/rocksdb_database.hpp)
 perdure_part(backup PARTS durable)
 perdure_part(replicated PARTS durable)
-perdure_part(replicated_tls OPTIONAL PARTS replicated EXTERNAL OpenSSL::SSL OpenSSL::Crypto
+perdure_part(replicated_tls OPTIONAL PARTS replicated secret EXTERNAL OpenSSL::SSL OpenSSL::Crypto
   HEADERS replicated/tls.hpp)
 perdure_part(replicated_etcd OPTIONAL PARTS replicated EXTERNAL Boost::json
   HEADERS replicated/etcd.hpp replicated/detail/coordination/etcd_engine.hpp

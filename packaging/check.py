@@ -22,7 +22,7 @@ def breach(path, what):
     breaches.append(f"{path.relative_to(root)}: {what}")
 
 
-openssl_feature = "TLS between nodes, encryption with AES-GCM, snapshots in S3, and ketama rings"
+openssl_feature = "Secrets and TLS between nodes, encryption with AES-GCM, snapshots in S3, and ketama rings"
 # What a part may need of others: the CMake target; Conan's component and, if it is optional there, the option; vcpkg's
 # port and, if it is optional there, the feature and what the feature brings.
 externals = {

@@ -117,7 +117,7 @@ enum class errc {
     wrong_cluster = 63,
     /// The queue or buffer is full. The operation had no effect; try again later.
     overloaded = 64,
-    /// The message's authentication tag is missing or of no accepted key. It had no effect.
+    /// The peer's secret, key or certificate is missing or not accepted, or the peer does not accept ours. Nothing had an effect.
     not_authentic = 65,
     /// The address leads to another member than the one that was called. Nothing was sent to it.
     wrong_member = 66,
@@ -219,7 +219,7 @@ public:
         case errc::timed_out: return "no answer came in time";
         case errc::wrong_cluster: return "the message is of another cluster";
         case errc::overloaded: return "too much is under way; try again later";
-        case errc::not_authentic: return "the message is signed by no accepted key";
+        case errc::not_authentic: return "the secret, key or certificate is not accepted";
         case errc::wrong_member: return "the address belongs to another member";
         case errc::unknown_member: return "the member is not known there";
         case errc::duplicate_member: return "another process answers as the same member";

@@ -16,6 +16,7 @@ perdure_test(link/shared_connections.cpp PARTS replicated simulation LABELS sim 
 find_package(OpenSSL 3 QUIET)
 if(OpenSSL_FOUND)
   perdure_test(link/tls.cpp PARTS replicated_tls workflow LABELS asio threads large)
+  perdure_test(link/secret.cpp PARTS replicated secret simulation LABELS asio sim large)
 endif()
 
 perdure_test(group/slow_links.cpp PARTS replicated simulation LABELS sim)

@@ -43,7 +43,7 @@ struct etcd_options {
     /// The user's password. Without `security` it is sent as plain text, like everything else.
     std::string password{};
     /// TLS for members that use https: `perdure::tls({.authorities = "etcd-ca.pem"})`. Add a
-    /// certificate and its key if they require one; see tls.hpp.
+    /// certificate and its key if they require one; see tls.hpp. A secret() is refused.
     std::shared_ptr<stream_security const> security{};
     /// The timeout of one attempt, after which the client tries the next member. It doubles after a
     /// round of all members. With the longest duration, only `patience` limits the wait.
@@ -145,12 +145,16 @@ private:
             (std::min<std::chrono::nanoseconds>)(o.patience, std::chrono::hours(24 * 365 * 100));
         detail::etcd_gateway::settings s{
             {}, o.user, o.password, (std::min)(o.silence_max, patience), patience};
+        bool const has_tls = o.security && !o.security->trusts_network();
+        // Of the kinds that protect anything, only a secret signs heartbeats.
+        require(!has_tls || o.security->signers().empty(), "security", "a secret",
+                "certificates from tls(), because etcd knows no such secrets");
         for (std::string_view m : o.members) {
-            std::string_view const scheme = o.security ? "https://" : "http://";
+            std::string_view const scheme = has_tls ? "https://" : "http://";
             if (m.starts_with(scheme))
                 m.remove_prefix(scheme.size());
             if (m.starts_with("https://"))
-                refuse_member(m, ", but security is empty; see tls()");
+                refuse_member(m, ", but security has no certificates; see tls()");
             if (!s.members.emplace_back().parse(m))
                 refuse_member(m, "; an address or a name with a port, such as 10.0.0.1:2379");
         }

@@ -11,15 +11,11 @@
 
 #include <perdure/error.hpp>
 #include <perdure/replicated/peer_link_options.hpp>
-#include <perdure/world/detail/any_streams.hpp>
+#include <perdure/world/detail/tls_stream.hpp>
 
-#include <boost/asio/bind_executor.hpp>
 #include <boost/asio/error.hpp>
-#include <boost/asio/ip/address.hpp>
 #include <boost/asio/ssl/context.hpp>
-#include <boost/asio/ssl/host_name_verification.hpp>
-#include <boost/asio/ssl/stream.hpp>
-#include <boost/asio/ssl/stream_base.hpp>
+#include <boost/asio/ssl/error.hpp>
 #include <boost/asio/ssl/verify_mode.hpp>
 #include <boost/system/system_error.hpp>
 
@@ -52,6 +48,13 @@ struct tls_files {
     /// The certificates of the authorities whose signature admits a member. For an intermediate
     /// authority, leave out its root, which would admit everybody else below that root.
     std::string authorities{};
+};
+
+/// The rules for the certificates of peers.
+struct tls_options {
+    /// Lets a certificate without a role be any member, for authorities that cannot issue roles.
+    /// The authority must then sign for nobody else. A certificate with a role keeps its limits.
+    bool admits_missing_role = false;
 };
 
 namespace detail {
@@ -231,204 +234,86 @@ private:
     std::string renewal_error_{};
 };
 
-/// A stream of some World under TLS. An accepted stream does its handshake with the first read, so
-/// that one slow client cannot block the acceptor.
-class tls_stream final : public stream_inside {
-public:
-    tls_stream(std::unique_ptr<stream_inside> below, std::shared_ptr<asio::ssl::context> context)
-        : context_(std::move(context)), stream_(any_stream(std::move(below)), *context_)
-    {
-    }
-    /// Accepts only a server certificate for this name or address. Such a server is not a member,
-    /// and may use TLS 1.2.
-    void expect(std::string const& host)
-    {
-        SSL_set_min_proto_version(stream_.native_handle(), TLS1_2_VERSION);
-        stream_.set_verify_callback(asio::ssl::host_name_verification(host));
-        error_code is_name;
-        asio::ip::make_address(host, is_name);
-        if (is_name) // SNI: a server may have a certificate for each of its names.
-            SSL_set_tlsext_host_name(stream_.native_handle(), host.c_str());
-    }
-
-    asio::any_io_executor executor() const override { return below().get_executor(); }
-    bool is_open() const override { return below().is_open(); }
-    asio::ip::tcp::endpoint remote_endpoint(error_code& ec) const override
-    {
-        return below().remote_endpoint(ec);
-    }
-    void connect(asio::ip::tcp::endpoint const& to, world_completion done) override
-    {
-        auto const executor = done.get_executor();
-        auto handshake = [this, done = std::move(done)](error_code ec) mutable {
-            if (ec)
-                return done(ec);
-            ready_ = true;
-            stream_.async_handshake(asio::ssl::stream_base::client, std::move(done));
-        };
-        stream_.next_layer().async_connect(to, asio::bind_executor(executor, std::move(handshake)));
-    }
-    void read_some(std::unique_ptr<read_operation> o) override
-    {
-        if (ready_) {
-            auto const buffers = o->buffers();
-            return stream_.async_read_some(buffers, result_completion(std::move(o), unchanged));
-        }
-        auto const executor = o->executor;
-        auto read = [this, o = std::move(o)](error_code ec) mutable {
-            if (ec)
-                return o.release()->complete(ec);
-            ready_ = true;
-            read_some(std::move(o));
-        };
-        stream_.async_handshake(asio::ssl::stream_base::server,
-                                asio::bind_executor(executor, std::move(read)));
-    }
-    void write_some(std::unique_ptr<write_operation> o) override
-    {
-        auto const buffers = o->buffers();
-        stream_.async_write_some(buffers, result_completion(std::move(o), unchanged));
-    }
-    void limit_unsent(std::size_t bytes) override
-    {
-        stream_access::limit_unsent(stream_.next_layer(), bytes);
-    }
-    // Sends no TLS close_notify. Messages carry their own length, so a truncation is noticed.
-    void shutdown(error_code& ec) override { stream_.next_layer().shutdown(ec); }
-    void cancel() override { stream_.next_layer().cancel(); }
-    void close(error_code& ec) override { stream_.next_layer().close(ec); }
-
-    std::vector<std::string> certified_uris() override
-    {
+/// The URIs among the alternative names of the other side's certificate.
+inline std::vector<std::string> certified_uris(SSL* ssl)
+{
 #if OPENSSL_VERSION_NUMBER >= 0x30000000L
-        auto* const theirs = SSL_get1_peer_certificate(stream_.native_handle());
+    openssl_ptr<X509, X509_free> const theirs(SSL_get1_peer_certificate(ssl));
 #else
-        auto* const theirs = SSL_get_peer_certificate(stream_.native_handle());
+    openssl_ptr<X509, X509_free> const theirs(SSL_get_peer_certificate(ssl));
 #endif
-        std::unique_ptr<X509, decltype(&X509_free)> const certificate(theirs, &X509_free);
-        int found = 0;
-        std::unique_ptr<GENERAL_NAMES, decltype(&GENERAL_NAMES_free)> const names(
-            theirs ? static_cast<GENERAL_NAMES*>(
-                         X509_get_ext_d2i(theirs, NID_subject_alt_name, &found, nullptr))
-                   : nullptr,
-            &GENERAL_NAMES_free);
-        if (!names && found != -1) // Names that cannot be read must not pass for "no role".
-            return {"perdure:unreadable"};
-        std::vector<std::string> uris;
-        for (int i = 0; i < sk_GENERAL_NAME_num(names.get()); ++i) {
-            int type = 0;
-            auto const* const value = static_cast<ASN1_STRING const*>(
-                GENERAL_NAME_get0_value(sk_GENERAL_NAME_value(names.get(), i), &type));
-            if (type == GEN_URI)
-                uris.emplace_back(reinterpret_cast<char const*>(ASN1_STRING_get0_data(value)),
-                                  static_cast<std::size_t>(ASN1_STRING_length(value)));
-        }
-        return uris;
+    int found = 0;
+    openssl_ptr<GENERAL_NAMES, GENERAL_NAMES_free> const names(
+        theirs ? static_cast<GENERAL_NAMES*>(
+                     X509_get_ext_d2i(theirs.get(), NID_subject_alt_name, &found, nullptr))
+               : nullptr);
+    if (!names && found != -1) // Names that cannot be read must not pass for "no role".
+        return {"perdure:unreadable"};
+    std::vector<std::string> uris;
+    for (int i = 0; i < sk_GENERAL_NAME_num(names.get()); ++i) {
+        int type = 0;
+        auto const* const value = static_cast<ASN1_STRING const*>(
+            GENERAL_NAME_get0_value(sk_GENERAL_NAME_value(names.get(), i), &type));
+        if (type == GEN_URI)
+            uris.emplace_back(reinterpret_cast<char const*>(ASN1_STRING_get0_data(value)),
+                              static_cast<std::size_t>(ASN1_STRING_length(value)));
     }
+    return uris;
+}
 
-private:
-    static constexpr auto unchanged = [](std::size_t bytes) { return bytes; };
-
-    any_stream const& below() const { return stream_.next_layer(); }
-
-    std::shared_ptr<asio::ssl::context> context_;
-    asio::ssl::stream<any_stream> stream_;
-    bool ready_ = false; ///< The stream may read and write.
-};
-
-class tls_acceptor final : public acceptor_inside {
+class tls_security final : public stream_security,
+                           public tls_authentication,
+                           public std::enable_shared_from_this<tls_security> {
 public:
-    tls_acceptor(std::unique_ptr<acceptor_inside> below,
-                 std::shared_ptr<tls_credentials> credentials)
-        : below_(std::move(below)), credentials_(std::move(credentials))
+    /// @param source  of tls_credentials
+    template <class Source>
+    tls_security(Source source, tls_options options)
+        : credentials_(std::move(source)), options_(options)
     {
-    }
-    void open(asio::ip::tcp::endpoint const& at, error_code& ec) override { below_->open(at, ec); }
-    asio::ip::tcp::endpoint local_endpoint(error_code& ec) const override
-    {
-        return below_->local_endpoint(ec);
-    }
-    void accept(std::unique_ptr<accept_operation> o) override
-    {
-        below_->accept(std::make_unique<accepting>(std::move(o), credentials_));
-    }
-    void cancel() override { below_->cancel(); }
-    void close(error_code& ec) override { below_->close(ec); }
-
-private:
-    struct accepting final : accept_operation {
-        accepting(std::unique_ptr<accept_operation> o, std::shared_ptr<tls_credentials> c)
-            : outer(std::move(o)), credentials(std::move(c))
-        {
-            executor = outer->executor;
-            slot = outer->slot;
-        }
-        void complete(error_code ec) override
-        {
-            auto* const o = outer.release();
-            o->result = std::make_unique<tls_stream>(std::move(result), credentials->current());
-            delete this;
-            o->complete(ec);
-        }
-        std::unique_ptr<accept_operation> outer;
-        std::shared_ptr<tls_credentials> credentials;
-    };
-
-    std::unique_ptr<acceptor_inside> below_;
-    std::shared_ptr<tls_credentials> credentials_;
-};
-
-class tls_streams final : public streams_inside {
-public:
-    tls_streams(std::shared_ptr<streams_inside const> below,
-                std::shared_ptr<tls_credentials> credentials)
-        : below_(std::move(below)), credentials_(std::move(credentials))
-    {
-    }
-    void resolve(std::string const& host, std::string const& port,
-                 std::unique_ptr<resolve_operation> o) const override
-    {
-        below_->resolve(host, port, std::move(o));
-    }
-    std::unique_ptr<stream_inside> make_stream() const override
-    {
-        return std::make_unique<tls_stream>(below_->make_stream(), credentials_->current());
-    }
-    std::unique_ptr<stream_inside> make_stream_to(std::string const& host) const override
-    {
-        auto result = std::make_unique<tls_stream>(below_->make_stream(), credentials_->current());
-        result->expect(host);
-        return result;
-    }
-    std::unique_ptr<acceptor_inside> make_acceptor() const override
-    {
-        return std::make_unique<tls_acceptor>(below_->make_acceptor(), credentials_);
     }
 
-private:
-    std::shared_ptr<streams_inside const> below_;
-    std::shared_ptr<tls_credentials> credentials_;
-};
-
-class tls_security final : public stream_security {
-public:
-    explicit tls_security(std::shared_ptr<tls_credentials> credentials)
-        : credentials_(std::move(credentials))
-    {
-    }
     std::shared_ptr<streams_inside const>
     over(std::shared_ptr<streams_inside const> below) const override
     {
-        return std::make_shared<tls_streams>(std::move(below), credentials_);
+        return std::make_shared<tls_streams>(std::move(below), shared_from_this());
     }
     std::optional<std::chrono::sys_seconds> expires() const override
     {
-        return credentials_->expires();
+        return credentials_.expires();
     }
-    std::string renewal_error() const override { return credentials_->renewal_error(); }
+    std::string renewal_error() const override { return credentials_.renewal_error(); }
+
+    openssl_ptr<SSL, SSL_free> begin(std::string const& host) const override
+    {
+        openssl_ptr<SSL, SSL_free> ssl(SSL_new(credentials_.current()->native_handle()));
+        if (ssl && !host.empty() && !expect(ssl.get(), host))
+            ssl.reset();
+        return ssl;
+    }
+    peer_proof proof_in(SSL* ssl) const override
+    {
+        return {.uris = certified_uris(ssl), .needs_role = !options_.admits_missing_role};
+    }
+    error_code error_of(unsigned long code, bool /*is_handshake*/) const override
+    {
+        return {static_cast<int>(code), asio::error::get_ssl_category()};
+    }
+    char const* refusal(bool /*is_plain*/) const override { return "it uses no certificate"; }
 
 private:
-    std::shared_ptr<tls_credentials> credentials_;
+    /// Accepts only a server certificate for this name or address. Such a server is not a member,
+    /// and may use TLS 1.2.
+    static bool expect(SSL* ssl, std::string const& host)
+    {
+        SSL_set_min_proto_version(ssl, TLS1_2_VERSION);
+        if (X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(ssl), host.c_str()) == 1)
+            return true;
+        SSL_set_tlsext_host_name(ssl, host.c_str()); // SNI: it may have one for each of its names.
+        return X509_VERIFY_PARAM_set1_host(SSL_get0_param(ssl), host.data(), host.size()) == 1;
+    }
+
+    mutable tls_credentials credentials_;
+    tls_options options_;
 };
 
 } // namespace detail
@@ -438,7 +323,7 @@ private:
  *
  *      .network = {.security = perdure::tls({.certificate = "node.pem", .key = "node.key", .authorities = "members.pem"})}
  *
- *  A certificate can name one role, as a URI among its subject's alternative names:
+ *  A certificate names one role, as a URI among its subject's alternative names:
  *
  *  - `perdure:member:3` may be only member 3. It may also be an operator, a work_pool or a worker.
  *  - `perdure:worker` may only be a worker of a work_pool.
@@ -447,8 +332,8 @@ private:
  *
  *  The last two need ids from 2^31 on, which clients choose by default, so keep the members' ids
  *  below that. Any other `perdure:` URI, or a second one, admits nobody. A certificate without a
- *  role may be any member. So give each group its own authority, which signs for nobody else. TLS
- *  works only in the real World, not in a simulated one.
+ *  role has no rights, unless tls_options::admits_missing_role. Roles do not name a group, so give
+ *  each group its own authority.
  *
  *  It also serves as etcd_options::security. The server's certificate must then match the name or
  *  address in etcd_options::members, and TLS 1.2 is accepted.
@@ -456,10 +341,10 @@ private:
  *  @param context  holds the certificate and the authorities, for keys that are not in files. This
  *                  function changes it to require and verify the other side's certificate.
  */
-inline std::shared_ptr<stream_security const> tls(std::shared_ptr<asio::ssl::context> context)
+inline std::shared_ptr<stream_security const> tls(std::shared_ptr<asio::ssl::context> context,
+                                                  tls_options options = {})
 {
-    return std::make_shared<detail::tls_security>(
-        std::make_shared<detail::tls_credentials>(std::move(context)));
+    return std::make_shared<detail::tls_security>(std::move(context), options);
 }
 
 /** Mutual TLS from PEM files. They are read now, and again for a new connection if they have
@@ -468,9 +353,9 @@ inline std::shared_ptr<stream_security const> tls(std::shared_ptr<asio::ssl::con
  *
  *  @throws boost::system::system_error that names the field and the file.
  */
-inline std::shared_ptr<stream_security const> tls(tls_files const& files)
+inline std::shared_ptr<stream_security const> tls(tls_files const& files, tls_options options = {})
 {
-    return std::make_shared<detail::tls_security>(std::make_shared<detail::tls_credentials>(files));
+    return std::make_shared<detail::tls_security>(files, options);
 }
 
 } // namespace perdure

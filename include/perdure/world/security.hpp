@@ -6,6 +6,7 @@
 
 #include <chrono>
 #include <cstddef>
+#include <cstdint>
 #include <memory>
 #include <optional>
 #include <span>
@@ -30,6 +31,12 @@ public:
 
 } // namespace detail
 
+/// The first two rounds of restarts that change a secret; see changing_secret().
+enum class secret_step : std::uint8_t {
+    accept_new = 1, ///< It connects and signs with the previous secret, and accepts both.
+    use_new = 2,    ///< It connects and signs with the new secret, and accepts both.
+};
+
 /// Decides who may talk to a process: the value of every option `security`. It comes from secret(),
 /// tls() or trusted_network().
 /// @par Thread safety  safe.
@@ -47,6 +54,8 @@ public:
     }
     /// Whether it is only the statement of trusted_network(), and protects nothing.
     virtual bool trusts_network() const { return false; }
+    /// The step of changing_secret(). Empty if no secret is changing.
+    virtual std::optional<secret_step> secret_change() const { return std::nullopt; }
     /// When the certificate for new connections expires, or one of the authorities that it needs.
     /// Empty if there is no certificate.
     virtual std::optional<std::chrono::sys_seconds> expires() const { return std::nullopt; }

@@ -1,6 +1,7 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
+#include "replicated/link/pair_of_peers.hpp"
 #include "support/catch.hpp"
 #include "support/run_task.hpp"
 #include "support/temporary_directory.hpp"
@@ -11,6 +12,7 @@
 #include <perdure/replicated/peer_link.hpp>
 #include <perdure/replicated/replicated.hpp>
 #include <perdure/replicated/tls.hpp>
+#include <perdure/secret.hpp>
 #include <perdure/workflow/work_pool.hpp>
 #include <perdure/workflow/worker.hpp>
 #include <perdure/world/system_world.hpp>
@@ -22,6 +24,7 @@
 #include <chrono>
 #include <cstdio>
 #include <filesystem>
+#include <fstream>
 #include <functional>
 #include <memory>
 #include <openssl/evp.h>
@@ -73,6 +76,11 @@ public:
         write(file(".pem"), [&](FILE* f) { return PEM_write_X509(f, certificate_.get()); });
     }
 
+    /// Has the role of that member.
+    perdure::tls_files member(int id)
+    {
+        return member(std::to_string(id), "URI:perdure:member:" + std::to_string(id));
+    }
     /// @param names  its alternative names, as "URI:perdure:client"
     perdure::tls_files member(std::string const& name, std::string const& names = {},
                               long seconds = 3600)
@@ -133,78 +141,17 @@ private:
     certificate_ptr certificate_;
 };
 
-/// Member 1 listens and member 2 calls it; each with what keeps strangers out.
-struct pair_of_peers {
-    pair_of_peers(std::shared_ptr<perdure::stream_security const> first,
-                  std::shared_ptr<perdure::stream_security const> second)
-        : one(io, options(1, std::move(first)))
-    {
-        one.open();
-        auto o = options(2, std::move(second));
-        o.listen.clear();
-        o.peers = {{1, one.address()}};
-        two.emplace(io, std::move(o));
-        two->open();
-    }
-
-    peer_link_options options(perdure::member_id self,
-                              std::shared_ptr<perdure::stream_security const> security)
-    {
-        return {
-            .self = self,
-            .listen = "127.0.0.1:0",
-            .peers = {{3 - self, ""}},
-            .security = std::move(security),
-            .retry_max = 50ms,
-            .on_event = [this](perdure::peer_link_event const& e) { said += to_string(e) + '\n'; }};
-    }
-
-    bool run_until(std::function<bool()> const& reached, std::chrono::milliseconds limit = 5s)
-    {
-        auto const end = std::chrono::steady_clock::now() + limit;
-        while (!reached() && std::chrono::steady_clock::now() < end)
-            io.run_for(5ms);
-        return reached();
-    }
-    bool connected() const
-    {
-        return one.status().front().connected && two->status().front().connected;
-    }
-
-    std::string said;
-    asio::io_context io{1};
-    peer_link one;
-    std::optional<peer_link> two;
-};
-
 } // namespace
 
 TEST_CASE("tls: peers with certificates of one authority talk", "[replicated][asio]")
 {
     temporary_directory const files;
     authority members(files.path(), "members");
-    pair_of_peers both(perdure::tls(members.member("1")), perdure::tls(members.member("2")));
+    pair_of_peers both(perdure::tls(members.member(1)), perdure::tls(members.member(2)));
     INFO(both.said);
     REQUIRE(both.run_until([&] { return both.connected(); }));
 
-    std::string const large(3'000'000, 'x'); // Much in both directions at once.
-    std::vector<std::string> received;
-    std::function<void(peer_link&)> receive = [&](peer_link& at) {
-        at.async_receive([&](error_code ec, perdure::peer_message const& m) {
-            if (ec)
-                return;
-            received.emplace_back(reinterpret_cast<char const*>(m.bytes.data()), m.bytes.size());
-            receive(at);
-        });
-    };
-    receive(both.one);
-    receive(*both.two);
-    CHECK(!both.one.try_send(2, large));
-    CHECK(!both.two->try_send(1, large));
-    CHECK(!both.one.try_send(2, "hello"));
-    REQUIRE(both.run_until([&] { return received.size() == 3; }));
-    CHECK(std::count(received.begin(), received.end(), large) == 2);
-    CHECK(std::count(received.begin(), received.end(), "hello") == 1);
+    CHECK(both.exchanges_messages());
 
     std::optional<error_code> closed;
     both.one.async_close([&](error_code ec) { closed = ec; });
@@ -218,11 +165,11 @@ TEST_CASE("tls: an intermediate authority admits its own members, and no others 
     temporary_directory const files;
     authority company(files.path(), "company");
     authority orders(files.path(), "orders", &company);
-    auto const member = orders.member("1");
-    pair_of_peers both(perdure::tls(member), perdure::tls(orders.member("2")));
+    auto const member = orders.member(1);
+    pair_of_peers both(perdure::tls(member), perdure::tls(orders.member(2)));
     CHECK(both.run_until([&] { return both.connected(); }));
 
-    auto stranger = company.member("1");
+    auto stranger = company.member(1);
     stranger.authorities = member.authorities;
     pair_of_peers apart(perdure::tls(stranger), perdure::tls(member));
     CHECK(apart.run_until(
@@ -234,9 +181,9 @@ TEST_CASE("tls: who has no certificate of the authority is kept out", "[replicat
 {
     temporary_directory const files;
     authority members(files.path(), "members"), others(files.path(), "others");
-    auto const member = perdure::tls(members.member("1"));
-    auto stranger = members.member("2");
-    auto const theirs = others.member("2");
+    auto const member = perdure::tls(members.member(1));
+    auto stranger = members.member(2);
+    auto const theirs = others.member(2);
     SECTION("of another authority, which it pretends not to mind")
     {
         stranger.certificate = theirs.certificate;
@@ -254,12 +201,22 @@ TEST_CASE("tls: who has no certificate of the authority is kept out", "[replicat
     SECTION("none at all")
     {
         pair_of_peers both(member, nullptr);
-        CHECK_FALSE(both.run_until([&] { return both.connected(); }, 500ms));
+        CHECK(both.has_said("it uses no certificate"));
+        CHECK(both.has_said("it uses a secret or certificates, and this side uses neither"));
+        CHECK(both.said.find(": connected") == std::string::npos);
+    }
+    SECTION("a secret in its place, whichever side calls")
+    {
+        std::ofstream(files / "secret") << std::string(32, 'x');
+        auto const secret = perdure::secret(files / "secret");
+        bool const calls = GENERATE(true, false);
+        pair_of_peers both(calls ? member : secret, calls ? secret : perdure::tls(stranger));
+        CHECK(both.has_said("it uses another secret, or certificates"));
         CHECK(both.said.find(": connected") == std::string::npos);
     }
     SECTION("the one that is called")
     {
-        pair_of_peers both(perdure::tls(theirs), perdure::tls(members.member("2")));
+        pair_of_peers both(perdure::tls(theirs), perdure::tls(members.member(2)));
         CHECK_FALSE(both.run_until([&] { return both.connected(); }, 500ms));
         INFO(both.said);
         CHECK(both.said.find("certificate verify failed") != std::string::npos);
@@ -295,6 +252,9 @@ TEST_CASE("tls: servers of others may be at TLS 1.2, members not", "[replicated]
     };
     CHECK(connect(streams->make_stream_to("members2")) == error_code());
     CHECK(connect(streams->make_stream()) != error_code());
+    for (auto const* const other : {"members3", "127.0.0.1"})
+        CHECK_THAT(connect(streams->make_stream_to(other)).message(),
+                   Catch::Contains("certificate verify failed"));
 }
 
 TEST_CASE("tls: a role allows only its own id, and one that is not understood allows nothing",
@@ -319,24 +279,29 @@ TEST_CASE("tls: a role allows only its own id, and one that is not understood al
     CHECK(rights_of({"perdure:client", "perdure:operator"}, guest, true) == none);
 }
 
-TEST_CASE("tls: a certificate with a role cannot be another member", "[replicated][asio]")
+TEST_CASE("tls: a certificate cannot be a member that its role does not name", "[replicated][asio]")
 {
     temporary_directory const files;
     authority members(files.path(), "members");
+    perdure::tls_options const rules{.admits_missing_role = GENERATE(false, true)};
     auto const with = [&](std::string const& name, std::string const& role) {
-        return perdure::tls(members.member(name, "DNS:node,URI:perdure:" + role));
+        return perdure::tls(
+            members.member(name, role.empty() ? "DNS:node" : "DNS:node,URI:perdure:" + role),
+            rules);
     };
-    pair_of_peers right(with("1", "member:1"), with("2", "member:2"));
-    CHECK(right.run_until([&] { return right.connected(); }));
-
-    std::string const wrong = GENERATE("member:3", "client", "operator");
+    std::string const wrong = GENERATE("member:3", "client", "operator", "");
     bool const calls = GENERATE(true, false);
     pair_of_peers both(with("1", calls ? "member:1" : wrong),
                        with("2", calls ? wrong : "member:2"));
+    if (wrong.empty() && rules.admits_missing_role) {
+        CHECK(both.run_until([&] { return both.connected(); }));
+        return;
+    }
     CHECK(both.run_until(
         [&] { return both.two->status().front().cause == perdure::errc::not_authentic; }));
     CHECK_THAT(both.said,
-               Catch::Contains(calls ? "certificate of peer 2" : "certificate of peer 1"));
+               Catch::Contains(calls ? "certificate of peer 2 lacks the role perdure:member:2"
+                                     : "certificate of peer 1 lacks the role perdure:member:1"));
     CHECK_THAT(both.said, !Catch::Contains(": connected"));
 }
 
@@ -354,8 +319,9 @@ TEST_CASE("tls: a work pool needs a member's role, and its workers that or a wor
 {
     temporary_directory const files;
     authority members(files.path(), "members");
-    auto const with = [&](std::string const& name, std::string const& role) {
-        return perdure::tls(members.member(name, role.empty() ? "" : "URI:perdure:" + role));
+    auto const with = [&](std::string const& name, std::string const& role, bool admits = false) {
+        return perdure::tls(members.member(name, role.empty() ? "" : "URI:perdure:" + role),
+                            {.admits_missing_role = admits});
     };
     using codec = perdure::archive_command_codec<long>;
     asio::io_context io(1);
@@ -367,9 +333,10 @@ TEST_CASE("tls: a work pool needs a member's role, and its workers that or a wor
 
     SECTION("the pool checks its workers")
     {
-        std::string const own = GENERATE("", "member:3");
+        bool const admits = GENERATE(false, true);
         std::string const role = GENERATE("", "member:2", "worker", "client", "operator");
-        perdure::work_pool pool(io, {.listen = "127.0.0.1:0", .security = with("pool", own)});
+        perdure::work_pool pool(
+            io, {.listen = "127.0.0.1:0", .security = with("pool", "member:3", admits)});
         pool.open();
         perdure::worker worker(io, {.pool = pool.address(), .security = with("worker", role)});
         worker.add("double", doubled);
@@ -378,7 +345,8 @@ TEST_CASE("tls: a work pool needs a member's role, and its workers that or a wor
         test::run_task(pool, "double", codec::encode(21),
                        [&](perdure::workflow_result const& r) { result = r.get<long>(); });
         run_until([&] { return result || pool.status().refusal.ends_with("perdure:worker"); });
-        CHECK(result.value_or(0) == (role == "client" || role == "operator" ? 0 : 42));
+        bool const is_admitted = role.empty() ? admits : role == "member:2" || role == "worker";
+        CHECK(result.value_or(0) == (is_admitted ? 42 : 0));
     }
     SECTION("a worker checks its pool")
     {
@@ -398,7 +366,8 @@ TEST_CASE("tls: a renewed certificate needs no restart, and half a renewal chang
     temporary_directory const files;
     authority members(files.path(), "members");
     auto const expired = members.member("old", "", -30), renewed = members.member("new", "", 7200);
-    auto const own = perdure::tls(expired), other = perdure::tls(members.member("other"));
+    auto const own = perdure::tls(expired, {.admits_missing_role = true});
+    auto const other = perdure::tls(members.member("other"), {.admits_missing_role = true});
     auto const old_end = own->expires().value();
     CHECK(old_end < std::chrono::system_clock::now());
     bool const calls = GENERATE(true, false);
@@ -462,7 +431,7 @@ TEST_CASE("tls: a file that cannot be used is named", "[replicated][asio]")
         }
         return std::string();
     };
-    auto good = members.member("1");
+    auto good = members.member(1);
     CHECK(refused(good).empty());
     auto bad = good;
     bad.key = "nowhere.key";
@@ -471,7 +440,7 @@ TEST_CASE("tls: a file that cannot be used is named", "[replicated][asio]")
     bad.authorities = good.key;
     CHECK(refused(bad).starts_with("tls_files::authorities is '" + good.key));
     bad = good;
-    bad.key = members.member("2").key; // Of another certificate.
+    bad.key = members.member(2).key; // Of another certificate.
     CHECK(refused(bad).starts_with("tls_files::key is"));
 }
 
@@ -507,7 +476,7 @@ TEST_CASE("tls: a replicated state over it", "[replicated][asio]")
         auto const name = std::to_string(m.id);
         perdure::replicated_options o{
             .directory = files.path() + "/" + name, .self = m.id, .members = listed};
-        o.network.security = perdure::tls(members.member(name));
+        o.network.security = perdure::tls(members.member(static_cast<int>(m.id)));
         all.push_back(std::make_unique<perdure::replicated<sum, long>>(io, std::move(o)));
         all.back()->async_open([&](error_code ec, auto const& r) {
             INFO(r);
@@ -548,7 +517,7 @@ TEST_CASE("tls: a client's certificate gives commands, and cannot change the gro
                                   .members = {{1, "127.0.0.1:0"}},
                                   .group = "sums",
                                   .connections = connections()};
-    auto const own = o.network.security = perdure::tls(members.member("1", "URI:perdure:member:1"));
+    auto const own = o.network.security = perdure::tls(members.member(1));
     perdure::replicated<sum, long> member(io, std::move(o));
     member.async_open([](error_code ec, auto const&) { CHECK(!ec); });
     REQUIRE(run_until([&] { return member.status().leader == 1; }));
@@ -563,8 +532,7 @@ TEST_CASE("tls: a client's certificate gives commands, and cannot change the gro
         Catch::Contains("perdure_group_certificate_expiry_timestamp_seconds{name=\"sums\"} " +
                         std::to_string(own->expires().value().time_since_epoch().count())));
 
-    bool const has_role = GENERATE(true, false);
-    auto const security = perdure::tls(members.member("c", has_role ? "URI:perdure:client" : ""));
+    auto const security = perdure::tls(members.member("c", "URI:perdure:client"));
     perdure::replicated_client<sum, long> client(io, {.members = listed,
                                                       .group = "sums",
                                                       .network = {.security = security},
@@ -605,5 +573,16 @@ TEST_CASE("tls: a client's certificate gives commands, and cannot change the gro
     client.async_execute(
         1, [](error_code ec, long) { CHECK(!ec); }); // It follows the change in the log.
     REQUIRE(run_until([&] { return member.state().value == 6; }));
-    CHECK(member.status().members.size() == (has_role ? 1 : 2));
+    CHECK(member.status().members.size() == 1);
+
+    std::string said;
+    perdure::replicated_client<sum, long> stranger(
+        io, {.members = listed,
+             .group = "sums",
+             .network = {.security = perdure::tls(members.member("without a role")),
+                         .on_event = [&](auto const& e) { said += to_string(e); }},
+             .connections = connections()});
+    stranger.async_execute(1, [](error_code ec, long) { CHECK(ec); });
+    CHECK(run_until([&] { return said.find("lacks the role perdure:client") != said.npos; }));
+    CHECK(member.state().value == 6);
 }

@@ -11,6 +11,7 @@
 #include <perdure/world/concepts.hpp>
 #include <perdure/world/detail/any_world.hpp>
 #include <perdure/world/detail/initiation.hpp>
+#include <perdure/world/detail/peer_proof.hpp>
 #include <perdure/world/detail/run_on.hpp>
 
 #include <boost/asio/any_io_executor.hpp>
@@ -79,8 +80,8 @@ struct stream_inside {
     virtual void shutdown(error_code&) = 0;
     virtual void cancel() = 0;
     virtual void close(error_code&) = 0;
-    /// The URIs in the other side's verified certificate, once bytes have arrived.
-    virtual std::vector<std::string> certified_uris() { return {}; }
+    /// What the other side has proved, once bytes have arrived or the stream has failed.
+    virtual peer_proof proof() const { return {}; }
 };
 
 /// An accept that some World has under way.
@@ -326,11 +327,7 @@ public:
     void shutdown(error_code& ec) { inside_->shutdown(ec); }
     void cancel() { inside_->cancel(); }
     void close(error_code& ec) { inside_->close(ec); }
-    /// Gives a peer link the URIs in the other side's certificate.
-    friend std::vector<std::string> certified_uris_of(any_stream& s)
-    {
-        return s.inside_->certified_uris();
-    }
+    friend peer_proof proof_of(any_stream const& s) { return s.inside_->proof(); }
 
     template <class Token = asio::deferred_t>
     [[nodiscard]] auto async_connect(endpoint const& peer, Token&& token = {})

@@ -4,6 +4,7 @@
 #ifndef PERDURE_WORLD_DETAIL_HOST_PORT_HPP
 #define PERDURE_WORLD_DETAIL_HOST_PORT_HPP
 
+#include <algorithm>
 #include <charconv>
 #include <cstdint>
 #include <string>
@@ -36,6 +37,13 @@ struct host_port {
         return !host.empty();
     }
 };
+
+/// Names of hosts ignore case.
+inline bool is_localhost(std::string_view host)
+{
+    return std::ranges::equal(host, std::string_view("localhost"),
+                              [](char c, char lower) { return (c | 0x20) == lower; });
+}
 
 inline std::string to_string(host_port const& a)
 {

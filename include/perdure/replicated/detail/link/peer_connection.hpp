@@ -73,6 +73,7 @@ struct peer_connection {
     peer_stage stage = peer_stage::connecting;
     member_id peer = 0;                     ///< 0 until it is known.
     peer_rights rights = peer_rights::none; ///< Set when its greeting arrives.
+    bool has_new_secret = false;            ///< See peer_proof; set with `rights`.
     std::string address{};
     std::uint64_t boot = 0;              ///< The peer's boot id; 0 until its greeting arrives.
     std::uint64_t identity = 0;          ///< The peer's cluster; 0 until it has sent one.

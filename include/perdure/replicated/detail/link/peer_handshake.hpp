@@ -12,12 +12,12 @@
 #include <perdure/replicated/detail/link/peer_rights.hpp>
 #include <perdure/replicated/detail/link/pool_security.hpp>
 #include <perdure/replicated/peer_link_options.hpp>
+#include <perdure/world/detail/peer_proof.hpp>
 
 #include <boost/asio/error.hpp>
 
 #include <cstdint>
 #include <string>
-#include <vector>
 
 namespace perdure::detail {
 
@@ -58,12 +58,12 @@ public:
                 .identity = identity_};
     }
 
-    /// @param uris  of the other side's certificate; empty without TLS
-    peer_rights rights(std::vector<std::string> const& uris, greeting const& g,
-                       bool is_incoming) const
+    peer_rights rights(peer_proof const& proof, greeting const& g, bool is_incoming) const
     {
-        return is_work_pool() ? pool_security::rights_of(uris, is_incoming)
-                              : rights_of(uris, g.from, g.guest && is_incoming);
+        if (proof.needs_role && role_in(proof.uris).empty())
+            return peer_rights::none;
+        return is_work_pool() ? pool_security::rights_of(proof.uris, is_incoming)
+                              : rights_of(proof.uris, g.from, g.guest && is_incoming);
     }
 
     /// Checks that the greeting on an incoming connection is meant for this process.
@@ -94,13 +94,10 @@ public:
         if (ec == errc::wrong_cluster)
             return g.cluster == options_.cluster ? same_name
                                                  : "it is of '" + std::string(g.cluster) + "'";
-        if (ec == errc::not_authentic && is_work_pool())
-            return std::string("the role in a certificate does not fit; ") + pool_security::rule;
+        if (ec == errc::not_authentic && g.from == 0) // It has sent no greeting.
+            return "it uses a secret or certificates, and this side uses neither";
         if (ec == errc::not_authentic)
-            return "the role in the certificate of peer " +
-                   std::to_string(g.answer == answer::other_role ? g.to : g.from) +
-                   " does not allow that id here; a member needs perdure:member:ID, and a client a "
-                   "drawn id";
+            return missing_role(g.answer == answer::other_role ? g.to : g.from);
         if (ec != errc::wrong_member)
             return {};
         return g.to == options_.self ? "it is member " + std::to_string(g.from)
@@ -136,6 +133,16 @@ public:
     }
 
 private:
+    std::string missing_role(member_id id) const
+    {
+        if (is_work_pool())
+            return std::string("a certificate lacks its role; ") + pool_security::rule;
+        auto const text = "the certificate of peer " + std::to_string(id) + " lacks the role ";
+        if (id >= first_guest_id)
+            return text + "perdure:client or perdure:operator";
+        return text + "perdure:member:" + std::to_string(id) + "; a client needs a drawn id";
+    }
+
     bool is_work_pool() const
     {
         return dynamic_cast<pool_security const*>(options_.security.get()) != nullptr;

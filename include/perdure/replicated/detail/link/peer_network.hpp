@@ -88,6 +88,7 @@ class peer_network final : public peer_engine,
         time_point since;            ///< When it last connected or disconnected.
         error_code cause{};          ///< The last failure that was reported.
         bool guest = false;          ///< It is forgotten after it disconnects.
+        bool has_new_secret = false; ///< As its latest connection has proved.
     };
 
 public:
@@ -103,13 +104,15 @@ public:
     {
         if (host_port at; at.parse(options_.listen) && at.host == "*") {
             listen_.port(at.port);
+        } else if (is_localhost(at.host)) {
+            listen_ = {asio::ip::address_v4::loopback(), at.port};
         } else if (!options_.listen.empty()) {
             error_code ec;
             listen_ = parse_endpoint(options_.listen, ec);
             if (ec)
                 throw std::invalid_argument("peer_link_options::listen is '" + options_.listen +
                                             "'; an IP address of this machine with a port, such as "
-                                            "0.0.0.0:7001, or *:7001");
+                                            "0.0.0.0:7001, localhost:7001 or *:7001");
         }
         for (auto const& p : options_.peers)
             put_peer(p);
@@ -296,10 +299,12 @@ public:
     {
         std::vector<peer_link_status> all;
         all.reserve(peers_.size());
+        bool const changes_secret = options_.security && options_.security->secret_change();
         for (auto const& [id, p] : peers_)
             all.push_back({id, p.established ? p.established->address : p.schedule.address,
                            p.established != nullptr, world_.now() - p.since, p.cause,
-                           p.established ? p.established->outbox.waiting() : 0});
+                           p.established ? p.established->outbox.waiting() : 0,
+                           changes_secret && !p.has_new_secret});
         return all;
     }
 
@@ -364,7 +369,7 @@ private:
             if (c->stage == stage::closed)
                 return;
             if (ec)
-                return self->drop(c, ec);
+                return self->drop(c, ec, proof_of(c->stream).refusal);
             BOOST_ASSERT(c->stage == stage::connecting);
             c->stage = stage::awaiting_greeting;
             c->active_tick = self->tick_; // With TLS, connecting has taken two round trips.
@@ -442,12 +447,16 @@ private:
         auto const n = decode(c->unread(), g, ec);
         if (n == 0 && !ec)
             return false;
+        if (ec == errc::bad_magic && begins_tls(c->unread().front()))
+            ec = errc::not_authentic;
         c->begin += n;
         c->boot = g.boot;
         c->identity = g.identity;
         c->message_bytes_max = g.message_bytes_max;
         bool const is_incoming = c->peer == 0;
-        c->rights = handshake_.rights(certified_uris_of(c->stream), g, is_incoming);
+        auto const proof = proof_of(c->stream);
+        c->rights = handshake_.rights(proof, g, is_incoming);
+        c->has_new_secret = proof.has_new_secret;
         return is_incoming ? on_request(c, g, ec) : on_response(c, g, ec);
     }
 
@@ -465,15 +474,18 @@ private:
             return true;
         }
         auto const address = c->address;
-        if (!ec || ec == errc::unsupported_version) {
+        // A side that speaks TLS sees from the first byte of our greeting that we do not.
+        if (!ec || ec == errc::unsupported_version || ec == errc::not_authentic) {
             c->stage = stage::refused;
             send_greeting(c, a, g.from);
         } else {
             drop(c, ec);
         }
         bool const is_probe = !ec && g.guest && g.to == 0; // perdure-ctl asks for our id.
+        if (!ec)
+            ec = peer_handshake::error_of(a);
         if (a != answer::later && !is_probe)
-            report_refusal(g, address, ec ? ec : peer_handshake::error_of(a));
+            report_refusal(g.from, address, ec, handshake_.explain(g, ec));
         return false;
     }
 
@@ -561,6 +573,7 @@ private:
         p.established = c;
         p.since = world_.now();
         p.cause = {};
+        p.has_new_secret = c->has_new_secret;
         stream_access::limit_unsent(c->stream, unsent_bytes_max);
         c->stage = stage::open;
         c->active_tick = tick_;
@@ -599,8 +612,9 @@ private:
         drop(c, ec);
         // The first read of an incoming connection does the TLS handshake. The category is
         // compared by name, because its header needs OpenSSL.
-        if (c->peer == 0 && ec.category().name() == std::string_view("asio.ssl"))
-            report_refusal({}, c->address, ec);
+        if (c->peer == 0 &&
+            (ec == errc::not_authentic || ec.category().name() == std::string_view("asio.ssl")))
+            report_refusal(0, c->address, ec, proof_of(c->stream).refusal);
     }
 
     /// Processes the bytes that were read, and continues reading.
@@ -927,17 +941,16 @@ private:
             options_.on_event({kind, peer, address, cause, std::move(detail)});
     }
 
-    void report_refusal(peer_format::greeting const& g, std::string const& address, error_code ec)
+    void report_refusal(member_id id, std::string const& address, error_code ec, std::string detail)
     {
-        auto detail = handshake_.explain(g, ec);
         if (ec == errc::duplicate_member) {
-            auto const known = peers_.find(g.from);
+            auto const known = peers_.find(id);
             detail = known == peers_.end() ? "this process"
                                            : "the one at " + known->second.established->address;
         }
         auto const host = address.substr(0, address.rfind(':')); // The port differs each time.
         if (refusals_.allows(host + ec.message() + detail, world_.now()))
-            emit(event::refused, g.from, address, ec, detail);
+            emit(event::refused, id, address, ec, detail);
     }
 
     // -- helpers

@@ -49,7 +49,8 @@ inline bool is_member_role(std::string const& role)
  *
  *  An unknown role gives no rights, so that a typing error grants nothing.
  *
- *  @param uris      of the certificate; empty without TLS
+ *  @param uris      of the certificate. No role means a member: the caller has checked
+ *                   peer_proof::needs_role
  *  @param id        that the peer claims
  *  @param is_guest  the connection is incoming, and its greeting has the guest flag
  */

@@ -8,6 +8,7 @@
 #include <perdure/replicated/peer_link_options.hpp>
 
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -26,11 +27,11 @@ public:
     {
     }
 
-    /// Wraps `inner`. Returns null if `inner` is null.
+    /// Wraps `inner`. Returns it as it is if it authenticates nobody.
     static std::shared_ptr<stream_security const>
     around(std::shared_ptr<stream_security const> const& inner)
     {
-        return inner ? std::make_shared<pool_security>(inner) : nullptr;
+        return inner && !inner->trusts_network() ? std::make_shared<pool_security>(inner) : inner;
     }
 
     /// `is_worker`: the connection is incoming. Only workers dial.
@@ -47,6 +48,7 @@ public:
     {
         return inner_->over(std::move(streams));
     }
+    std::optional<secret_step> secret_change() const override { return inner_->secret_change(); }
 
 private:
     std::shared_ptr<stream_security const> inner_;
