@@ -279,3 +279,26 @@ TEST_CASE("posix_files: whichever call of an operation fails, the failure is rep
     CHECK(fail_each_step(
               nothing, [&](auto& files, auto& ec) { files.sync_directory(dir.path(), ec); }) == 3);
 }
+
+TEST_CASE("posix_files: only the owner enters a new directory, until one chmod", "[world][core]")
+{
+    using std::filesystem::perms;
+    temporary_directory const dir;
+    auto const mode = [&](char const* name) {
+        return std::filesystem::status(dir / name).permissions() & perms::all;
+    };
+    auto const before = ::umask(022);
+    posix_files<> files;
+    error_code ec;
+    files.create_directories(dir / "parent/log", ec);
+    CHECK(mode("parent") == perms::owner_all);
+    CHECK(mode("parent/log") == perms::owner_all);
+
+    std::filesystem::permissions(dir / "parent/log", perms(0750));
+    files.create_directories(dir / "parent/log", ec);
+    files.open(dir / "parent/log/later", open_mode::create_new, ec);
+    ::umask(before);
+    CHECK(!ec);
+    CHECK(mode("parent/log") == perms(0750));
+    CHECK((mode("parent/log/later") & perms::group_read) != perms::none);
+}

@@ -71,7 +71,7 @@ public:
         auto const from = (before.is_free ? directory + "/free-" : directory + "/held-") +
                           std::to_string(before.number);
         if (before.number == 0)
-            server.ask(verb::put, from, "op=MKDIRS", ec);
+            server.ask(verb::put, from, "op=MKDIRS&permission=700", ec);
         auto const mine = before.number + 1;
         if (!ec && !server.move(from, held(mine), ec) && !ec)
             ec = perdure::errc::locked; // Somebody else was quicker,

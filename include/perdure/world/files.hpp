@@ -114,7 +114,9 @@ concept world_file = std::movable<F> && std::default_initializable<F> &&
  *      fs.list(path, ec)         the entries, sorted by name, without "." and ".."
  *      fs.create_directories(path, ec)  makes the directory and its parents. Every name of the path
  *                                is durable afterwards, even one that existed, because its
- *                                creator may have been killed before its sync
+ *                                creator may have been killed before its sync. On POSIX systems,
+ *                                new directories are open to their owner alone, and existing ones
+ *                                keep their modes
  *      fs.sync_directory(path, ec)      makes creations, renames and removals in it durable
  *      fs.absolute(path)         optional: a path that stays the same place when the working
  *                                directory changes; see absolute_path

@@ -43,7 +43,7 @@ namespace perdure {
  *  | `c.rename(from, to)`                | rename                                             |
  *  | `c.rename_no_replace(from, to)`     | renameat2 with RENAME_NOREPLACE                    |
  *  | `c.link(from, to)`, `c.unlink(path)` | link, unlink                                      |
- *  | `c.mkdir(path)`, `c.rmdir(path)`    | mkdir, rmdir                                       |
+ *  | `c.mkdir(path)`, `c.rmdir(path)`    | mkdir with the mode 0700, rmdir                    |
  *  | `c.is_directory(path)`              | stat: 1 or 0                                       |
  *  | `c.list(path, entries)`             | opendir, readdir, fstatat: appends, in any order;  |
  *  |                                     | with size 0 what cannot be looked at               |

@@ -176,7 +176,8 @@ struct posix_file_calls {
         return call_result(::link(from, to));
     }
     int unlink(char const* path) const noexcept { return call_result(::unlink(path)); }
-    int mkdir(char const* path) const noexcept { return call_result(::mkdir(path, 0777)); }
+    // The directory guards its files, so one chmod admits a reader to the future ones too.
+    int mkdir(char const* path) const noexcept { return call_result(::mkdir(path, 0700)); }
     int rmdir(char const* path) const noexcept { return call_result(::rmdir(path)); }
     int is_directory(char const* path) const noexcept
     {
