@@ -159,6 +159,8 @@ TEST_CASE("check: what is no target", "[detector][asio]")
     asio::io_context io;
     for (auto const* const bad : {"", "db", "db:x", "db:99999", "ftp://db:21", "http://db/a b"})
         CHECK_THROWS_AS(async_check(io, bad), std::invalid_argument);
+    CHECK_THROWS_WITH(async_check(io, "http://ann:sesame@db/up?token=sesame"),
+                      Catch::Matchers::StartsWith("'http://***@db/up?***' "));
     CHECK_THROWS_AS(async_check(io, "db:1", {0, 1ms}), std::invalid_argument);
     CHECK_THROWS_AS(async_check(io, "db:1", {1, 0ms}), std::invalid_argument);
 }

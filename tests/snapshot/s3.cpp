@@ -651,3 +651,30 @@ TEST_CASE("S3: over TLS, only with a server whose certificate is right",
     CHECK(store_and_read("127.0.0.1", certificate_file).find("certificate verify failed") == 0);
     CHECK(store_and_read("127.0.0.1", "", false) == "done");
 }
+
+TEST_CASE("s3: no message quotes the password of an endpoint", "[snapshot]")
+{
+    using Catch::Matchers::Contains;
+    for (auto const& [given, shown] :
+         {std::pair("https://ann:sesame@127.0.0.1", "https://***@127.0.0.1"),
+          {"http://ann:sesame@127.0.0.1:1/b", "http://***@127.0.0.1:1/b"},
+          {"http://ann:se@sa:me@[::1]:1", "http://***@[::1]:1"},
+          {"http://ann:12/sesame@127.0.0.1", "http://***@127.0.0.1"},
+          {"http://ann:ses?ame@127.0.0.1", "http://***"},
+          {"http://ann:ses#ame@127.0.0.1", "http://***"},
+          {"http://sesame@", "http://***@"},
+          {"ftp://ann:sesame@127.0.0.1", "ftp://***@127.0.0.1"},
+          {"http:/ann:sesame@127.0.0.1", "***@127.0.0.1"},
+          {"ann:ses://ame@127.0.0.1", "***@127.0.0.1"},
+          {"http://127.0.0.1:1/?token=sesame", "http://127.0.0.1:1/?***"},
+          {"http://127.0.0.1:1?token=ses@ame", "http://***"},
+          {"http://a:b@127.0.0.1?token=sesame", "http://***@127.0.0.1?***"},
+          {"127.0.0.1:1/b", "127.0.0.1:1/b"}})
+        CHECK_THROWS_WITH(s3_client({.endpoint = given, .access_key = "a", .secret_key = "s"}),
+                          Contains(std::string("s3_options.endpoint is '") + shown + "'; it "));
+    CHECK_THROWS_WITH(s3_client({.endpoint = "http://127.0.0.1:1",
+                                 .bucket = "ann:sesame@b",
+                                 .access_key = "a",
+                                 .secret_key = "s"}),
+                      Contains("bucket is '***@b'"));
+}

@@ -96,6 +96,12 @@ void backups_in_s3()
     expect_of("s3://b", "6");
     expect_of("s3://b --history 1 --position 2", "2");
     check(restored("s3://b --history 2").starts_with("perdure-inspect:"), "it has one history", {});
+    for (std::string const url : {"s3://ann:sesame@b/orders", "s3://ann:open/sesame@b",
+                                  "https://sesame@b/orders", "'s3://b/orders?token=sesame'"}) {
+        auto const said = restored(url);
+        check(said.find("has a password") != said.npos && said.find("sesame") == said.npos,
+              "a password is refused, and not quoted", {});
+    }
     check(restored("s3://b/none").find("No such file") != std::string::npos, "there is none", {});
 
     back_up(server, "orders/", 7);

@@ -349,6 +349,36 @@ TEST_CASE("postgresql: a standby cannot report that nothing is in doubt")
     CHECK(silent(std::getenv("PERDURE_POSTGRESQL_STANDBY")) == 1);
 }
 
+TEST_CASE("postgresql: no message quotes a part of the password")
+{
+    auto const message = [](std::string const& connection) {
+        boost::asio::io_context io;
+        auto const link = std::make_shared<detail::postgresql_connection>(io.get_executor());
+        link->limit(10s);
+        std::string why, all;
+        boost::asio::co_spawn(io, link->open(connection, why),
+                              [&](std::exception_ptr const&, error_code ec) {
+                                  all = ec.what();
+                                  link->close();
+                              });
+        io.run();
+        return all + why;
+    };
+    using Catch::Matchers::Contains;
+    // None of them gets as far as a name lookup or a connection.
+    for (auto const* const connection :
+         {"password=open sesame", "password=open sesame=x", "password='open sesame",
+          "postgres://ann:%sesame@127.0.0.1", "postgres://ann:sesame@[::1",
+          "postgres://ann:sesame/x@127.0.0.1?hostaddr=127.0.0.1",
+          "postgres://ann:open@x:sesame@127.0.0.1?hostaddr=127.0.0.1",
+          "postgres://127.0.0.1?password=open&sesame", "mysql://ann:sesame@127.0.0.1",
+          "hostaddr=postgres://ann:sesame@127.0.0.1"})
+        CHECK_THAT(message(connection), Contains("password") && !Contains("sesame"));
+    for (auto const* const connection : {"postgres://ann:ses%40me@127.0.0.1?sslmode=perhaps",
+                                         "hostaddr=127.0.0.1 password='s@/ e' sslmode=perhaps"})
+        CHECK_THAT(message(connection), Contains("perhaps"));
+}
+
 TEST_CASE("postgresql: another database under the same name is refused")
 {
     program p;

@@ -197,6 +197,8 @@ inline arguments parse(std::vector<std::string> const& words)
     for (auto const& w : operands) {
         if (w.empty())
             throw bad_usage{"an argument is empty"};
+        if (has_credentials(w))
+            throw bad_usage{credentials_refusal(w)};
         (a.command.empty() ? a.command : a.paths.emplace_back()) = w;
     }
     if (!is_for(all_commands, a.command))

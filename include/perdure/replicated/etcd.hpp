@@ -10,6 +10,7 @@
 // Needs Boost.JSON: link perdure::replicated_etcd.
 
 #include <perdure/detail/bad_value.hpp>
+#include <perdure/detail/redacted.hpp>
 #include <perdure/error.hpp>
 #include <perdure/fwd.hpp>
 #include <perdure/replicated/any_coordination.hpp>
@@ -137,7 +138,8 @@ private:
     {
         detail::option_check const require{"etcd_options::"};
         auto const refuse_member = [](std::string_view m, char const* why) {
-            throw std::invalid_argument("etcd_options::members has '" + std::string(m) + "'" + why);
+            throw std::invalid_argument("etcd_options::members has '" + detail::redacted(m) + "'" +
+                                        why);
         };
         auto const no_limit = (std::chrono::nanoseconds::max)();
         // A century is as good as no limit, and adding it to a time point does not overflow.

@@ -9,6 +9,7 @@
 
 // Needs OpenSSL 1.1.1 or newer: link perdure::snapshot_s3.
 
+#include <perdure/detail/redacted.hpp>
 #include <perdure/snapshot/detail/objects/credential_process.hpp>
 #include <perdure/snapshot/detail/objects/http_object_client.hpp>
 #include <perdure/snapshot/detail/objects/s3_protocol.hpp>
@@ -338,6 +339,13 @@ private:
         if (auto const wrong = wrong_with(o.region, o.keys ? s3_keys{"-", "-"} : given);
             !wrong.empty())
             throw std::invalid_argument("s3_options." + wrong);
+        // Reports of failed requests quote both.
+        for (auto const& [name, value] :
+             {std::pair("endpoint", &o.endpoint), {"bucket", &o.bucket}})
+            if (value->find_first_of("@?#") != std::string::npos)
+                throw std::invalid_argument(
+                    std::string("s3_options.") + name + " is '" + detail::redacted(*value) +
+                    "'; it takes no user, password or query, so set access_key and secret_key");
         detail::s3_protocol p;
         if (o.endpoint.starts_with("http://")) {
             p.scheme = "http";

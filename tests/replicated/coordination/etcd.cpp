@@ -145,6 +145,7 @@ TEST_CASE("etcd: options that cannot work are refused", "[replicated]")
 {
     boost::asio::io_context io;
     auto const refused = [&](etcd_options const& o) { return test::thrown([&] { etcd(io, o); }); };
+    CHECK(refused({.members = {"http://ann:s@same@10.0.0.1:2379"}}) % "'***@10.0.0.1:2379'");
     CHECK(refused({.members = {}}) % "members is empty");
     CHECK(refused({.members = {"https://10.0.0.1:2379"}}) % "'https://10.0.0.1:2379'");
     CHECK(refused({.silence_max = 0s}) % "silence_max is 0 ns");

@@ -39,6 +39,23 @@
 
 namespace perdure::detail {
 
+/// Whether libpq's errors may quote a part of the password in this connection string. They quote the
+/// text that it cannot parse, and the host, port and database, which a stray '@' or '/' shifts.
+inline bool may_reveal_password(std::string const& connection)
+{
+    auto* const options = PQconninfoParse(connection.c_str(), nullptr);
+    if (options == nullptr)
+        return true;
+    PQconninfoFree(options);
+    auto const scheme = connection.find("://");
+    if (scheme == connection.npos)
+        return false;
+    if (!connection.starts_with("postgres://") && !connection.starts_with("postgresql://"))
+        return true; // A URI in the place of a value.
+    auto const at = connection.rfind('@');
+    return at != connection.npos && at != connection.find_first_of("@/", scheme + 3);
+}
+
 /// The SQLSTATE of a server that takes no changes: it is a standby, or became one.
 inline constexpr std::string_view read_only = "25006";
 
@@ -105,6 +122,10 @@ public:
                 break;
             why += PQerrorMessage(pg_);
         }
+        if (ec && may_reveal_password(where))
+            why =
+                "The reason is not shown, because libpq may have misread a password in that text. "
+                "Put the password in single quotes, or in a URI write its @ and / as %40 and %2F";
         limit_until(end);
         if (ec)
             co_return explained(ec, "cannot connect to PostgreSQL; check the server and "

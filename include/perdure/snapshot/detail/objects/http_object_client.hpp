@@ -4,6 +4,7 @@
 #ifndef PERDURE_SNAPSHOT_DETAIL_OBJECTS_HTTP_OBJECT_CLIENT_HPP
 #define PERDURE_SNAPSHOT_DETAIL_OBJECTS_HTTP_OBJECT_CLIENT_HPP
 
+#include <perdure/detail/redacted.hpp>
 #include <perdure/snapshot/detail/objects/http_status.hpp>
 #include <perdure/snapshot/detail/objects/http_text.hpp>
 #include <perdure/snapshot/object_backend.hpp>
@@ -358,9 +359,9 @@ private:
             o.host = "localhost";
         if (o.host.front() == '[' && o.host.back() == ']') // An IPv6 address as in a URL.
             o.host = o.host.substr(1, o.host.size() - 2);
-        if (o.host.find_first_of("/ \r\n") != std::string::npos ||
+        if (o.host.find_first_of("/@? \r\n") != std::string::npos ||
             std::count(o.host.begin(), o.host.end(), ':') == 1)
-            refuse("host is '" + o.host +
+            refuse("host is '" + redacted(o.host) +
                    "'; it is a name or an address alone, such as 127.0.0.1, and the port has an "
                    "option of its own");
         if (!o.path.starts_with('/') && o.path.find("://") == std::string::npos)
