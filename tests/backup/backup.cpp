@@ -399,13 +399,14 @@ TEST_CASE("backup: the age grows while the records lack their snapshot", "[stand
     CHECK(s.copy->status().age >= 5s);
 }
 
-TEST_CASE("backup: with encrypts_copies, no file and no object holds the state as plain text",
+TEST_CASE("backup: with an encrypted log, no file and no object holds the state as plain text",
           "[standby][sim]")
 {
     constexpr std::uint64_t secret = 0x5a5a5a5a5a5a5a5a;
     stepped s;
     s.options.log.packing.encryption = std::make_shared<toy_keys>(std::uint8_t{9});
-    s.options.encrypts_copies = GENERATE(false, true);
+    if (GENERATE(false, true))
+        s.options.encrypts_copies = false;
     REQUIRE_FALSE(s.open());
     s.execute(20, secret);
     s.snapshot();

@@ -86,7 +86,6 @@ inline restored restore(objects const& from, restore_point const& to = {},
     boost::asio::io_context io;
     durable_options options{.directory = directory};
     options.log.packing = to.packing;
-    options.encrypts_copies = bool(to.packing.encryption);
     durable<journal, std::uint64_t> state(io, options);
     state.async_open([&](error_code ec, durable_report const&) { r.error = ec; });
     io.run();

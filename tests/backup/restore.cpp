@@ -512,6 +512,7 @@ TEST_CASE("backup: encrypted records need their key, even after a merge", "[stan
     constexpr std::uint64_t secret = 0x5a5a5a5a5a5a5a5a;
     stepped s;
     s.options.log.packing.encryption = std::make_shared<toy_keys>(std::uint8_t{9});
+    s.options.encrypts_copies = false;
     auto const is_plain = [&](std::string const& name) {
         return as_text(*s.stored->objects.at(name).bytes).find("ZZZZ") != std::string_view::npos;
     };
@@ -541,7 +542,6 @@ TEST_CASE("backup: encrypted records need their key, even after a merge", "[stan
     CHECK(restore(with_damage(s.stored, {parts.back()}), to).error == errc::checksum_mismatch);
     REQUIRE_FALSE(s.restore_as("restored", to));
     s.options.log.packing = {};
-    s.options.encrypts_copies = false;
     CHECK(s.open("restored") == errc::wrong_key);
 }
 
@@ -605,7 +605,6 @@ TEST_CASE("backup: a restore checks the type, and the keys of snapshots", "[stan
     stepped s;
     s.options.type = "cents/1";
     s.options.log.packing.encryption = std::make_shared<toy_keys>(std::uint8_t{9});
-    s.options.encrypts_copies = true;
     s.how.keep_bytes = 0;
     auto const keys = s.options.log.packing;
     REQUIRE_FALSE(s.open());

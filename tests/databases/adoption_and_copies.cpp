@@ -344,7 +344,7 @@ TEST_CASE("A database is restored to a time, and a new key gives its backup a ne
     auto const keys = std::make_shared<aes>(1U, aes::key{std::byte{1}});
     auto o = s.in("first");
     o.log.packing.encryption = keys;
-    o.encrypts_copies = true;
+    o.accepts_plain_database = true;
     auto const storage = [&] {
         return perdure::directory_backend(perdure::posix_files<>(), s.work / "backup");
     };

@@ -39,7 +39,7 @@ public:
         auto& storage = options_.storage;
         storage.sessions = {}; // Commands are repeated at any later time.
         storage.log.mode = perdure::recovery_mode::tail;
-        storage.encrypts_copies = true;
+        storage.accepts_plain_database = true;
         storage.directory = options_.directory = "disk1";
         storage.on_event = [](perdure::durable_event const& e) {
             if (e.kind != perdure::durable_event_kind::command_threw)

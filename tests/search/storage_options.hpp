@@ -116,7 +116,8 @@ inline void draw(run const& r, cluster& c, perdure::durable_options& o)
     r.draw("snapshot_every_bytes", o.snapshot_every_bytes, {0, 1, 2'000, 2'000, 20'000}, 8);
     r.draw("mean_time_between_failures", o.mean_time_between_failures, {10ms, 1h});
     r.draw("type", o.type, {"ledger"});
-    r.draw("encrypts_copies", o.encrypts_copies, {true});
+    r.draw("encrypts_copies", o.encrypts_copies, {false});
+    // Not drawn: accepts_plain_database, because it only prevents an exception. Databases set it.
     o.archive.depth_max = 2'000; // The model's long lists need it.
     o.wall_clock = [&c] { return c.unix_time(); };
     draw(r, c, o.log);

@@ -91,6 +91,7 @@ TEST_CASE("standby message: the bytes of version 1.3", "[standby][core][format]"
                                       "0100000000000000"
                                       "02000000"
                                       "0300000000000000");
+    CHECK(whole(copy_ask{1, 2, 3, true}) == whole(copy_ask{1, 2, 3}) + "01");
     CHECK(whole(copy_part{1, 2, 3, 4, 5, 6, 7, 8, true, as_bytes("part")}) == "04013900"
                                                                               "0100000000000000"
                                                                               "02000000"

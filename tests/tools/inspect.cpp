@@ -518,7 +518,9 @@ void unknown()
                          [](perdure::error_code ec, auto const&) { failures += ec.failed(); });
         io.run();
     }
-    expect("verify sealed", 0);
+    auto const verified = expect("verify sealed --json", 0);
+    check(verified.says("\"key\":\"" + std::to_string(sealed.keys->key_id()) + '"'),
+          "its key is named", verified);
     make_log("secret", 20, true, true);
     auto const before = contents(root / "secret");
     for (std::string const command :

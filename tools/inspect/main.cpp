@@ -321,6 +321,7 @@ private:
                                   {"bytes", s.bytes},
                                   {"raw_bytes", s.info.raw_size},
                                   {"name", s.name},
+                                  {"key", s.key.empty() ? "none" : s.key},
                                   {"state", s.error ? s.error.message() : "intact"}});
             if (s.error)
                 result = worse(result, failed(directory + '/' + s.name, s.error));

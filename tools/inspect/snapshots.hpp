@@ -57,6 +57,7 @@ struct found_snapshot {
     error_code error; ///< is_gone: the store has removed it since it was listed.
     std::set<std::string> packs; ///< That it shares chunks with.
     std::vector<std::byte> front; ///< Its first bytes.
+    std::string key{};            ///< The id of the key that encrypts it; empty if none does.
 };
 
 inline bool exists(std::string const& path)
@@ -111,6 +112,8 @@ inline found_snapshot check_snapshot(std::string const& directory,
         if (s.error == perdure::errc::wrong_key) // It is encrypted, and its checksums are right.
             s.error = {};
         s.info = content.info();
+        if (format::is_encrypted(content.header().flags))
+            s.key = std::to_string(content.header().key_id);
         if (!content.bytes().empty()) {
             auto const first = content.bytes().front();
             s.front.assign(first.begin(), first.begin() + std::min<std::ptrdiff_t>(

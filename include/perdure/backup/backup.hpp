@@ -38,8 +38,8 @@ namespace perdure {
  *  The log keeps the records that the storage lacks. The log drops them if the storage fails or
  *  lags while the disk is short of space, or if the state's snapshots need the space. Before the
  *  backup has opened, the log keeps at most backup_options::keep_bytes of them. The
- *  storage keeps the history of backup_options::keep_for, whatever the directory keeps. It holds the
- *  records as plain text, unless the state sets durable_options::encrypts_copies. If records are
+ *  storage keeps the history of backup_options::keep_for, whatever the directory keeps. The keys of an
+ *  encrypted log encrypt the backup too, so a restore needs them. If records are
  *  lost or damaged, or the object store is emptied, the backup continues from a snapshot.
  *
  *  @par Memory         twice backup_options::part_bytes, and up to 1 MiB for the times of commits.
@@ -81,8 +81,7 @@ public:
      *  Only the leader sends, and only committed commands. The backup differs from that of a durable
      *  state in these ways:
      *
-     *  - async_open() does not wait for the storage. It fails with asio::error::invalid_argument if
-     *    the log is encrypted without durable_options::encrypts_copies.
+     *  - async_open() does not wait for the storage.
      *  - On other members than the leader, status() has no position and no age, and async_reach()
      *    fails with errc::unavailable.
      *  - While the storage is unreachable, the leader keeps replica_options::bytes_waiting_max of

@@ -13,7 +13,9 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <ostream>
+#include <set>
 #include <string>
 
 namespace perdure {
@@ -67,11 +69,17 @@ struct backup_status {
     /// So can every time from this one on, in milliseconds since 1970. 0 while `last` is 0.
     std::uint64_t first_unix_ms = 0;
     std::uint64_t shortened = 0; ///< How often history was lost, for lack of space.
+    /// The ids of the keys that encrypt the stored objects, in all histories. Keep them for restores.
+    /// Unset until this object has looked at them all, and on a member that does not lead.
+    std::optional<std::set<std::uint32_t>> needed_keys{};
 
     /// On one line.
     friend std::ostream& operator<<(std::ostream& out, backup_status const& s)
     {
         out << "backed up to position " << s.last << ", " << s.bytes << " bytes sent";
+        if (s.needed_keys)
+            for (auto const id : *s.needed_keys)
+                out << (id == *s.needed_keys->begin() ? "; needs key " : ", ") << id;
         if (s.shortened != 0)
             out << "; history was dropped early for lack of space";
         if (s.age.count() != 0)

@@ -23,7 +23,10 @@
 
 #include <concepts>
 #include <cstddef>
+#include <cstdint>
 #include <memory>
+#include <optional>
+#include <set>
 #include <type_traits>
 #include <utility>
 #include <vector>
@@ -161,6 +164,13 @@ public:
     /// The present faults of this state, its backups and its group, with causes and remedies. Empty
     /// if none is known, and unless it is open. durable_options::on_health reports the changes.
     std::vector<health_problem> problems() const { return this->engine()->check_health(); }
+
+    /// The ids of the keys that this machine's log and snapshots still need. Unset unless the state is
+    /// open and could list its snapshots. A backup needs old keys longer: see backup_status::needed_keys.
+    std::optional<std::set<std::uint32_t>> needed_keys() const
+    {
+        return this->engine()->host().needed_keys();
+    }
 
     /// The number of remembered clients of async_execute_once.
     std::size_t clients() const noexcept { return this->engine()->status().clients; }

@@ -43,7 +43,8 @@ public:
      *  @tparam World   Never given. It keeps the engine out of programs that have no shared log.
      *  @param options  They replace `storage.log` of the members, which only get the log's events.
      *                  Not used: mode, verify_everything, retention, type, waits_for_space, and the
-     *                  limits of records and waiting bytes.
+     *                  limits of records and waiting bytes. A member without its own keys takes those
+     *                  of `packing`, so its snapshots and backups are encrypted too.
      *  @throws std::invalid_argument that names field, value and rule.
      */
     template <class World = detail::any_world>
@@ -82,6 +83,10 @@ public:
 private:
     template <class>
     friend class detail::log_share;
+    friend std::shared_ptr<log_encryption const> encryption_of(shared_log const& log)
+    {
+        return log.state_.options.packing.encryption;
+    }
 
     detail::shared_log_state state_;
 };

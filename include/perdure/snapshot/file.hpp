@@ -103,7 +103,7 @@ void save(std::string const& path, T const& value, error_code& ec,
     h.codec_version = codec.version();
     h.creator = "perdure";
     ec = {};
-    if (options.encrypts)
+    if (options.encrypts.value_or(false))
         detail::chunk_cipher::prepare(h, *options.keys, {}, ec);
     if (ec)
         return;

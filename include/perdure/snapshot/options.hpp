@@ -14,6 +14,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -66,8 +67,9 @@ struct snapshot_options {
     /// The keys of encrypted snapshots. Without its key, a snapshot is refused with errc::wrong_key.
     std::shared_ptr<snapshot_keys const> keys{};
 
-    /// Encrypts new snapshots with `keys`. Plain ones still load.
-    bool encrypts = false;
+    /// Whether `keys` encrypt new snapshots. Plain ones still load. Unset: only a checkpointer whose
+    /// log is encrypted does so. In a state, durable_options::encrypts_copies sets it.
+    std::optional<bool> encrypts{};
 
     /** Loads a class that has changed without a new version, even if it certainly misreads a value.
      *
@@ -101,7 +103,7 @@ inline void check(snapshot_options const& o)
     require(o.generations >= 2, "generations", o.generations,
             "at least 2 must be kept, so that one bad snapshot loses nothing");
     require(o.load_attempts != 0, "load_attempts", 0, "at least 1 is needed to load anything");
-    require(!o.encrypts || o.keys != nullptr, "encrypts", "true", "it needs snapshot_options.keys");
+    require(o.encrypts != true || o.keys != nullptr, "encrypts", "true", "it needs snapshot_options.keys");
     auto const size = o.incremental.chunk_size;
     require(size >= 4096 && size <= 256 * 1024 && (size & (size - 1)) == 0,
             "incremental.chunk_size", size, "it must be a power of two from 4096 to 262144");

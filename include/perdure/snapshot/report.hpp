@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <optional>
 #include <ostream>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -44,6 +45,12 @@ struct snapshot_info {
 };
 
 namespace detail {
+
+/// How the kept snapshots of a store are encrypted.
+struct kept_keys {
+    std::set<std::uint32_t> ids;
+    bool has_plain = false;
+};
 
 /// What a snapshot file of `size` bytes says of itself.
 inline snapshot_info describe(snapshot_header const& header, snapshot_format::footer const& footer,

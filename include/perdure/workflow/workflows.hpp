@@ -28,6 +28,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <tuple>
 #include <type_traits>
@@ -503,6 +504,13 @@ public:
 
     /// This process's counters since opening. In a group, the leader counts ends, steps and undos.
     workflow_counters counters() const { return engine_->counters(); }
+
+    /// The encryption keys that the journals still need: see basic_kept_state::needed_keys.
+    std::optional<std::set<std::uint32_t>> needed_keys() const
+    {
+        auto const* const journals = engine_->journals();
+        return journals != nullptr ? journals->host().needed_keys() : std::nullopt;
+    }
 
     /// Gives the engine to rehearse().
     friend detail::state_engine const* engine_of(basic_workflows const& w)

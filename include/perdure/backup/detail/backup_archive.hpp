@@ -6,6 +6,7 @@
 
 #include <perdure/backup/detail/backup_contents.hpp>
 #include <perdure/backup/detail/backup_core.hpp>
+#include <perdure/backup/detail/backup_keys.hpp>
 #include <perdure/backup/detail/backup_lock.hpp>
 #include <perdure/backup/detail/backup_manifest.hpp>
 #include <perdure/backup/detail/backup_notes.hpp>
@@ -60,6 +61,7 @@ public:
         bool is_read_only = false; ///< Another process may write in its directory.
         std::string host{};
         bool keeps_whole_log = false; ///< The program wants no regular snapshots.
+        bool has_keys = false;        ///< For its log or for its snapshots.
     };
 
     /// The state at the beginning of a job.
@@ -155,6 +157,8 @@ public:
         if (!storage_->is_open() && !take_lock(files, ec))
             return {.has_changed = true};
         lock_->on_taken();
+        if (source_.has_keys)
+            keys_.found(listed_);
         listed_ = {};
         owner_.claim(files, source_.directory, *storage_, now.random | 1, ec);
         manifest_.owner = owner_.name();
@@ -202,6 +206,10 @@ public:
         if (!ec || lacks_space)
             r.more = retire(manifest_.clock.without_pauses(now.unix_ms, keep_for_), lacks_space) ||
                      r.more;
+        if (!ec) {
+            r.more = keys_.read_some(*storage_) || r.more;
+            storage_->select(history_);
+        }
         r.more = r.more && !unsent && !unmerged;
         for (auto const& fault : {contents_.removals().error(), contents_.unreadable(), refusal_,
                                   unmerged, unsent, unrenewed})
@@ -209,6 +217,9 @@ public:
                 r.trouble = fault;
         PERDURE_COSTLY_ASSERT(contents_.check_invariants() == 0);
         r.restorable = restorable();
+        r.needed_keys = keys_.needed();
+        if (r.needed_keys && upload_ && upload_->snapshot.key)
+            r.needed_keys->insert(*upload_->snapshot.key);
         r.lacks_snapshot =
             !ec &&
             (r.restorable.last < last || wants_copy(now, last) || is_snapshot_due(now, last)) &&
@@ -535,10 +546,16 @@ private:
         if (ec)
             return;
         contents_.part_stored(p.positions, p.bytes.size());
+        note_key(p.positions, p.bytes);
         if (p.positions.first == 1)
             contents_.first_record_dated(
                 load_little<std::uint64_t>(p.bytes.data() + backup_format::header_bytes + 4));
         bytes_ += p.bytes.size();
+    }
+
+    void note_key(position_range part, std::span<std::byte const> bytes)
+    {
+        keys_.stored(storage_->stored(backup_format::name_of(part)), backup_format::key_in(bytes));
     }
 
     backup_reading::plain_part read_part(stored_part const& part, error_code& ec)
@@ -575,6 +592,7 @@ private:
         position_range const range{parts.begin()->first, parts.rbegin()->second.last};
         storage_->put(backup_format::name_of(range), bytes, ec);
         contents_.merged(range, bytes.size(), ec);
+        note_key(range, bytes);
         return !ec;
     }
 
@@ -593,6 +611,7 @@ private:
             return false;
         error_code ec;
         auto const gone = storage_->remove(names, ec);
+        keys_.removed(std::span(names).first(gone));
         removals.done(gone, ec);
         return !ec;
     }
@@ -712,6 +731,7 @@ private:
             refuse(ec);
             upload_.reset();
         } else if (upload_->is_done()) {
+            keys_.stored(storage_->stored(s.name), s.key);
             contents_.space_snapshots(keep_for_);
             upload_.reset();
         }
@@ -754,6 +774,7 @@ private:
     std::map<std::uint32_t, object_list> older_; ///< Other histories, during the opening.
     backup_owner owner_;
     backup_contents contents_;
+    backup_keys keys_;
     std::uint64_t salt_ = 0, bytes_ = 0;
     time_point opened_at_{};
     time_point seen_at_{};      ///< Of the last job.

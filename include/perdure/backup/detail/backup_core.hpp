@@ -24,6 +24,7 @@
 #include <deque>
 #include <memory>
 #include <optional>
+#include <set>
 #include <span>
 #include <utility>
 #include <vector>
@@ -85,6 +86,7 @@ struct backup_round {
         bool was_emptied = false;    ///< See backup_storage.
         bool has_renewed = false;    ///< The storage has changed, which renews a lease.
         std::uint64_t bytes = 0, shortened = 0;
+        std::optional<std::set<std::uint32_t>> needed_keys{}; ///< See backup_status.
         error_code trouble{}; ///< A fault that has not stopped the records.
     };
 };
@@ -222,6 +224,7 @@ public:
         status_.first_unix_ms = r.restorable.first_unix_ms;
         status_.last = r.restorable.last;
         status_.bytes = r.bytes;
+        status_.needed_keys = r.needed_keys;
         status_.shortened = r.shortened;
         if (r.has_renewed && renew_at_ != (time_point::max)()) {
             renew_at_ = after(round_began_, backup_lease::renewed_every);

@@ -11,6 +11,7 @@
 #include <perdure/wal/detail/format/layout.hpp>
 #include <perdure/wal/packing.hpp>
 #include <perdure/wal/position.hpp>
+#include <perdure/world/detail/explained.hpp>
 
 #include <algorithm>
 #include <array>
@@ -37,6 +38,8 @@ inline constexpr std::size_t header_bytes = 40;
 inline constexpr std::size_t group_bytes = 12;
 /// The header of a part and of its first group. These bytes are never encrypted.
 inline constexpr std::size_t front_bytes = header_bytes + group_bytes;
+/// The end of an encrypted part: the key's id, the salt, the tag and the checksum.
+inline constexpr std::size_t trailer_bytes = 4 + 8 + wal_format::tag_bytes + 4;
 
 /// A batch of records, and a time by which they were committed.
 struct group {
@@ -153,6 +156,13 @@ inline bool is_encrypted(std::span<std::byte const> bytes)
     return as_text(r.bytes(magic.size())) == magic && r.u16() == encrypted_version && r.u16() != 0;
 }
 
+/// The id of the key that encrypts a whole part. Nothing if it is plain.
+inline std::optional<std::uint32_t> key_in(std::span<std::byte const> part)
+{
+    return is_encrypted(part) ? std::optional(byte_reader(part.last(trailer_bytes)).u32())
+                              : std::nullopt;
+}
+
 /// Each part has its own key, as a segment of the log has. So its nonce may be zero.
 inline std::unique_ptr<segment_cipher> cipher_of(std::span<std::byte const> part,
                                                  log_encryption const& keys, std::uint32_t key_id,
@@ -201,7 +211,6 @@ inline void encrypt(std::vector<std::byte>& part, log_encryption const& keys, st
  */
 inline void decrypt(std::vector<std::byte>& part, log_encryption const* keys, error_code& ec)
 {
-    constexpr std::size_t trailer_bytes = 4 + 8 + wal_format::tag_bytes + 4;
     ec = {};
     if (!is_encrypted(part))
         return;
@@ -209,20 +218,20 @@ inline void decrypt(std::vector<std::byte>& part, log_encryption const* keys, er
         ec = errc::checksum_mismatch;
     else if (part.size() < front_bytes + trailer_bytes)
         ec = errc::malformed;
-    else if (!keys || load_little<std::uint16_t>(part.data() + magic.size() + 2) !=
-                          static_cast<std::uint16_t>(keys->kind()))
-        ec = errc::wrong_key;
     if (ec)
         return;
     std::span const all(part);
     byte_reader trailer(all.last(trailer_bytes));
     auto const key_id = trailer.u32();
-    auto const cipher = cipher_of(part, *keys, key_id, trailer.u64());
+    auto const salt = trailer.u64();
+    bool const has_kind = keys && load_little<std::uint16_t>(part.data() + magic.size() + 2) ==
+                                      static_cast<std::uint16_t>(keys->kind());
+    auto const cipher = has_kind ? cipher_of(part, *keys, key_id, salt) : nullptr;
     auto const tag = trailer.bytes(wal_format::tag_bytes).first<wal_format::tag_bytes>();
     std::array<std::byte, wal_format::nonce_bytes> const nonce{};
     auto const text = all.subspan(front_bytes, all.size() - front_bytes - trailer_bytes);
     if (!cipher || !cipher->open(nonce, all.first(front_bytes), text, tag)) {
-        ec = errc::wrong_key;
+        ec = explained(errc::wrong_key, "the backup needs key " + std::to_string(key_id));
         return;
     }
     part.resize(part.size() - trailer_bytes);

@@ -101,8 +101,6 @@ public:
         error_code ec;
         if (life_.is(phase::initial) && log() == nullptr)
             ec = errc::closed;
-        else if (life_.is(phase::initial) && !disk_)
-            ec = check_backup_encryption(state_->options());
         if (!ec)
             ec = life_.begin_opening();
         if (ec)
@@ -336,7 +334,7 @@ private:
                 options_.unix_time_ms(),
                 world_.entropy(),
                 world_.now(),
-                o.encrypts && o.keys ? std::optional(o.keys->key_id()) : std::nullopt,
+                o.encrypts == true ? std::optional(o.keys->key_id()) : std::nullopt,
                 committed()};
     }
 
@@ -372,7 +370,8 @@ private:
                                           state_->host().types().database != nullptr,
                                           o.log.read_only,
                                           host(),
-                                          o.snapshot_every_bytes == 0};
+                                          o.snapshot_every_bytes == 0,
+                                          o.snapshots.keys != nullptr};
         try {
             if (!storage_) {
                 storage_ = connect_();

@@ -5,6 +5,7 @@
 #define PERDURE_BACKUP_DETAIL_RESTORER_HPP
 
 #include <perdure/backup/detail/backup_draft.hpp>
+#include <perdure/backup/detail/backup_keys.hpp>
 #include <perdure/backup/detail/backup_manifest.hpp>
 #include <perdure/backup/detail/backup_names.hpp>
 #include <perdure/backup/detail/backup_notes.hpp>
@@ -27,6 +28,7 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <iterator>
 #include <map>
 #include <optional>
@@ -204,8 +206,23 @@ private:
         log_ = manifest_->state.log;
         check_type(manifest_->state.type, ec);
         if (manifest_->encrypted && !to_.packing.encryption)
-            ec = explained(errc::wrong_key,
-                           "the backup is encrypted, so restore_point::packing needs its keys");
+            ec = explained(errc::wrong_key, "the backup needs " + newest_key(objects) +
+                                                ", but the restore has no keys");
+    }
+
+    /// For a message.
+    std::string newest_key(std::vector<stored_object> const& objects) const
+    {
+        auto sorted = objects;
+        std::ranges::sort(sorted, std::greater(), &stored_object::name);
+        for (auto const& o : sorted) {
+            error_code unread;
+            if (auto const key = key_of(from_, o, unread))
+                return "key " + std::to_string(*key);
+            if (unread)
+                break;
+        }
+        return "the keys of its log";
     }
 
     void write_identity(std::uint64_t salt, error_code& ec)

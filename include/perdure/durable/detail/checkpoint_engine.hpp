@@ -12,6 +12,7 @@
 #include <perdure/durable/detail/checkpoints/first_checkpoint.hpp>
 #include <perdure/durable/detail/directory/recoverable.hpp>
 #include <perdure/durable/detail/snapshots/guarded_trial.hpp>
+#include <perdure/durable/detail/snapshots/snapshot_cipher.hpp>
 #include <perdure/error.hpp>
 #include <perdure/snapshot/store.hpp>
 #include <perdure/wal/detail/write/log_engine.hpp>
@@ -74,6 +75,9 @@ public:
           directory_(std::move(directory)),
           options_(std::move(options))
     {
+        auto const& packing = log_view<any_world>{*log}.options().packing;
+        with_keys_of(packing, options_);
+        options_.encrypts = options_.encrypts.value_or(packing.encryption != nullptr);
         check(options_);
         if (!log_view<any_world>{*log}.options().retention.empty())
             throw std::invalid_argument(
@@ -92,7 +96,8 @@ public:
 
     checkpoint_bytes encode(State const& state) const
     {
-        return checkpoint_bytes(state, world_.blocking_files(), place_);
+        return checkpoint_bytes(state, world_.blocking_files(), place_,
+                                options_.encrypts == true ? options_.keys.get() : nullptr);
     }
 
     asio::any_io_executor const& executor() const noexcept { return executor_; }

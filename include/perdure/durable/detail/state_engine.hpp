@@ -19,8 +19,10 @@
 #include <perdure/world/detail/waiter.hpp>
 
 #include <cstddef>
+#include <cstdint>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -49,6 +51,7 @@ public:
     /// The types of the first state, including those of the named states.
     virtual durable_types const& types() const noexcept = 0;
     virtual state_metrics metrics() const = 0;
+    virtual std::optional<std::set<std::uint32_t>> needed_keys() const = 0;
     virtual void add_problem_source(problem_source) = 0;
     /// A standby has stopped for good. The problems show that even while the state is not open.
     virtual void report_stop(std::optional<health_problem> const&) = 0;

@@ -39,6 +39,7 @@
 #include <exception>
 #include <memory>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <utility>
@@ -99,6 +100,14 @@ public:
     {
         return {log() ? log()->status() : log_status(), times_.histogram(), parts_.refusals,
                 saver_.schedule().interval(world_.now())};
+    }
+    std::optional<std::set<std::uint32_t>> needed_keys() const override
+    {
+        if (!core_.life().is(phase::open) || !log() || !parts_.snapshots->kept())
+            return std::nullopt;
+        auto ids = log()->needed_keys();
+        ids.merge(std::set(parts_.snapshots->keys().ids));
+        return ids;
     }
     std::vector<health_problem> check_health() const override
     {
@@ -298,6 +307,8 @@ public:
     {
         auto const self = this->shared_from_this();
         auto const inside = this->enter();
+        if (!core_.read_refusal() && saver_.defer_if_replacing(who))
+            return;
         if (auto const ec = core_.is_saving() ? errc::overloaded : core_.read_refusal())
             return refuse(who, ec, snapshot_info());
         if (options().log.read_only)
@@ -401,6 +412,7 @@ private:
             (saver_.schedule().exceeds_log_bound() || report.commands_skipped != 0 ||
              !report.log.lost.empty() || saver_.keeps_copy()))
             saver_.take(true);
+        saver_.replace_plain();
         if (core_.life().is(phase::closing))
             log()->prepare_close();
         this->call_last([this] { tell_change(core_.life().refusal()); });

@@ -78,6 +78,9 @@ public:
         holds_commands_ = parts_.rules().holds_commands;
         schedule_.held(holds_commands_ ? opening.replayed_count() : 0);
         replay_rules_.on_opened(parts_.codec.types, report);
+        auto const& o = parts_.options;
+        if (o.snapshots.encrypts == true && o.snapshot_every_bytes != 0 && !o.log.read_only)
+            replacements_left_ = o.snapshots.generations;
     }
     /// Whether the opening must wait for take_overdue(): see overdue_snapshot.hpp. Call opened() first.
     bool is_overdue(state_opening<World> const& opening) const
@@ -110,6 +113,26 @@ public:
                     done();
             });
         });
+    }
+
+    /// A quiet state takes no snapshots by itself, so it would keep its plain ones for ever.
+    void replace_plain()
+    {
+        if (!replaces_plain() || core_.is_saving())
+            return;
+        schedule_.repeat_at(world_.now()); // A member saves when it is its turn.
+        if (!parts_.member && core_.may_save())
+            take(true);
+    }
+    /// Returns whether the caller gets the snapshot after the one in flight. A program that saves at
+    /// its start must not fail because of replace_plain().
+    bool defer_if_replacing(arriving<snapshot_info>& caller)
+    {
+        if (!core_.is_saving() || !replaces_plain() || !callers_.empty())
+            return false;
+        defer(caller);
+        callers_need_next_ = true;
+        return true;
     }
 
     void logged(std::uint64_t bytes) noexcept
@@ -299,6 +322,10 @@ private:
     static constexpr std::chrono::seconds copy_time{60};
 
     bool takes(kind k) const noexcept { return parts_.storage->usual_snapshot() == k; }
+    bool replaces_plain() const
+    {
+        return replacements_left_ != 0 && parts_.snapshots && parts_.snapshots->keys().has_plain;
+    }
     bool is_large() const noexcept { return schedule_.next_bytes() >= large_bytes; }
     bool needs_turn() const noexcept
     {
@@ -325,6 +352,10 @@ private:
             taken(ec, std::move(info), whole);
             if (then)
                 then(ec);
+            if (std::exchange(callers_need_next_, false) && !runner->has_ended())
+                take_deferred(core_.read_refusal());
+            if (!ec && !runner->has_ended())
+                replace_plain();
             runner->run();
         };
     }
@@ -465,6 +496,8 @@ private:
         error_ = ec;
         if (ec != asio::error::operation_aborted)
             schedule_.ended(world_.now(), !ec);
+        if (!ec && replacements_left_ != 0)
+            --replacements_left_;
         if (!ec)
             note(info, whole ? 0 : parts_.state.reached() + 1, callers_.empty(), copy_time);
         if (!ec && !core_.life().failure())
@@ -487,7 +520,8 @@ private:
                                   make_error_code(boost::system::errc::not_enough_memory),
                                   std::move(why),
                                   {}});
-        callers_.complete_all(ec, info);
+        if (!callers_need_next_)
+            callers_.complete_all(ec, info);
     }
 
     World& world_;
@@ -499,7 +533,10 @@ private:
     bool awaits_turn_ = false;    ///< The members of a group save large states one after the other.
     bool is_taking_overdue_ = false;
     bool has_freed_leftovers_ = false;
+    bool callers_need_next_ = false;     ///< They came after the snapshot in flight had begun.
     std::uint32_t checkpoints_owed_ = 0; ///< Until the store drops the newest copy.
+    std::uint32_t replacements_left_ =
+        0; ///< A plain snapshot that cannot be removed ends them too.
     error_code error_;
     proven_snapshot proven_;
     replay_rules replay_rules_;

@@ -10,12 +10,14 @@
 #include <perdure/snapshot/archive_io.hpp>
 #include <perdure/snapshot/codec.hpp>
 #include <perdure/snapshot/detail/archive/shape_watch.hpp>
+#include <perdure/snapshot/detail/store/chunk_cipher.hpp>
 #include <perdure/snapshot/detail/store/reader.hpp>
 #include <perdure/world/detail/any_world.hpp>
 
 #include <boost/system/system_error.hpp>
 
 #include <algorithm>
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -29,15 +31,19 @@ namespace perdure::detail {
 /* An encoded state, between the call that takes a checkpoint and the write of its snapshot.
  *
  * The bytes are in small pieces, so they are never in memory twice. When memory runs short, the rest
- * goes into a file without a name. So a state that fits into memory once can be saved.
+ * goes into a file without a name. So a state that fits into memory once can be saved. If the snapshot
+ * is encrypted, so is that file, under a key of its own.
  */
 class checkpoint_bytes {
 public:
-    /// Blocks. A failure sets `error`. @param directory  gets the file, if one is needed
+    /// Blocks. A failure sets `error`.
+    /// @param directory  gets the file, if one is needed
+    /// @param keys       encrypt that file; may be null
     template <class State>
-    checkpoint_bytes(State const& state, any_files files, std::string const& directory)
+    checkpoint_bytes(State const& state, any_files files, std::string const& directory,
+                     snapshot_keys const* keys)
     {
-        sink to(*this, files, directory);
+        sink to(*this, files, directory, keys);
         translate_encode(
             [&] {
                 shapes_ = record_shapes(to, [&] { portable_codec().encode(state, to); });
@@ -60,23 +66,37 @@ public:
         for (auto& piece : pieces_)
             copy_to(to, std::exchange(piece, {}));
         auto const file = std::move(file_);
-        for (std::uint64_t at = 0, filled = 0;; at += filled) {
-            auto const room = to.exchange(static_cast<std::size_t>(filled));
-            filled = std::min<std::uint64_t>(room.size(), in_file_ - at);
-            if (filled == 0)
-                return;
+        std::vector<std::byte> piece;
+        for (std::uint64_t at = 0; at != in_file_; at += piece.size()) {
+            piece.resize(
+                static_cast<std::size_t>(std::min<std::uint64_t>(piece_bytes, in_file_ - at)));
             error_code ec;
-            read_exactly(*file, at, room.first(static_cast<std::size_t>(filled)), ec);
+            read_exactly(*file, at, piece, ec);
+            if (!ec && cipher_ &&
+                !cipher_->open(nonce_at(at), {}, piece,
+                               tags_[static_cast<std::size_t>(at / piece_bytes)]))
+                ec = errc::checksum_mismatch;
             if (ec)
                 throw boost::system::system_error(ec);
+            copy_to(to, piece);
         }
     }
 
 private:
+    static constexpr std::size_t piece_bytes = 64 << 10;
+
+    static std::array<std::byte, 12> nonce_at(std::uint64_t offset)
+    {
+        std::array<std::byte, 12> nonce{};
+        store_little(nonce.data() + 4, offset);
+        return nonce;
+    }
+
     class sink final : public byte_sink {
     public:
-        sink(checkpoint_bytes& bytes, any_files& files, std::string const& directory)
-            : bytes_(bytes), files_(files), directory_(directory)
+        sink(checkpoint_bytes& bytes, any_files& files, std::string const& directory,
+             snapshot_keys const* keys)
+            : bytes_(bytes), files_(files), directory_(directory), keys_(keys)
         {
         }
 
@@ -95,7 +115,6 @@ private:
         }
 
     private:
-        static constexpr std::size_t piece_bytes = 64 << 10;
         static constexpr std::size_t pieces_between_looks = 64;
         /// The write of the snapshot needs buffers and threads.
         static constexpr std::uint64_t reserve_min = 32 << 20;
@@ -107,7 +126,11 @@ private:
             bytes_.size += piece_.size();
             error_code ec;
             if (bytes_.file_) {
-                bytes_.file_->write_at(bytes_.in_file_, piece_, ec);
+                if (bytes_.cipher_ && !bytes_.cipher_->seal(nonce_at(bytes_.in_file_), {}, piece_,
+                                                            bytes_.tags_.emplace_back()))
+                    ec = errc::wrong_key;
+                else
+                    bytes_.file_->write_at(bytes_.in_file_, piece_, ec);
                 bytes_.in_file_ += piece_.size();
             } else {
                 bytes_.pieces_.push_back(std::exchange(piece_, {}));
@@ -129,6 +152,15 @@ private:
         /// If a crash leaves the name, the next store removes it.
         void begin_file(error_code& ec)
         {
+            if (keys_ != nullptr) {
+                snapshot_header h;
+                chunk_cipher::prepare(h, *keys_, {}, ec); // It draws a salt.
+                bytes_.cipher_ = keys_->cipher_for(h.key_id, h.log_id, h.salt);
+                if (!ec && !bytes_.cipher_)
+                    ec = errc::wrong_key;
+                if (ec)
+                    return;
+            }
             auto const path = directory_ + "/.tmp-0-checkpoint";
             bytes_.file_ =
                 std::make_shared<any_files::file>(files_.open(path, open_mode::create, ec));
@@ -139,6 +171,7 @@ private:
         checkpoint_bytes& bytes_;
         any_files& files_;
         std::string const& directory_;
+        snapshot_keys const* keys_;
         std::vector<std::byte> piece_;
         std::size_t used_ = 0; ///< Of `piece_`.
         std::uint64_t reserve_ = reserve_min;
@@ -150,6 +183,8 @@ private:
     /// Has the bytes after the pieces. It is shared, because a deferred operation may be copied.
     std::shared_ptr<any_files::file> file_;
     std::uint64_t in_file_ = 0;
+    std::shared_ptr<snapshot_cipher> cipher_; ///< Null if the file is plain.
+    std::vector<chunk_cipher::tag> tags_;     ///< One for each piece in the file.
 };
 
 } // namespace perdure::detail

@@ -16,6 +16,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <set>
 #include <span>
 #include <vector>
 
@@ -122,6 +123,8 @@ public:
     virtual void stop() = 0;
 
     virtual log_status status() const = 0;
+    /// The keys that encrypt the records on this machine's disk.
+    virtual std::set<std::uint32_t> needed_keys() const { return {}; }
     /// The problems of the log's disk and group.
     virtual health_findings health() = 0;
     /// Null unless this is the log of a group.

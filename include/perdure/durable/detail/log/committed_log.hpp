@@ -4,19 +4,12 @@
 #ifndef PERDURE_DURABLE_DETAIL_LOG_COMMITTED_LOG_HPP
 #define PERDURE_DURABLE_DETAIL_LOG_COMMITTED_LOG_HPP
 
-#include <perdure/detail/hide_qt_macros.hpp>
-// Qt's macros are hidden until the end of this file.
-
 #include <perdure/detail/shared_function.hpp>
 #include <perdure/durable/detail/directory/recoverable.hpp>
-#include <perdure/durable/options.hpp>
 #include <perdure/error.hpp>
 #include <perdure/time.hpp>
 #include <perdure/wal/detail/format/layout.hpp>
 #include <perdure/wal/position.hpp>
-#include <perdure/world/detail/explained.hpp>
-
-#include <boost/asio/error.hpp>
 
 #include <cstddef>
 #include <cstdint>
@@ -32,16 +25,6 @@ namespace perdure::detail {
 inline constexpr std::byte backup_entry_tag{0xfe};
 /// The record that ends such a log.
 inline constexpr std::byte backup_end_tag{0xff};
-
-/// An error if a group's backup would hold data as plain text that its log encrypts.
-inline error_code check_backup_encryption(durable_options const& o)
-{
-    if (!o.log.packing.encryption || o.encrypts_copies)
-        return {};
-    return explained(asio::error::invalid_argument,
-                     "the group's log is encrypted, but its backup would be plain text; set "
-                     "storage.encrypts_copies");
-}
 
 /// Reads committed entries in order. The log keeps a limited number of bytes for it.
 class committed_reader {
@@ -82,7 +65,5 @@ protected:
 };
 
 } // namespace perdure::detail
-
-#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

@@ -24,6 +24,7 @@
 #include <cstddef>
 #include <memory>
 #include <optional>
+#include <set>
 #include <span>
 #include <utility>
 #include <vector>
@@ -94,6 +95,8 @@ public:
     virtual position next_position() const = 0;
     virtual wal_counters counters() const = 0;
     virtual latency_histogram sync_times() const { return {}; }
+    /// See log_engine::needed_keys.
+    virtual std::set<std::uint32_t> needed_keys() const { return {}; }
 
     /// See log_opener::set_witness.
     bool set_witness(std::shared_ptr<log_witness> const& witness)
@@ -166,6 +169,7 @@ public:
     std::optional<wal_event> trouble() const override { return engine().trouble(); }
     bool has_failed() const override { return engine().failure().failed(); }
     latency_histogram sync_times() const override { return engine().sync_times(); }
+    std::set<std::uint32_t> needed_keys() const override { return engine().needed_keys(); }
 
     basic_wal<any_world>* wal() noexcept override { return &log_; }
 

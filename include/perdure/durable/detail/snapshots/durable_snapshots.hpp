@@ -44,6 +44,8 @@ public:
     /// The positions, as in the headers, of the usable snapshots after the last load or save, oldest
     /// first. Nothing if they are unknown.
     virtual std::optional<std::vector<std::uint64_t>> kept() const = 0;
+    /// How those are encrypted.
+    virtual kept_keys const& keys() const = 0;
     /// Cancels all operations. Calls back when no job runs any more and the lock is released.
     virtual void close(shared_function<void()>) = 0;
     /// Encodes the image before it returns.

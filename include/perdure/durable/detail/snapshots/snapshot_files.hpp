@@ -192,19 +192,13 @@ void copy_file(Files& files, Source& source, std::uint64_t size, std::string con
         target.sync(sync_mode::all, ec);
 }
 
-/// Sets `ec` to wrong_key if `keys` cannot decrypt one of the snapshots. `keys` may be null.
-template <class Files>
-void check_keys(Files& files, std::string const& directory, snapshot_keys const* keys,
-                error_code& ec)
+/// Sets `ec` to wrong_key if `keys` cannot decrypt the snapshot that begins with these bytes. `keys` may be null.
+inline void check_key(std::span<std::byte const> front, snapshot_keys const* keys, error_code& ec)
 {
-    for (auto const& f : snapshots_in(files, directory)) {
-        if (ec || f.pack)
-            continue;
-        auto file = files.open(directory + '/' + name_of(f), open_mode::read, ec);
-        auto const header = ec ? snapshot_header() : header_of(file, ec);
-        if (!ec) [[maybe_unused]]
-            chunk_cipher const cipher(header, keys, ec);
-    }
+    std::size_t size = 0;
+    error_code damaged;
+    [[maybe_unused]] chunk_cipher const cipher(snapshot_format::decode_header(front, size, damaged),
+                                               keys, ec);
 }
 
 } // namespace perdure::detail::snapshot_files

@@ -59,6 +59,7 @@ public:
         op->start();
     }
     std::optional<std::vector<std::uint64_t>> kept() const override { return store_->kept(); }
+    kept_keys const& keys() const override { return store_->keys(); }
     void close(shared_function<void()> f) override { store_->close(std::move(f)); }
 
     void save(durable_image const& image, saved_function f) override

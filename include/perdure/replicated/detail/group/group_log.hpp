@@ -18,6 +18,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <set>
 #include <span>
 #include <utility>
 #include <vector>
@@ -136,6 +137,7 @@ public:
         auto const& log = *parts_.log;
         return {log.id(), log.counters(), log.sync_times(), log.is_full()};
     }
+    std::set<std::uint32_t> needed_keys() const override { return parts_.log->needed_keys(); }
     health_findings health() override { return runner_->health().findings(); }
 
 private:

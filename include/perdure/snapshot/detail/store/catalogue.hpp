@@ -118,7 +118,7 @@ public:
         h.codec_version = codec_version;
         h.log_id = options().log_id;
         h.creator = creator();
-        if (options().encrypts)
+        if (options().encrypts.value_or(false))
             detail::chunk_cipher::prepare(h, *options().keys, std::exchange(store_.salt, {}), ec);
         if (ec)
             return std::nullopt;

@@ -9,6 +9,7 @@
 #include <perdure/error.hpp>
 #include <perdure/snapshot/detail/store/layout.hpp>
 #include <perdure/snapshot/encryption.hpp>
+#include <perdure/world/detail/explained.hpp>
 #include <perdure/world/detail/system.hpp>
 
 #include <boost/assert.hpp>
@@ -19,6 +20,7 @@
 #include <cstdint>
 #include <memory>
 #include <span>
+#include <string>
 #include <vector>
 
 namespace perdure::detail {
@@ -63,7 +65,7 @@ public:
         tag check{};
         if (!own_ || !names_ || !own_->seal(nonce_of(use::key_check, 0), {}, {}, check) ||
             check != h.key_check)
-            ec = errc::wrong_key;
+            ec = explained(errc::wrong_key, "a snapshot needs key " + std::to_string(h.key_id));
     }
 
     bool encrypts() const noexcept { return own_ != nullptr; }

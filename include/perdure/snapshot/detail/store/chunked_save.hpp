@@ -52,7 +52,7 @@ public:
         // A user's codec may use archives in any way.
         needs_shapes_ = codec < first_user_codec;
         auto const& world = state_->world;
-        auto const salt = state_->catalogue.options().encrypts
+        auto const salt = state_->catalogue.options().encrypts.value_or(false)
                               ? hash128{world.entropy(), world.entropy()}
                               : hash128{};
         state_->run(
@@ -276,13 +276,16 @@ private:
         if (!has_log_)
             return;
         kept_ = state_->inventory().kept();
+        keys_ = state_->inventory().keys();
         has_kept_ = true;
     }
     void complete(error_code ec)
     {
         BOOST_ASSERT(writing_ && !is_producing());
-        if (has_kept_)
+        if (has_kept_) {
             state_->kept = std::move(kept_);
+            state_->keys = std::move(keys_);
+        }
         waiting.complete_all(ec, info_);
         publishing_.complete_all(ec, info_);
         state_->ended(*this);
@@ -295,6 +298,7 @@ private:
     std::shared_ptr<typename State::upload_type> writer_; ///< Closing the store drops it.
     bool has_log_;
     typename State::positions kept_;
+    kept_keys keys_;
     bool has_kept_ = false;
     bool needs_shapes_ = false, has_chunks_ = false;
     chunk chunk_;

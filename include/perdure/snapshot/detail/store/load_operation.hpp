@@ -177,9 +177,11 @@ public:
                     work_(info_, report_, ec);
                 if (has_log && (!ec || ec == errc::no_snapshot || ec == errc::no_good_snapshot))
                     kept_ = state_->inventory().kept();
+                keys_ = state_->inventory().keys();
             },
             [this, self = this->shared_from_this()](error_code ec) {
                 state_->kept = std::move(kept_);
+                state_->keys = std::move(keys_);
                 waiting.complete_all(ec, info_, report_);
                 state_->ended(*this);
             });
@@ -194,6 +196,7 @@ private:
     snapshot_info info_;
     snapshot_report report_;
     typename State::positions kept_;
+    kept_keys keys_;
 };
 
 } // namespace perdure::detail

@@ -99,6 +99,7 @@ public:
         return new_shared<streamed_save<state>>(state_, std::move(encode), std::move(encoded));
     }
     std::optional<std::vector<std::uint64_t>> kept() const override { return state_->kept; }
+    kept_keys const& keys() const override { return state_->keys; }
     snapshot_read_function reader() const override
     {
         if constexpr (!state::reads_beside)

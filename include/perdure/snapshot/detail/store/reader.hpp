@@ -189,7 +189,7 @@ public:
             read_stored(i, stored_, ec);
         }
         if (!ec)
-            ec = errc::wrong_key;
+            authenticate(ec);
     }
 
     // Fills `raw`, which has the chunk's raw size.

@@ -106,6 +106,7 @@ public:
     virtual std::shared_ptr<snapshot_save> stream(shared_function<void(byte_sink&)> encode,
                                                   shared_function<void()> encoded) = 0;
     virtual std::optional<std::vector<std::uint64_t>> kept() const = 0;
+    virtual kept_keys const& keys() const = 0;
     /// Null if the back end takes one call at a time.
     virtual snapshot_read_function reader() const = 0;
     virtual void close(shared_function<void()>) = 0;

@@ -198,6 +198,21 @@ public:
         return sorted;
     }
 
+    /// Call it after kept(), which reads the headers.
+    kept_keys keys() const
+    {
+        kept_keys all;
+        for (auto const& [id, h] : headers_) {
+            if (!seen_.contains(id))
+                continue;
+            if (snapshot_format::is_encrypted(h.flags))
+                all.ids.insert(h.key_id);
+            else
+                all.has_plain = true;
+        }
+        return all;
+    }
+
     /// The chunks that the next snapshot may share: those of the newest usable one, if it has the
     /// same key.
     std::shared_ptr<shared_chunks const> base(listing const& all, snapshot_header const& next)

@@ -66,6 +66,7 @@ public:
     bool has_log = false;        // Only then is `kept` maintained.
     bool has_no_lock = false;    // Its owner guards the directory.
     positions kept;
+    kept_keys keys; // Of the same snapshots.
 
     snapshot_inventory<Backend>& inventory() noexcept { return inventory_of(catalogue); }
 

@@ -17,6 +17,7 @@
 #include <cstddef>
 #include <memory>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <utility>
@@ -150,6 +151,8 @@ public:
     virtual std::uint64_t newest_segment() const = 0;
     virtual wal_counters counters() const = 0;
     virtual latency_histogram sync_times() const = 0;
+    /// The keys of its segments, and of the one that is made in advance.
+    virtual std::set<std::uint32_t> needed_keys() const = 0;
     virtual error_code failure() const = 0;
 };
 

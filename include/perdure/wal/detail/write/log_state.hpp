@@ -23,6 +23,7 @@
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -221,6 +222,19 @@ public:
     }
     wal_counters counters() const override { return locked()->writing().counters(); }
     latency_histogram sync_times() const override { return locked()->sync_times(); }
+    std::set<std::uint32_t> needed_keys() const override
+    {
+        std::set<std::uint32_t> ids;
+        auto const add = [&ids](wal_format::segment_header const& h) {
+            if (h.encryption != wal_format::encryption_kind::none)
+                ids.insert(h.key_id);
+        };
+        auto const held = locked();
+        for (auto const& segment : held->writing().chain())
+            add(segment.header);
+        add(held->writing().next_header());
+        return ids;
+    }
     error_code failure() const override { return locked()->cause(); }
     std::optional<wal_event> trouble() const override { return locked()->trouble(world_.now()); }
     position trim_wanted() const override { return locked()->keeping().wanted(); }

@@ -55,8 +55,8 @@ public:
     void begin(member_id caller, reply const& done)
     {
         auto const state = state_.lock();
-        if (auto const ec = state ? check_backup_encryption(state->options()) : errc::closed)
-            return done(ec, {});
+        if (!state)
+            return done(errc::closed, {});
         state->when_current([self = shared_from_this(), caller, done](error_code ec) {
             if (ec)
                 return done(ec, {});

@@ -21,6 +21,7 @@
 #include <cstddef>
 #include <memory>
 #include <optional>
+#include <set>
 #include <span>
 #include <stdexcept>
 #include <string>
@@ -190,6 +191,10 @@ public:
     latency_histogram sync_times() const override
     {
         return log() ? log()->sync_times() : latency_histogram();
+    }
+    std::set<std::uint32_t> needed_keys() const override
+    {
+        return log() ? log()->needed_keys() : std::set<std::uint32_t>();
     }
 
 private:
