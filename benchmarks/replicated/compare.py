@@ -10,8 +10,10 @@ A turn spans at least three of perdure's snapshots or ten seconds, because short
 import argparse
 import random
 import resource
+import secrets
 import statistics
 import sys
+import tempfile
 import time
 from collections import defaultdict
 from collections.abc import Callable, Iterable
@@ -176,6 +178,17 @@ class Comparison:
             for m in MEASURES:
                 print_row(str(command_bytes), str(n), m.name, *map(m.median, (ours, *others)), *(m.ratio(ours, other) for other in others))
 
+    def with_secret(self) -> None:
+        print_header("one group: bytes", "in flight", "measure", "plain", "with a secret", "secret / plain (quartiles)")
+        with tempfile.NamedTemporaryFile("w") as file:
+            print(secrets.token_hex(32), file=file, flush=True)
+            entries = [(PERDURE, 1), (replace(PERDURE, settings=f"{PERDURE.settings} SECRET_FILE={file.name}"), 1)]
+            for command_bytes, n in (ROWS[row] for row in self.rows):
+                runs = retried(lambda: self.in_turns(entries, command_bytes, [n]))
+                plain, secret = (runs[contender, 1, n] for contender, _ in entries)
+                for m in MEASURES:
+                    print_row(str(command_bytes), str(n), m.name, m.median(plain), m.median(secret), m.ratio(secret, plain))
+
     def many_groups(self) -> None:
         print_header("256 bytes, 64 in flight in all", *(m.name for m in MEASURES))
         entries = [(contender, groups) for groups, settings in MANY_GROUPS.values() for contender in settings]
@@ -214,15 +227,15 @@ class Comparison:
 
 
 def main() -> None:
-    tables = {"one": Comparison.one_group, "many": Comparison.many_groups, "idle": Comparison.idle, "failover": Comparison.failover,
-              "memory": Comparison.memory}
+    tables = {"one": Comparison.one_group, "secret": Comparison.with_secret, "many": Comparison.many_groups, "idle": Comparison.idle,
+              "failover": Comparison.failover, "memory": Comparison.memory}
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--only", choices=tables, help="print just this table")
     parser.add_argument("--rows", nargs="+", choices=ROWS, default=list(ROWS), help="of one group: bytes x commands in flight (all)")
     parser.add_argument("--brief", action="store_true", help="of one group: only perdure's defaults, the peers and the floor with direct I/O")
     parser.add_argument("--against", nargs="+", type=Path, default=[], metavar="BUILD",
                         help="instead of the tables, compare one group with the perdure_member of each of these directories")
-    parser.add_argument("--turns", type=int, default=5, help="of the tables one and many (5)")
+    parser.add_argument("--turns", type=int, default=5, help="of the tables one, secret and many (5)")
     parser.add_argument("--seconds", type=float, default=10, help="a turn ends after this time, or after 256 MiB of commands (10)")
     parser.add_argument("--build", type=Path, default=BUILD, help="the directory of the members' programs (the one that compare.sh fills)")
     parser.add_argument("--directory", type=Path, default=BUILD, help="on the disk to measure, with 5 GB free (the build directory)")

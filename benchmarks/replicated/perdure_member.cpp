@@ -7,10 +7,12 @@
  *   FILE_THREADS  the groups write their files on a pool of so many threads; 0: on the event loop
  *   NO_SPARES     all followers get each command at once
  *   OWN_LOGS      each of several groups has its own log, instead of a shared one
+ *   SECRET_FILE   the members have this secret
  */
 
 #include "member.hpp"
 #include <perdure/replicated/replicated.hpp>
+#include <perdure/secret.hpp>
 #include <perdure/world/system_world.hpp>
 
 #include <boost/asio/any_io_executor.hpp>
@@ -76,6 +78,8 @@ public:
             options.consensus.election_timeout = std::chrono::milliseconds(std::stoi(ms));
         if (std::getenv("NO_SPARES"))
             options.spare_delay = {};
+        if (auto const* const file = std::getenv("SECRET_FILE"))
+            options.network.security = perdure::secret(file);
         asio::any_io_executor for_files;
         if (auto const* const threads = std::getenv("FILE_THREADS")) {
             for_files = io.get_executor();

@@ -62,7 +62,7 @@ nav:
       - SQLite and RocksDB: docs/databases.md
       - Backup: docs/backup.md
       - Retry: docs/retry.md
-      - Messages and TLS: docs/peer_link.md
+      - Security and messages: docs/peer_link.md
   - Further parts:
       - Standby: docs/standby.md
       - Coordination: docs/coordination.md

@@ -17,6 +17,7 @@ find_package(OpenSSL 3 QUIET)
 if(OpenSSL_FOUND)
   perdure_test(link/tls.cpp PARTS replicated_tls workflow LABELS asio threads large)
   perdure_test(link/secret.cpp PARTS replicated secret simulation LABELS asio sim large)
+  perdure_test(group/changing_secret.cpp PARTS secret standby workflow LABELS asio threads large)
 endif()
 
 perdure_test(group/slow_links.cpp PARTS replicated simulation LABELS sim)

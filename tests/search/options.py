@@ -18,6 +18,7 @@ LEFT_OUT = {
     "s3_options": "it needs an S3 server",
     "scrub_options": "no service runs a scrubber",
     "sqlite_options": "the search has a model of a database, and tests/databases runs SQLite",
+    "tls_options": "it needs certificates, whose keys do not follow from the seed",
 }
 
 

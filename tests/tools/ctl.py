@@ -19,7 +19,7 @@ import time
 
 TOOL, MEMBER = (os.path.abspath(path) for path in sys.argv[1:3])
 PAGE = pathlib.Path(__file__).resolve().parents[2] / "docs" / "ctl.md"
-ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith("PERDURE_CTL_")}
+ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith(("PERDURE_CTL_", "PERDURE_SECRET_"))}
 
 
 def ctl(line, **variables):
@@ -101,6 +101,8 @@ def wrong_usage():
     expect("restore somewhere", 64, "takes BACKUP DIRECTORY")
     expect("restore a b --time noon", 64, "must be a time")
     expect("restore a b --log-keys 1=absent", 64, "must be a readable file")
+    expect("--at 127.0.0.1:1 status --certificate c --key k --authorities a", 64, "not both", PERDURE_SECRET_FILE="s")
+    expect("--at 127.0.0.1:1 status --secret absent", 3, "the secret 'absent' cannot be read")
     expect("status --time 5", 64, "only restore")
     expect("restore a b --position 0", 64, "from 1 to")
     for place in ("s3:/backups/monday", "s3:backups", "S3://backups/monday", "gs://backups/monday"):
@@ -187,9 +189,43 @@ def forecast(group):
     eventually(f"{group.at(1)} health", 0, "note: member 1 gets idempotency keys faster")
 
 
+def first_secret(group):
+    print("A group gets its first secret.")
+    command = re.findall(r"^\(umask.*", PAGE.with_name("peer_link.md").read_text(), re.M)[0]
+    for name in "counters", "other":
+        subprocess.run(["sh", "-c", command.replace("orders", name)], check=True)
+    at = group.at(1, 2)
+    right = f"{at} --secret counters.secret"
+
+    def restart(options, *which):
+        for member in which:
+            if member in group.running:
+                group.kill(member)
+            group.start(member, [1, 2], f"admin {options}")
+
+    def unproved(line):
+        return [[peer["id"] for peer in member.get("unproved_peers", [{"id": 0}])] for member in members(line).values()]
+
+    restart("", 1, 2)
+    eventually(f"{at} health", 0, "healthy")
+    eventually(f"{right} status", 3, "it uses no secret; check that 'counters.secret' is the group's secret")
+    restart("accept_new", 1, 2)
+    eventually(f"{right} health", 0, "member 1 does not use the new secret yet\nnote: member 1 has no proof of the new secret from member 2")
+    until(lambda: unproved(at) == [[1, 2], [2, 1]])
+    restart("use_new", 1, 2)
+    until(lambda: unproved(at) == [[], []])
+    restart("secret", 1)
+    eventually(f"{at} health", 1, "member 1 cannot be asked from here")
+    restart("secret", 2)
+    eventually(f"{at} health", 0, "healthy", PERDURE_SECRET_FILE="counters.secret")
+    eventually(f"{at} status", 3, "give the group's secret with --secret FILE or PERDURE_SECRET_FILE")
+    eventually(f"{at} --secret other.secret member remove 2", 3, "it uses another secret")
+    assert list(members(right)) == [1, 2]
+
+
 def sign(name, role, days=365):
     """As docs/peer_link.md does. @returns the tool's options for this certificate."""
-    pathlib.Path("role.cnf").write_text(f"subjectAltName = URI:perdure:{role}\n")
+    pathlib.Path("role.cnf").write_text(f"subjectAltName = URI:perdure:{role}\n" if role else "subjectAltName = DNS:node\n")
     openssl(f"req -new {NEW_KEY} -subj /CN={name} -keyout {name}.key -out {name}.csr")
     openssl(f"x509 -req -in {name}.csr -CA authority.pem -CAkey authority.key -CAcreateserial -days {days} -extfile role.cnf -out {name}.pem")
     return f"--certificate {name}.pem --key {name}.key --authorities authority.pem"
@@ -238,9 +274,10 @@ def secure(group):
     eventually(f"{at} {operator} status --json", 0, '"kind":"certificate_unusable"')
 
     print("A renewal goes wrong, and the open connections hide that.")
-    for role, days, remedy in (("member:2", 0, "has not expired"), ("member:1", 365, "perdure:member:2")):
+    for role, days, remedy in (("member:2", 0, "has not expired"), ("member:1", 365, "perdure:member:2"), ("", 365, "perdure:member:2")):
         sign("2", role, days)
         assert "problem: member 2 " in eventually(f"{at} {operator} health", 1, remedy).stdout
+    eventually(f"{at} {operator} --admit-missing-role health", 0, "healthy")
 
 
 def numbers(pattern):
@@ -367,7 +404,7 @@ def recover(group):
 
 if __name__ == "__main__":
     wrong_usage()
-    for scenario in (operate, forecast, secure, recover):
+    for scenario in (operate, forecast, first_secret, secure, recover):
         with Group() as fresh:
             scenario(fresh)
     print("passed")

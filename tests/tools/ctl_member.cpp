@@ -13,6 +13,7 @@
 #include <perdure/replicated/coordination.hpp>
 #include <perdure/replicated/replicated.hpp>
 #include <perdure/replicated/tls.hpp>
+#include <perdure/secret.hpp>
 #include <perdure/snapshot/directory_backend.hpp>
 #include <perdure/wal/aes_gcm.hpp>
 #include <perdure/world/posix_files.hpp>
@@ -64,6 +65,13 @@ perdure::replicated_options options_of(std::vector<std::string> const& words)
             o.storage.sessions.keys = 10;
         else if (word == "tls")
             o.network.security = perdure::tls({self + ".pem", self + ".key", "authority.pem"});
+        else if (word == "secret")
+            o.network.security = perdure::secret("counters.secret");
+        else if (word == "accept_new" || word == "use_new")
+            o.network.security =
+                perdure::changing_secret(perdure::no_secret, "counters.secret",
+                                         word == "use_new" ? perdure::secret_step::use_new
+                                                           : perdure::secret_step::accept_new);
     o.storage.encrypts_copies = std::ranges::count(words, "encrypts_copies") != 0;
     return o;
 }

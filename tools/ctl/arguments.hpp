@@ -54,7 +54,9 @@ Operates a running group over its members' port. Their program must set replicat
 
   --at ADDRESSES                  some members, as host:port; they name the others
   --group NAME                    the group, if several share the port
-  --certificate FILE --key FILE --authorities FILE     for TLS, in PEM
+  --secret FILE                   the group's secret; PERDURE_SECRET_FILE stands in for it
+  --certificate FILE --key FILE --authorities FILE     in place of a secret, in PEM
+  --admit-missing-role            accepts members whose certificates have no role
   --timeout SECONDS               300 for member add and update, snapshot, --wait and each step of backup, else 30
   --json                          one JSON object a line
 
@@ -88,10 +90,10 @@ struct arguments {
     std::string backup, directory, time, log_keys, type;
     std::optional<std::uint64_t> position;
     std::uint32_t history = 0;
-    std::string group, certificate, key, authorities;
+    std::string group, secret, certificate, key, authorities;
     std::chrono::seconds timeout{};
     bool json = false, watch = false, wait = false, observer = false, voter = false;
-    bool continues_backup = false;
+    bool continues_backup = false, admits_missing_role = false;
 
     bool reads_backup() const
     {
@@ -153,9 +155,10 @@ struct sorted_words {
         with_value.reserve(values.size());
         for (auto const& option : values)
             with_value.push_back(option.first);
-        ::tool::command_line const given(
-            words, {"--json", "--watch", "--wait", "--observer", "--voter", "--continue-backup"},
-            with_value);
+        ::tool::command_line const given(words,
+                                         {"--json", "--watch", "--wait", "--observer", "--voter",
+                                          "--continue-backup", "--admit-missing-role"},
+                                         with_value);
         operands = given.operands;
         for (auto const& [name, value] : given.options)
             if (value.empty())
@@ -176,6 +179,7 @@ struct sorted_words {
     std::map<std::string, std::string> values{
         {"--at", variable("PERDURE_CTL_AT")},
         {"--group", variable("PERDURE_CTL_GROUP")},
+        {"--secret", variable("PERDURE_SECRET_FILE")},
         {"--certificate", variable("PERDURE_CTL_CERTIFICATE")},
         {"--key", variable("PERDURE_CTL_KEY")},
         {"--authorities", variable("PERDURE_CTL_AUTHORITIES")},
@@ -197,7 +201,8 @@ inline void parse_command(sorted_words const& given, arguments& a)
     auto const* const form = std::ranges::find(commands, a.command, &command_form::name);
     require(form != std::end(commands), "there is no command '" + a.command + "'");
     for (auto const& flag : given.flags)
-        require(form->flags.find(' ' + flag + ' ') != std::string_view::npos,
+        require(form->flags.find(' ' + flag + ' ') != std::string_view::npos ||
+                    flag == "--admit-missing-role",
                 a.command + " has no option " + flag);
     auto const count = words.size() - first;
     require(count >= form->least && count <= form->most,
@@ -255,6 +260,10 @@ inline arguments parse(std::vector<std::string> const& words)
     a.authorities = given.values.at("--authorities");
     require(a.key.empty() == a.certificate.empty() && a.key.empty() == a.authorities.empty(),
             "TLS needs all of --certificate, --key and --authorities");
+    a.secret = given.values.at("--secret");
+    require(a.secret.empty() || a.key.empty(),
+            "give either a secret (--secret, PERDURE_SECRET_FILE) or certificates, not both");
+    a.admits_missing_role = given.has("--admit-missing-role");
     bool const is_slow = a.wait || a.command == "member add" || a.command == "member update" ||
                          a.command == "snapshot" || a.command == "backup";
     a.timeout = std::chrono::seconds(is_slow ? 300 : 30);

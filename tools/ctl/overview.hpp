@@ -142,6 +142,27 @@ private:
                 (is_note ? notes_ : problems_)
                     .push_back(member_name(r.status.self) + ' ' + perdure::detail::problem_line(p));
         }
+        std::string unproved;
+        for (auto const& p : unproved_peers(r))
+            if (p.peer == r.status.self)
+                notes_.push_back(member_name(p.peer) + " does not use the new secret yet");
+            else
+                unproved += (unproved.empty() ? "" : ", ") + name_of(p);
+        if (!unproved.empty())
+            notes_.push_back(member_name(r.status.self) + " has no proof of the new secret from " +
+                             unproved);
+    }
+    /// Without this tool, which is gone in a moment.
+    std::vector<perdure::peer_link_status> unproved_peers(admin::report const& r) const
+    {
+        auto all = r.status.unproved_peers;
+        std::erase_if(all, [this](auto const& p) { return p.peer == session_.self(); });
+        return all;
+    }
+    std::string name_of(perdure::peer_link_status const& p) const
+    {
+        return session_.find(p.peer) != nullptr ? member_name(p.peer)
+                                                : perdure::detail::peer_text(p.peer, p.address);
     }
     /// Adds the faults that only the probe has found.
     void examine(admin::answer const& proof)
@@ -241,8 +262,14 @@ private:
                    field("disk_full", r->status.no_space) + field("perdure", release_of(*r)) +
                    field("apply_version", r->apply_version) +
                    field("certificate_expires", r->certificate_expires) +
-                   list("problems", r->status.problems, problem_json);
+                   list("problems", r->status.problems, problem_json) +
+                   list("unproved_peers", unproved_peers(*r), peer_json);
         return out + '}';
+    }
+    static std::string peer_json(perdure::peer_link_status const& p)
+    {
+        return R"({"id":)" + std::to_string(p.peer) + field("address", p.address) +
+               field("connected", p.connected) + '}';
     }
     static std::string problem_json(perdure::health_problem const& p)
     {

@@ -47,8 +47,12 @@ public:
     /// Only the first outcome counts.
     void end(perdure::error_code ec)
     {
-        if (!std::exchange(has_ended, true))
+        if (ec == perdure::errc::bad_magic && perdure::detail::begins_tls(in_.front()))
+            ec = perdure::errc::not_authentic;
+        if (!std::exchange(has_ended, true)) {
             cause = ec;
+            refusal = proof_of(stream_).refusal;
+        }
         stream_.close(ec);
     }
 
@@ -56,6 +60,7 @@ public:
     bool has_ended = false;
     bool was_connected = false;
     perdure::error_code cause; ///< Why it has no answer.
+    std::string refusal;       ///< See peer_proof.
     perdure::member_id id = 0; ///< 0 without an answer.
     std::string cluster;
 

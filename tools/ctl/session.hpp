@@ -12,7 +12,9 @@
 #include <perdure/replicated/options.hpp>
 #include <perdure/replicated/peer_link.hpp>
 #include <perdure/replicated/tls.hpp>
+#include <perdure/secret.hpp>
 
+#include <boost/asio/error.hpp>
 #include <boost/asio/executor_work_guard.hpp>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/ssl/error.hpp>
@@ -27,6 +29,7 @@
 #include <memory>
 #include <optional>
 #include <span>
+#include <stdexcept>
 #include <string>
 #include <tuple>
 #include <utility>
@@ -64,7 +67,7 @@ struct contact {
     std::optional<admin::report> report{};
     std::string trouble{}; ///< Why there is no report, with the remedy.
     bool is_connected = false;
-    bool is_distrusted = false; ///< The trouble is with a certificate.
+    bool is_distrusted = false; ///< The trouble is with a secret or a certificate.
 
     std::uint64_t asked = 0; ///< The number of this look's request; 0: it is not sent yet.
     bool is_settled = false; ///< This look need not wait for it.
@@ -134,6 +137,8 @@ public:
         auto const m = std::ranges::find(all, id, &perdure::member_status::id);
         return m == all.end() ? nullptr : &*m;
     }
+    /// The id with which members know this tool.
+    member_id self() const { return self_; }
     /// Precondition: group() lists this member.
     contact const& at(member_id id) const { return contacts_.at(id); }
 
@@ -175,10 +180,15 @@ private:
     static std::shared_ptr<perdure::stream_security const> security_of(arguments const& a)
     {
         try {
-            return a.key.empty() ? nullptr
-                                 : perdure::tls({.certificate = a.certificate,
-                                                 .key = a.key,
-                                                 .authorities = a.authorities});
+            if (!a.secret.empty())
+                return perdure::secret(a.secret);
+            if (a.key.empty())
+                return nullptr;
+            return perdure::tls(
+                {.certificate = a.certificate, .key = a.key, .authorities = a.authorities},
+                {.admits_missing_role = a.admits_missing_role});
+        } catch (std::invalid_argument const& e) {
+            throw failure(exit_code::error, e.what());
         } catch (boost::system::system_error const& e) {
             std::string const text = e.what(); // The fields have the names of the options.
             std::string const type = "tls_files::";
@@ -212,6 +222,33 @@ private:
         return p;
     }
 
+    /// The remedy for a member that refuses the tool's kind of security, or its secret.
+    std::string security_advice() const
+    {
+        if (!security_)
+            return "give the group's secret with --secret FILE or PERDURE_SECRET_FILE, or else "
+                   "give --certificate, --key and --authorities";
+        if (arguments_.secret.empty())
+            return "if the group has a secret, give --secret FILE in place of certificates";
+        return "check that '" + arguments_.secret +
+               "' is the group's secret; if the group has none, leave out --secret and "
+               "PERDURE_SECRET_FILE";
+    }
+    std::string trouble_of(probe const& p) const
+    {
+        if (p.cause == perdure::errc::not_authentic)
+            return (security_ ? p.refusal : "it requires a secret or a certificate") + "; " +
+                   security_advice();
+        auto const cause = p.cause.message() + "; ";
+        // A member of an older release closes the connection without a reason.
+        if (!p.was_connected && !is_of_tls(p.cause) && p.cause != boost::asio::error::eof)
+            return cause + "check the address, and that the member runs";
+        if (!arguments_.key.empty())
+            return cause + "check that the member uses certificates, that neither its own nor "
+                           "yours has expired, and that both sides trust each other's";
+        return cause + "check that this is a member's port, and " + security_advice();
+    }
+
     /// @returns the probes of --at that have an answer; at least one.
     std::vector<std::shared_ptr<probe>> probe_addresses()
     {
@@ -226,15 +263,7 @@ private:
         std::string text = "no member answers";
         for (auto const& p : all) {
             p->end(perdure::errc::timed_out);
-            text += "\n  " + p->address + ": " + p->cause.message() + "; ";
-            if (security_ && (p->was_connected || is_of_tls(p->cause)))
-                text += "check that the member uses TLS, that neither its certificate nor yours "
-                        "has expired, and that both sides trust each other's";
-            else if (p->was_connected)
-                text += "check that this is a member's port, and if it uses TLS, give "
-                        "--certificate, --key and --authorities";
-            else
-                text += "check the address, and that the member runs";
+            text += "\n  " + p->address + ": " + trouble_of(*p);
         }
         std::erase_if(all, [](auto const& p) { return p->id == 0; });
         if (all.empty())
@@ -302,8 +331,11 @@ private:
             peers_->send(link.peer, 0, admin::encode(admin::request{.number = c.asked}));
         } else if (!c.is_connected && link.cause == perdure::errc::not_authentic) {
             c.is_distrusted = true;
-            settle(c, "the role in a certificate is wrong; its own needs perdure:member:" +
-                          std::to_string(link.peer) + ", and yours perdure:operator");
+            settle(c, arguments_.key.empty()
+                          ? link.cause.message() + "; " + security_advice()
+                          : "a certificate lacks its role; the member's needs perdure:member:" +
+                                std::to_string(link.peer) +
+                                ", or --admit-missing-role, and yours perdure:operator");
         } else if (!c.is_connected && is_of_tls(link.cause)) {
             c.is_distrusted = true;
             settle(c, link.cause.message() + "; check that its certificate has not expired, and "

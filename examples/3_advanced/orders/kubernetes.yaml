@@ -1,6 +1,6 @@
 # For Kubernetes 1.28 or newer. Set your image, the bank's address and the backup's place, and create two Secrets:
 # - orders: the AWS_... variables, ORDERS_JOINS once the group exists, and ORDERS_HISTORY after a lost majority
-# - orders-tls: node.pem, node.key and members.pem. All pods share this certificate, so give it no role
+# - orders-secret: the file orders.secret, from `openssl rand -hex 32`
 # Members find each other by the names of this Service. They get ready only together, so it must also name pods that are not ready.
 apiVersion: v1
 kind: Service
@@ -46,18 +46,18 @@ spec:
         podAntiAffinity: # A lost machine must take only one member with it.
           requiredDuringSchedulingIgnoredDuringExecution:
             - { topologyKey: kubernetes.io/hostname, labelSelector: { matchLabels: { app: orders } } }
-      volumes: [{ name: tls, secret: { secretName: orders-tls } }]
+      volumes: [{ name: secret, secret: { secretName: orders-secret } }]
       containers:
         - name: orders
           image: orders
           env:
             - { name: SELF, valueFrom: { fieldRef: { fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']" } } }
             - { name: ORDERS_GROUP, value: orders }
-            - { name: ORDERS_TLS, value: /tls }
+            - { name: ORDERS_SECRET, value: /secret/orders.secret }
             - { name: ORDERS_BACKUP, value: "s3://backups/orders" }
           envFrom: [{ secretRef: { name: orders } }]
           args: ["$(SELF)", "/state", "*:8080", "bank:80", "1=orders-1.members:7001", "2=orders-2.members:7001", "3=orders-3.members:7001"]
-          volumeMounts: [{ name: state, mountPath: /state }, { name: tls, mountPath: /tls, readOnly: true }]
+          volumeMounts: [{ name: state, mountPath: /state }, { name: secret, mountPath: /secret, readOnly: true }]
           # These two kill the process when they fail. /livez succeeds during recovery, which may therefore take any time.
           startupProbe: { httpGet: { path: /livez, port: 8080 }, periodSeconds: 1, timeoutSeconds: 5, failureThreshold: 60 }
           livenessProbe: { httpGet: { path: /livez, port: 8080 }, periodSeconds: 5, timeoutSeconds: 5, failureThreshold: 3 }

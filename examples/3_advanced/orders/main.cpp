@@ -79,7 +79,7 @@ public:
           nodes_(io, heartbeats_for(group)),
           systemd_(io.get_executor()),
           http_(io.get_executor(), http, [this](request r) { return answer(std::move(r)); }),
-          has_tls_(static_cast<bool>(group.network.security))
+          is_secured_(static_cast<bool>(group.network.security))
     {
         flows_.add("fulfil", fulfil_version, fulfil);
         flows_.provide(shop_);
@@ -181,8 +181,8 @@ private:
         } else if (r.path[2] == "terminate" && is("POST", "workflows", 2)) {
             bool const found = co_await flows_.async_terminate(name, "by an operator");
             result.status = found ? 200 : 404;
-        } else if (r.path[0] == "members" && has_tls_) { // HTTP must not bypass the certificates.
-            result = {403, "use perdure-ctl with an operator's certificate"};
+        } else if (r.path[0] == "members" && is_secured_) { // HTTP must not bypass the security.
+            result = {403, "use perdure-ctl with the secret or a certificate"};
         } else if (is("PUT", "members", 2)) {
             co_await flows_.async_add_member(number(name), r.path[2]);
         } else if (is("DELETE", "members", 1)) {
@@ -342,7 +342,7 @@ private:
     std::map<perdure::node_id, std::string> addresses_;
     supervisor systemd_;
     http_server http_;
-    bool has_tls_;
+    bool is_secured_;
     bool opened_ = false, stopping_ = false, failed_ = false;
 };
 
@@ -353,8 +353,8 @@ try {
     std::vector<std::string> const args(argv + 1, argv + argc);
     if (args.size() < 5) {
         std::cerr << "usage: orders ID DIRECTORY HTTP_ADDRESS BANK_ADDRESS ID=ADDRESS...\n"
-                     "environment: ORDERS_GROUP, ORDERS_JOINS, ORDERS_TLS, ORDERS_BACKUP, "
-                     "ORDERS_HISTORY\n";
+                     "environment: ORDERS_GROUP, ORDERS_JOINS, ORDERS_SECRET or ORDERS_TLS, "
+                     "ORDERS_BACKUP, ORDERS_HISTORY\n";
         return 2;
     }
     auto const group = group_options(args[0], args[1], std::span(args).subspan(4));

@@ -4,6 +4,7 @@
 #include "settings.hpp"
 
 #include <perdure/replicated/tls.hpp>
+#include <perdure/secret.hpp>
 #include <perdure/snapshot/s3.hpp>
 
 #include <charconv>
@@ -57,7 +58,9 @@ perdure::replicated_options group_options(std::string const& self, std::string c
     o.group = setting("ORDERS_GROUP", "members of other groups can connect");
     if (auto const id = setting("ORDERS_JOINS", "empty disks can found a new group"); !id.empty())
         o.joins = positive<std::uint64_t>("ORDERS_JOINS", id);
-    if (auto const files = setting("ORDERS_TLS", "anybody can act as a member"); !files.empty())
+    if (auto const file = setting("ORDERS_SECRET"); !file.empty())
+        o.network.security = perdure::secret(file);
+    if (auto const files = setting("ORDERS_TLS"); !files.empty()) // Certificates also have roles.
         o.network.security = perdure::tls({.certificate = files + "/node.pem",
                                            .key = files + "/node.key",
                                            .authorities = files + "/members.pem"});

@@ -8,6 +8,7 @@
 #include <perdure/replicated/ballot.hpp>
 #include <perdure/replicated/configuration.hpp>
 #include <perdure/replicated/detail/consensus/entry.hpp>
+#include <perdure/replicated/peer_link_event.hpp>
 #include <perdure/time.hpp>
 
 #include <chrono>
@@ -92,6 +93,10 @@ struct replicated_status {
     /// This member's present election timeout. It exceeds that of the options while the links to
     /// the leader or to a quorum are slow.
     std::chrono::nanoseconds election_timeout{0};
+    /// During changing_secret(): the members and connected clients that have not proved the new
+    /// secret to this member. In the first step it lists itself too, because it still connects with
+    /// the previous secret. They are not among the `problems`.
+    std::vector<peer_link_status> unproved_peers{};
 };
 
 /// On one line, for people.
@@ -121,6 +126,7 @@ inline std::ostream& operator<<(std::ostream& out, replicated_status const& s)
     for (auto const& p : s.problems) // The line already shows the other ones.
         if (p.member == 0 && p.kind != problem_kind::no_leader && p.kind != problem_kind::disk_full)
             out << "; " << p;
+    detail::print_unproved(out, s.unproved_peers);
     return out;
 }
 

@@ -60,6 +60,8 @@ struct work_pool_status {
     std::map<std::string, std::size_t> unknown{};
     /// For people: why the pool last refused a worker. Empty if it has refused none.
     std::string refusal{};
+    /// During changing_secret(): the connected workers that have not proved the new secret.
+    std::vector<peer_link_status> unproved_peers{};
 
     /// On one line: "2 workers, 5 tasks, 3 waiting; no worker knows 'count' (3 tasks)".
     friend std::ostream& operator<<(std::ostream& out, work_pool_status const& s)
@@ -67,6 +69,7 @@ struct work_pool_status {
         out << s.workers << " workers, " << s.tasks << " tasks, " << s.waiting << " waiting";
         for (auto const& [function, tasks] : s.unknown)
             out << "; no worker knows '" << function << "' (" << tasks << " tasks)";
+        detail::print_unproved(out, s.unproved_peers);
         return s.refusal.empty() ? out : out << "; " << s.refusal;
     }
 };

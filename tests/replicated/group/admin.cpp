@@ -179,15 +179,29 @@ TEST_CASE("admin: the bytes are those of the format's page, and limits are check
     CHECK(hex(timed) == hex(answer) + "00000000010500000000000000");
     CHECK(admin::encode(admin::decode_answer(std::span(timed).subspan(1)).value()) == timed);
 
+    auto changing = group_examples::admin_answer();
+    changing.state->status.unproved_peers = {
+        {.peer = 9, .address = "c:1", .connected = true, .is_unproved = true}};
+    auto const unproved = admin::encode(changing);
+    CHECK(hex(unproved) ==
+          hex(answer) + "00000000000000000000000000" + "01000000090000000103000000633a31");
+    CHECK(
+        admin::decode_answer(std::span(unproved).subspan(1)).value().state->status.unproved_peers ==
+        changing.state->status.unproved_peers);
+    for (auto size = timed.size(); size + 1 != unproved.size(); ++size)
+        CHECK(!admin::decode_answer(std::span(unproved).subspan(1, size)));
+
     auto large = group_examples::admin_answer();
     large.reason.assign(5000, 'x');
     large.state->status.members.resize(2000);
     large.state->status.problems.resize(100);
+    large.state->status.unproved_peers.resize(2000);
     auto const cut = admin::encode(large);
     auto const read = admin::decode_answer(std::span(cut).subspan(1)).value();
     CHECK(read.reason.size() == 1024);
     CHECK(read.state->status.members.size() == 1024);
     CHECK(read.state->status.problems.size() == 64);
+    CHECK(read.state->status.unproved_peers.size() == 1024);
 
     answer[1] = std::byte{2};
     CHECK(admin::decode_answer(std::span(answer).subspan(1)).value().result ==

@@ -132,6 +132,8 @@ public:
     virtual void put_peer(member_address const&, std::string const& alternative = {}) = 0;
     virtual void remove_peer(member_id) = 0;
     virtual std::vector<peer_link_status> status() const = 0;
+    /// As status(), but on shared connections it adds the group's clients.
+    virtual std::vector<peer_link_status> status_with_clients() const { return status(); }
 };
 
 /** Makes an engine that is not open yet.

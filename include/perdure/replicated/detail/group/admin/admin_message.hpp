@@ -183,17 +183,27 @@ inline std::vector<std::byte> encode(answer const& a)
     }
     std::span problems(a.state->status.problems);
     problems = problems.first((std::min)(problems.size(), problems_max));
-    bool const has_late = std::ranges::any_of(members, &member_status::late);
-    if (!problems.empty() || has_late)
+    std::span unproved(a.state->status.unproved_peers);
+    unproved = unproved.first((std::min)(unproved.size(), members_max));
+    // Each of the three lists at the end is there if it has news, or a later one has.
+    bool const has_round_trips =
+        std::ranges::any_of(members, &member_status::late) || !unproved.empty();
+    if (!problems.empty() || has_round_trips)
         out.u32(static_cast<std::uint32_t>(problems.size()));
     for (auto const& p : problems) {
         field_writer<byte_writer>{out}(p.kind, p.member, std::int64_t{p.lasted.count()});
         text(p.text);
         text(p.remedy);
     }
-    if (has_late)
+    if (has_round_trips)
         for (auto const& m : members)
             field_writer<byte_writer>{out}(m.late, std::int64_t{m.round_trip.count()});
+    if (!unproved.empty())
+        out.u32(static_cast<std::uint32_t>(unproved.size()));
+    for (auto const& p : unproved) {
+        field_writer<byte_writer>{out}(p.peer, p.connected);
+        text(p.address);
+    }
     return bytes;
 }
 inline void read_round_trips(byte_reader& in, std::span<member_status> members)
@@ -239,6 +249,15 @@ inline std::optional<answer> decode_answer(std::span<std::byte const> bytes)
         }
         if (in.remaining() != 0)
             read_round_trips(in, r.status.members);
+        count = in.remaining() == 0 ? 0 : in.u32();
+        if (count > members_max)
+            return std::nullopt;
+        for (; count != 0 && in.ok(); --count) {
+            auto& p = r.status.unproved_peers.emplace_back();
+            field_reader{in}(p.peer, p.connected);
+            p.address = in.sized_text(text_bytes_max);
+            p.is_unproved = true;
+        }
     } else if (is_readable && in.remaining() != 0) {
         auto const data = in.sized_bytes(in.remaining());
         a.data.assign(data.begin(), data.end());

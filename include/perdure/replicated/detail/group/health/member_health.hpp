@@ -41,6 +41,7 @@ public:
                             : parts_.now() - parts_.state_as_of;
             s.problems = parts_.owner->update_health(std::move(found));
         }
+        s.unproved_peers = unproved_peers(s);
         return s;
     }
 
@@ -209,6 +210,22 @@ private:
                               "repair that link, or send less");
         p.member = cause == s.self ? 0 : cause;
         return p;
+    }
+
+    std::vector<peer_link_status> unproved_peers(replicated_status const& s) const
+    {
+        auto const& security = parts_.options.network.security;
+        auto const step = security ? security->secret_change() : std::nullopt;
+        if (!step || !parts_.peers)
+            return {};
+        auto all = parts_.peers->status_with_clients();
+        std::erase_if(all, [&s](peer_link_status const& p) {
+            return !p.is_unproved ||
+                   (!p.connected && std::ranges::count(s.members, p.peer, &member_status::id) == 0);
+        });
+        if (step == secret_step::accept_new)
+            all.insert(all.begin(), {.peer = s.self, .connected = true, .is_unproved = true});
+        return all;
     }
 
     error_code link_error(member_id peer) const

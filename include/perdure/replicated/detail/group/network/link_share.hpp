@@ -180,10 +180,17 @@ public:
     }
     std::vector<peer_link_status> status() const override
     {
-        auto all = link_ ? link_->engine().status() : std::vector<peer_link_status>();
+        auto all = status_with_clients();
         std::erase_if(all, [this](auto const& s) { return !group_->peers.contains(s.peer); });
+        return all;
+    }
+    std::vector<peer_link_status> status_with_clients() const override
+    {
+        auto all = link_ ? link_->engine().status() : std::vector<peer_link_status>();
         for (auto& s : all)
             s.connected = group_->connected.contains(s.peer);
+        std::erase_if(
+            all, [this](auto const& s) { return !s.connected && !group_->peers.contains(s.peer); });
         return all;
     }
 
