@@ -15,6 +15,7 @@ perdure_test(link/peer_link_search.cpp PARTS replicated simulation LABELS sim se
 perdure_test(link/shared_connections.cpp PARTS replicated simulation LABELS sim large)
 find_package(OpenSSL 3 QUIET)
 if(OpenSSL_FOUND)
+  perdure_test(link/listening.cpp PARTS secret standby workflow LABELS asio large)
   perdure_test(link/tls.cpp PARTS replicated_tls workflow LABELS asio threads large)
   perdure_test(link/secret.cpp PARTS replicated secret simulation LABELS asio sim large)
   perdure_test(group/changing_secret.cpp PARTS secret standby workflow LABELS asio threads large)

@@ -44,7 +44,8 @@ struct replicated_options {
     /// The cluster name. Members refuse connections from a group with another name.
     std::string group{};
     /// The listening address, such as "0.0.0.0:7001". Empty: this member's address in `members` if
-    /// that is an IP address; else its port on all addresses of the machine.
+    /// that is an IP address or "localhost"; else its port on all addresses of the machine. An
+    /// address beyond loopback needs `network.security`.
     std::string listen{};
 
     /// The timeout: a command or a query tries at least this long to reach a majority.
@@ -57,8 +58,8 @@ struct replicated_options {
     /// Assign single fields, as in `options.consensus.election_timeout = 1s`. Braces, as in
     /// `.consensus = {.election_timeout = 1s}`, also lower both limits, and so the throughput.
     replica_options consensus{.bytes_under_way = 4'000'000, .message_bytes = 500'000};
-    /** Options of the connections; `self`, `listen`, `cluster`, `peers` and `welcomes_strangers`
-     *  are filled in.
+    /** Options of the connections, such as `security`. `self`, `listen`, `cluster`, `peers` and
+     *  `welcomes_strangers` are filled in.
      *
      *  A command that is too long for one message of `message_bytes_max` is refused with
      *  errc::too_large. Messages between members hold several commands, so they may be longer.
@@ -80,8 +81,8 @@ struct replicated_options {
     /// to open with errc::wrong_cluster. 0: `members` may found a group.
     std::uint64_t joins = 0;
     /// If true, `perdure-ctl` may read the status, change the members and the leader, and take
-    /// snapshots, over this member's port. Every process that can connect may then do so, unless
-    /// its certificate has the client role: see tls().
+    /// snapshots, over this member's port. Every process that has the secret may then do so. With
+    /// certificates, it depends on the role: see tls().
     bool remote_admin = false;
     /// If true, callers that `remote_admin` admits may also read all data, with `perdure-ctl
     /// backup`.
@@ -117,6 +118,8 @@ inline std::string listen_address(std::string const& address)
 {
     auto const port = address.rfind(':');
     auto const host = address.substr(0, port);
+    if (is_localhost(host))
+        return "127.0.0.1" + address.substr(port);
     bool const numeric =
         host.find_first_not_of("0123456789.") == std::string::npos || host.starts_with('[');
     return numeric ? address : "*" + address.substr(port);

@@ -61,7 +61,8 @@ private:
 /** A transport for messages between the members of a group, with one TCP connection for each pair.
  *
  *      perdure::peer_link peers(io, {.self = 1, .listen = "0.0.0.0:7001", .cluster = "orders",
- *                                    .peers = {{2, "10.0.0.2:7001"}, {3, "10.0.0.3:7001"}}});
+ *                                    .peers = {{2, "10.0.0.2:7001"}, {3, "10.0.0.3:7001"}},
+ *                                    .security = perdure::secret("orders.secret")});
  *      peers.open();
  *      co_await peers.async_send(2, "hello", asio::use_awaitable);
  *      auto const [from, bytes] = co_await peers.async_receive(asio::use_awaitable);
@@ -75,8 +76,8 @@ private:
  *  A channel has a number from 0 to 7. Channels are multiplexed, so that a snapshot on one does not
  *  delay a vote on another.
  *
- *  To connect, a process must know the cluster's name and a member's id. That prevents mistakes,
- *  not attacks: see tls().
+ *  To connect, a process must know the cluster's name and a member's id, which prevents mistakes.
+ *  peer_link_options::security keeps out attackers.
  *
  *  Protocol: docs/formats/peer_link.md.
  *
@@ -97,7 +98,7 @@ public:
     using executor_type = typename detail::executor_of_world<World>::type;
 
     /// Makes a link on an execution context, an executor or a World.
-    /// @throws std::invalid_argument, see validate.
+    /// @throws std::invalid_argument, see validate; or if `listen` needs `security`.
     template <world_source<World> Source>
     basic_peer_link(Source&& where, peer_link_options options)
         : mailbox_(std::make_shared<mailbox>(

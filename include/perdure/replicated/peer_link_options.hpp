@@ -35,7 +35,8 @@ struct peer_link_options {
     member_id self = 0; ///< This member's id.
     /// The address at which others connect: an address of this machine with a port, such as
     /// "0.0.0.0:7001", or "*:7001" for all addresses of IPv4 and IPv6. Port 0 lets the system
-    /// choose. Empty: the link does not listen, and dials all others.
+    /// choose. Empty: the link does not listen, and dials all others. An address beyond loopback
+    /// needs `security`.
     std::string listen{};
     /// The group's name. Members of other groups are refused. At most 255 bytes.
     std::string cluster{};
@@ -45,8 +46,8 @@ struct peer_link_options {
     /// Accepts unknown peers. If true, a process that connects with an unknown id becomes a peer,
     /// until remove_peer. If false, it is refused.
     bool welcomes_strangers = false;
-    /// Encrypts and authenticates connections: see tls.hpp. Set it on all members or on none.
-    /// Empty: plain connections.
+    /// secret() or tls(), which encrypt and authenticate connections, or trusted_network(). All
+    /// peers need the same kind. Empty: plain connections, and `listen` must be empty or loopback.
     std::shared_ptr<stream_security const> security{};
 
     /// Longer messages are neither sent nor received. At most 1 GiB. The incomplete messages of all

@@ -58,9 +58,7 @@ namespace perdure {
  *                      result_forgotten: it took effect, and its result is not known here.
  *  @par Failures       Machines may crash and restart, and disks may lose their data. Networks may
  *                      lose, delay, repeat and reorder messages, and partition in any way: see
- *                      docs/consensus.md. Byzantine members are not tolerated. Neither are
- *                      attackers who can reach the ports, unless peer_link_options::security keeps
- *                      them out.
+ *                      docs/consensus.md. Byzantine members are not tolerated.
  *  @par Memory         the state, and the tail of the log, which replica_options limits.
  *  @par Thread safety  async_ functions: any thread. All others, and destruction: on its executor, which
  *                      must be a strand if several threads run the loop.

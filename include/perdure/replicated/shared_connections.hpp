@@ -34,8 +34,8 @@ inline std::optional<peer_link_options> const& link_options_of(shared_connection
  *
  *  The groups must run on one executor and have different names. A process has the same id and
  *  address in all of them. The connections use the `network` options of the group that was
- *  constructed first, and each open group gets their events. If one member of a group uses shared
- *  connections, all its members must.
+ *  constructed first, and each open group gets their events. A later group that names a secret must
+ *  name the same one. If one member of a group uses shared connections, all its members must.
  *
  *  @par Thread safety  Distinct objects: safe. One object: construct and use its groups on their
  *                      executor.

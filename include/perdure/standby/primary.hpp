@@ -29,7 +29,7 @@ namespace perdure {
  *
  *      perdure::durable<counter, long> total(io, {.directory = "counter"});
  *      co_await total.async_open();
- *      perdure::primary lead(io, total, {.listen = "0.0.0.0:7001"});
+ *      perdure::primary lead(io, total, {.listen = "0.0.0.0:7001", .network = {.security = perdure::secret("orders.secret")}});
  *      co_await lead.async_open();
  *      co_await total.async_execute(5); // on this disk and on the standby's, then applied
  *

@@ -30,7 +30,7 @@ struct work_pool_options {
     /// A task also fails for good after this many workers were lost while they ran it, because it
     /// may be killing them. At least 1.
     std::uint32_t losses_max = 16;
-    /// Encrypts connections and authenticates workers: see tls.hpp. Set it on all sides or on none.
+    /// As peer_link_options::security, and the same in the workers. A `listen` beyond loopback needs it.
     std::shared_ptr<stream_security const> security{};
     /// Tells this service's pools from those of others, which may get their addresses one day. Only
     /// workers with the same name can connect. At most 200 bytes.

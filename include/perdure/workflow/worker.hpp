@@ -319,7 +319,7 @@ private:
 
 /** Does steps of workflows that live in another process, one at a time for each pool: see work_pool.
  *
- *      perdure::worker w(io, {.pool = "10.0.0.1:7300"});
+ *      perdure::worker w(io, {.pool = "10.0.0.1:7300", .security = perdure::secret("orders.secret")});
  *      w.add("count", count_words);
  *      w.open();
  *

@@ -21,12 +21,14 @@ namespace {
 perdure::heartbeats::options_type options_of(unsigned self)
 {
     perdure::heartbeats::options_type o;
+    o.cluster = 1;
     o.node = self;
     o.listen = address_of(self);
     o.join.seeds = {address_of(1)};
     o.monitor.down_after = std::chrono::hours(1); // So only a leave makes a node down.
     o.description = {"node", std::string(512, 'x')};
     o.watches_closed_ports = true;
+    state_trust(o);
     return o;
 }
 

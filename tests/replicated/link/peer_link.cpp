@@ -919,7 +919,10 @@ TEST_CASE("peer_link: a lone message leaves at once, and those of a busy turn sh
 TEST_CASE("peer_link: a star listens on IPv4 and IPv6", "[replicated][asio]")
 {
     asio::io_context io;
-    perdure::peer_link one(io, {.self = 1, .listen = "*:0", .welcomes_strangers = true});
+    perdure::peer_link one(io, {.self = 1,
+                                .listen = "*:0",
+                                .welcomes_strangers = true,
+                                .security = perdure::trusted_network()});
     one.open();
     if (one.address().starts_with("0.0.0.0"))
         SKIP("no socket has both families here");

@@ -30,7 +30,7 @@ inline bool is_loopback(std::string const& host)
     error_code ec;
     auto const ip = asio::ip::make_address(host, ec);
     if (ec)
-        return host == "localhost";
+        return is_localhost(host);
     if (ip.is_v6() && ip.to_v6().is_v4_mapped())
         return asio::ip::make_address_v4(asio::ip::v4_mapped, ip.to_v6()).is_loopback();
     return ip.is_loopback();

@@ -5,6 +5,7 @@
 #define PERDURE_REPLICATED_DETAIL_GROUP_IGNORED_OPTIONS_HPP
 
 #include <perdure/replicated/detail/group/member_parts.hpp>
+#include <perdure/replicated/detail/link/link_security.hpp>
 #include <perdure/replicated/options.hpp>
 
 #include <string>
@@ -98,7 +99,8 @@ private:
         auto const* const advice = "set it in the first group of the shared_connections";
         add(lost(&peer_link_options::silence_max), "network.silence_max", advice);
         add(lost(&peer_link_options::retry_max), "network.retry_max", advice);
-        add(lost(&peer_link_options::security), "network.security", advice);
+        add(given.security && !is_same_security(given.security, shared.security),
+            "network.security", advice);
         // checked() has enlarged both.
         add(lost(&peer_link_options::waiting_bytes_max) &&
                 own.waiting_bytes_max != shared.waiting_bytes_max,

@@ -14,6 +14,7 @@
 #include <perdure/replicated/detail/group/ignored_options.hpp>
 #include <perdure/replicated/detail/group/named_state.hpp>
 #include <perdure/replicated/detail/group/replicated_engine.hpp>
+#include <perdure/replicated/detail/link/link_security.hpp>
 
 #if !defined(PERDURE_SEPARATE_COMPILATION)
 #include <perdure/durable/detail/state_runner.hpp>
@@ -32,6 +33,15 @@ replicated_engine make_replicated_engine(World const& world, replicated_options&
 {
     auto const unchecked = std::move(given);
     auto options = checked(unchecked);
+    // Later groups on shared connections have the address and the security of the first.
+    if (!options.connections || !link_options_of(*options.connections)) {
+        bool const is_listed = options.listen.empty();
+        require_security(world.get_executor(),
+                         is_listed ? "replicated_options::members: this member's address"
+                                   : "replicated_options::listen",
+                         is_listed ? listed(options, options.self)->address : options.listen,
+                         ".network.security", options.network.security);
+    }
     ignored_options ignored(unchecked, options);
     auto& storage = options.storage;
     // A member fetches lost records from the others, and must not skip commands that they applied.

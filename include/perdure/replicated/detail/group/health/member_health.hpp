@@ -9,6 +9,7 @@
 #include <perdure/replicated/detail/group/health/group_status.hpp>
 #include <perdure/replicated/detail/group/member_parts.hpp>
 #include <perdure/replicated/detail/link/certificate_watch.hpp>
+#include <perdure/replicated/detail/link/link_security.hpp>
 #include <perdure/replicated/status.hpp>
 #include <perdure/time.hpp>
 
@@ -64,7 +65,7 @@ public:
     /// The time of the next step that an idle member needs, because certificates expire unasked.
     time_point deadline() const
     {
-        return parts_.options.network.security && parts_.options.storage.on_health
+        return protects(parts_.options.network.security) && parts_.options.storage.on_health
                    ? next_check_ + std::chrono::minutes(1)
                    : (time_point::max)();
     }

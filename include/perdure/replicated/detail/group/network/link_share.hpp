@@ -10,6 +10,7 @@
 #include <perdure/detail/new_shared.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/detail/group/network/shared_link.hpp>
+#include <perdure/replicated/detail/link/link_security.hpp>
 #include <perdure/replicated/detail/link/peer_engine.hpp>
 #include <perdure/replicated/detail/link/shared_connections_state.hpp>
 #include <perdure/world/detail/explained.hpp>
@@ -71,8 +72,14 @@ public:
         require(options_.listen == first->listen, "listen must be '" + first->listen +
                                                       "' as in the others, not '" +
                                                       options_.listen + "'");
-        require(!options_.security || first->security,
-                "network.security must be given to the first group, too");
+        if (auto const& own = options_.security; protects(own)) {
+            require(protects(first->security),
+                    "network.security must be given to the first group, too");
+            // Certificates cannot be compared, so ignored_options reports them.
+            require(is_same_security(own, first->security) ||
+                        (secret_marks(own).empty() && secret_marks(first->security).empty()),
+                    "network.security must have the same secrets as in the first group");
+        }
         options_.security = first->security;
         require(options_.message_bytes_max <= first->message_bytes_max,
                 "network.message_bytes_max of the first group must be at least " +
