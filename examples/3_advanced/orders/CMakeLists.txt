@@ -3,9 +3,9 @@ cmake_minimum_required(VERSION 3.16...3.25)
 project(orders LANGUAGES CXX)
 
 if(NOT TARGET perdure::perdure) # An enclosing project may have it already.
-  find_package(perdure 0.7 REQUIRED COMPONENTS backup detector replicated_tls snapshot_s3 workflow)
+  find_package(perdure 0.7 REQUIRED COMPONENTS backup detector replicated_tls secret snapshot_s3 workflow)
 endif()
 
 add_executable(orders main.cpp fulfil.cpp http.cpp settings.cpp)
 target_link_libraries(orders PRIVATE
-  perdure::compiled_backup perdure::compiled_detector perdure::compiled_workflow perdure::replicated_tls perdure::snapshot_s3)
+  perdure::compiled_backup perdure::compiled_detector perdure::compiled_workflow perdure::replicated_tls perdure::secret perdure::snapshot_s3)

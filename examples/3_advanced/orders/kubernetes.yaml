@@ -1,6 +1,6 @@
 # For Kubernetes 1.28 or newer. Set your image, the bank's address and the backup's place, and create two Secrets:
 # - orders: the AWS_... variables, ORDERS_JOINS once the group exists, and ORDERS_HISTORY after a lost majority
-# - orders-secret: the file orders.secret, from `openssl rand -hex 32`
+# - orders-secret: (umask 077; openssl rand -hex 32 > orders.secret); kubectl create secret generic orders-secret --from-file=orders.secret
 # Members find each other by the names of this Service. They get ready only together, so it must also name pods that are not ready.
 apiVersion: v1
 kind: Service
@@ -46,7 +46,7 @@ spec:
         podAntiAffinity: # A lost machine must take only one member with it.
           requiredDuringSchedulingIgnoredDuringExecution:
             - { topologyKey: kubernetes.io/hostname, labelSelector: { matchLabels: { app: orders } } }
-      volumes: [{ name: secret, secret: { secretName: orders-secret } }]
+      volumes: [{ name: secret, secret: { secretName: orders-secret, defaultMode: 0440 } }]
       containers:
         - name: orders
           image: orders

@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: BSL-1.0
 
 // An order service on three machines: replicated stock, workflows that take payments, heartbeats, metrics, and a job for one member.
-// settings.cpp adds TLS and a backup. docs/operations.md shows how to run it.
+// settings.cpp adds a secret and a backup. docs/operations.md shows how to run it.
 
 #include "fulfil.hpp"
 #include "http.hpp"
@@ -117,6 +117,7 @@ private:
         o.progress = [this] { return perdure::progress_of(shop_); };
         o.on_work = log_event;
         o.on_problem = log_event;
+        o.security = service_secret(); // Certificates cannot sign heartbeats.
         return o;
     }
 
@@ -181,8 +182,8 @@ private:
         } else if (r.path[2] == "terminate" && is("POST", "workflows", 2)) {
             bool const found = co_await flows_.async_terminate(name, "by an operator");
             result.status = found ? 200 : 404;
-        } else if (r.path[0] == "members" && is_secured_) { // HTTP must not bypass the security.
-            result = {403, "use perdure-ctl with the secret or a certificate"};
+        } else if (r.path[0] == "members" && is_secured_) { // HTTP must not bypass that.
+            result = {403, "use perdure-ctl with the secret, or an operator's certificate"};
         } else if (is("PUT", "members", 2)) {
             co_await flows_.async_add_member(number(name), r.path[2]);
         } else if (is("DELETE", "members", 1)) {
@@ -353,7 +354,7 @@ try {
     std::vector<std::string> const args(argv + 1, argv + argc);
     if (args.size() < 5) {
         std::cerr << "usage: orders ID DIRECTORY HTTP_ADDRESS BANK_ADDRESS ID=ADDRESS...\n"
-                     "environment: ORDERS_GROUP, ORDERS_JOINS, ORDERS_SECRET or ORDERS_TLS, "
+                     "environment: ORDERS_GROUP, ORDERS_JOINS, ORDERS_SECRET, ORDERS_TLS, "
                      "ORDERS_BACKUP, ORDERS_HISTORY\n";
         return 2;
     }

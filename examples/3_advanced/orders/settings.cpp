@@ -42,6 +42,12 @@ Number positive(std::string const& what, std::string const& text)
 
 } // namespace
 
+std::shared_ptr<perdure::stream_security const> service_secret()
+{
+    auto const file = setting("ORDERS_SECRET");
+    return file.empty() ? nullptr : perdure::secret(file);
+}
+
 perdure::replicated_options group_options(std::string const& self, std::string const& directory,
                                           std::span<std::string const> members)
 {
@@ -58,9 +64,8 @@ perdure::replicated_options group_options(std::string const& self, std::string c
     o.group = setting("ORDERS_GROUP", "members of other groups can connect");
     if (auto const id = setting("ORDERS_JOINS", "empty disks can found a new group"); !id.empty())
         o.joins = positive<std::uint64_t>("ORDERS_JOINS", id);
-    if (auto const file = setting("ORDERS_SECRET"); !file.empty())
-        o.network.security = perdure::secret(file);
-    if (auto const files = setting("ORDERS_TLS"); !files.empty()) // Certificates also have roles.
+    o.network.security = service_secret();
+    if (auto const files = setting("ORDERS_TLS"); !files.empty())
         o.network.security = perdure::tls({.certificate = files + "/node.pem",
                                            .key = files + "/node.key",
                                            .authorities = files + "/members.pem"});

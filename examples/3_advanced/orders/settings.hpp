@@ -4,8 +4,8 @@
 #ifndef ORDERS_SETTINGS_HPP
 #define ORDERS_SETTINGS_HPP
 
-// The settings that a service needs in production: a name, an identity, TLS, a backup and a log of
-// events. docs/operations.md lists the environment variables.
+// The settings that a service needs in production: a name, an identity, a secret, a backup and a
+// log of events. docs/operations.md lists the environment variables.
 
 #include "shop.hpp"
 #include <perdure/backup.hpp>
@@ -20,6 +20,9 @@
 
 /// Writes one line of the log. systemd and Kubernetes add the time.
 inline constexpr auto log_event = [](auto const& event) { std::cout << event << std::endl; };
+
+/// Null without ORDERS_SECRET. perdure then refuses to listen beyond loopback.
+std::shared_ptr<perdure::stream_security const> service_secret();
 
 /// Each of `members` is "ID=ADDRESS". Throws if a setting is wrong, and warns of missing ones.
 perdure::replicated_options group_options(std::string const& self, std::string const& directory,

@@ -5,6 +5,8 @@
  *
  *   store NODE HOST...     runs node NODE, from 1, of those on these hosts; keeps its part in ./store-NODE
  *
+ * Nodes on several machines need a secret: put the name of its file into STORE_SECRET.
+ *
  * A store begins with three nodes. For a fourth, start `store 4 HOST1 HOST2 HOST3 HOST4`, and send
  * `NODE ADD 4 HOST4` to any other. Shards move to it while they are in use. `NODE REMOVE 1` moves
  * them off a node, which you can then stop.
@@ -18,6 +20,7 @@
 #include "http.hpp"
 #include "node.hpp"
 #include "page.hpp"
+#include <perdure/secret.hpp>
 
 #include <boost/asio/as_tuple.hpp>
 #include <boost/asio/awaitable.hpp>
@@ -43,11 +46,19 @@ using asio::ip::tcp;
 
 namespace {
 
-asio::awaitable<void> serve(store::node& node, std::size_t self)
+/// Redis' clients and browsers need no secret, so a node on loopback serves only its machine.
+asio::ip::address_v4 address_for_clients(std::string const& own_host)
+{
+    boost::system::error_code is_name;
+    bool const is_local =
+        asio::ip::make_address(own_host, is_name).is_loopback() || own_host == "localhost";
+    return is_local ? asio::ip::address_v4::loopback() : asio::ip::address_v4::any();
+}
+
+asio::awaitable<void> serve(store::node& node, std::size_t self, asio::ip::address_v4 at)
 {
     auto const executor = co_await asio::this_coro::executor;
-    tcp::acceptor acceptor(executor,
-                           {tcp::v4(), static_cast<std::uint16_t>(store::ports::redis(self))});
+    tcp::acceptor acceptor(executor, {at, static_cast<std::uint16_t>(store::ports::redis(self))});
     int const clients_max = web::share_of_descriptors(2); // The log and the groups need some too.
     for (int clients = 0;;) {
         auto [ec, socket] = co_await acceptor.async_accept(asio::as_tuple(asio::use_awaitable));
@@ -67,11 +78,12 @@ asio::awaitable<void> serve(store::node& node, std::size_t self)
     }
 }
 
-asio::awaitable<void> run(asio::io_context& io, store::node& node, std::size_t self)
+asio::awaitable<void> run(asio::io_context& io, store::node& node, std::size_t self,
+                          asio::ip::address_v4 at)
 {
     co_await node.open();
     web::http_endpoint pages(
-        io.get_executor(), {tcp::v4(), static_cast<std::uint16_t>(store::ports::page(self))},
+        io.get_executor(), {at, static_cast<std::uint16_t>(store::ports::page(self))},
         [&](web::request asked) -> asio::awaitable<web::response> {
             if (asked.target == "/status")
                 co_return web::response{200, node.status(), "application/json"};
@@ -80,7 +92,7 @@ asio::awaitable<void> run(asio::io_context& io, store::node& node, std::size_t s
             co_return web::response{404, "there are / and /status\n"};
         });
     asio::co_spawn(io, pages.run(), asio::detached);
-    asio::co_spawn(io, serve(node, self), [](std::exception_ptr const& e) {
+    asio::co_spawn(io, serve(node, self, at), [](std::exception_ptr const& e) {
         if (e)
             std::rethrow_exception(e);
     });
@@ -115,8 +127,11 @@ try {
         return 2;
     }
     asio::io_context io(1);
-    store::node node(io.get_executor(), hosts, self, "store-" + std::to_string(self));
-    asio::co_spawn(io, run(io, node, self), [](std::exception_ptr const& e) {
+    char const* const secret = std::getenv("STORE_SECRET");
+    store::node node(io.get_executor(), hosts, self, "store-" + std::to_string(self),
+                     secret ? perdure::secret(secret) : nullptr);
+    auto const at = address_for_clients(hosts[self - 1]);
+    asio::co_spawn(io, run(io, node, self, at), [](std::exception_ptr const& e) {
         if (e)
             std::rethrow_exception(e);
     });

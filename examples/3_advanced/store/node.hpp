@@ -66,12 +66,14 @@ public:
 
     /// @param hosts  the hosts of the store's first nodes; for a later node, some existing ones and
     /// its own.
+    /// @param security  may be null if all hosts are loopback addresses
     node(asio::any_io_executor const& on, std::vector<std::string> const& hosts, std::size_t self,
-         std::string directory)
+         std::string directory, std::shared_ptr<perdure::stream_security const> security)
         : executor_(on),
           self_(static_cast<member_id>(self)),
           first_hosts_(hosts),
           directory_(std::move(directory)),
+          security_(std::move(security)),
           shared_(on, options("shared", known_from(hosts))),
           transactions_(on, {on, disks_.get_executor()}, options("transactions", known_from(hosts)),
                         shard_count, [this](std::size_t s, redis::request words, bool changes) {
@@ -334,6 +336,7 @@ private:
         o.directory = directory_ + "/" + name;
         o.self = self_;
         o.group = "store-" + name;
+        o.network.security = security_;
         o.connections = connections_; // One port for all groups of this node.
         o.log = log_;                 // And one log, so that they share each sync.
         o.memory = memory_;
@@ -506,6 +509,7 @@ private:
     member_id self_;
     std::vector<std::string> first_hosts_;
     std::string directory_;
+    std::shared_ptr<perdure::stream_security const> security_;
     perdure::hash_ring ring_; ///< Of shards.
     std::shared_ptr<perdure::shared_connections> connections_ =
         std::make_shared<perdure::shared_connections>();

@@ -7,6 +7,7 @@ import http.client
 import json
 import pathlib
 import shutil
+import secrets
 import signal
 import subprocess
 import time
@@ -62,6 +63,7 @@ class Deployment(Shop):
         self.holders: list[int | str] = [*self.members, "operator"]
         self.s3 = {"AWS_ENDPOINT_URL": f"http://127.0.0.1:{s3_port}", "AWS_ACCESS_KEY_ID": "test", "AWS_SECRET_ACCESS_KEY": "testtest"}
         subprocess.run(["cc", "-shared", "-fPIC", pathlib.Path(__file__).with_name("faults.c"), "-o", "faults.so", "-ldl"], check=True)
+        pathlib.Path("orders.secret").write_text(secrets.token_hex(32))
         create_authority(self.authority)
         for holder in self.holders:
             certify(holder, self.authority)
@@ -70,7 +72,7 @@ class Deployment(Shop):
     def boot(self, *nodes: int) -> None:
         for node in nodes:
             self.start(node, str(self.program), ORDERS_GROUP="orders", ORDERS_JOINS=self.joins, ORDERS_TLS=f"tls-{node}",
-                       ORDERS_BACKUP=BACKUP, ORDERS_HISTORY=str(self.history), **self.s3,
+                       ORDERS_SECRET="orders.secret", ORDERS_BACKUP=BACKUP, ORDERS_HISTORY=str(self.history), **self.s3,
                        LD_PRELOAD=self.preload, FAULTS=f"faults-{node}", MEMBER=str(node))
 
     def restart(self, *nodes: int) -> None:

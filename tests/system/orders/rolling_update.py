@@ -97,7 +97,7 @@ class Cluster(Shop):
     def create(self, node: int, program: str) -> None:
         volume = self.work / str(node)
         (volume / "lost+found").mkdir(parents=True, exist_ok=True)
-        variable = CONTAINER["env"][0]  # The others are for TLS and the backup, which the drills test.
+        variable = CONTAINER["env"][0]  # The others are for the secret and the backup, which the drills test.
         assert variable["valueFrom"]["fieldRef"]["fieldPath"] == "metadata.labels['apps.kubernetes.io/pod-index']"
         here = {f"$({variable['name']})": str(node), CONTAINER["volumeMounts"][0]["mountPath"]: str(volume),
                 f"*:{HTTP_PORT}": f"{HOST}:{8080 + node}", "bank:80": f"{HOST}:9000"}
