@@ -29,6 +29,9 @@ add_test(NAME example/1_tutorial/replicated
   COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/replicated.sh $<TARGET_FILE:example_1_tutorial_replicated>)
 set_tests_properties(example/1_tutorial/replicated PROPERTIES LABELS "example" TIMEOUT 120)
 
+# tests/system/network/access.sh runs it on three hosts.
+perdure_program(example_1_tutorial_three_machines SOURCES three_machines.cpp PARTS replicated secret)
+
 perdure_example(retry.cpp PARTS retry EXPECT "tries again after.*paid 1999 cents, receipt 1\nthe bank has booked 1")
 perdure_example(standby.cpp PARTS standby EXPECT "primary: 5.*the primary is killed.*standby: 6")
 perdure_example(transaction.cpp PARTS transaction EXPECT "killed.*order-17: committed.*order-18: aborted, since a refused.*a has 4, b has 16")
