@@ -404,6 +404,7 @@ private:
         procedure("move_all", &group_service::move_all);
         procedure("move_at_once", &group_service::move_together);
         procedure("renew_machines", &group_service::renew, 0.7);
+        procedure("outsider", &group_service::run_outsider, 1);
         procedure("wrong_program", &group_service::deploy_wrong_program);
         procedure("shrink", &group_service::shrink_to_one, 0.5);
     }
@@ -696,6 +697,11 @@ private:
     void renew()
     {
         renew_machines(random_);
+        restart_client();
+    }
+    void run_outsider()
+    {
+        keep_out(random_);
         restart_client();
     }
     void shrink_to_one()

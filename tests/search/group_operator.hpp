@@ -250,6 +250,51 @@ protected:
         }
         calls_must_succeed_ = false;
     }
+    /// Removes a member, which may be down meanwhile. Its process runs on, as a stranger if it has
+    /// lost its disk. It must notice that, and neither read nor change anything until it is added.
+    void keep_out(random_stream& random)
+    {
+        if (group().size() < 2)
+            return;
+        auto& m = any_member(random);
+        auto const role = m.role;
+        if (random.chance(0.5) && spare_disks() != 0)
+            m.host.kill();
+        begin_change({"remove", &m, {}}, random);
+        complete_change();
+        perdure::position removed_at = 0;
+        if (!m.role) {
+            recover();
+            removed_at = group().front()->status().applied;
+            if (random.chance(0.3)) {
+                m.host.replace_files("disk", {});
+                removed_at = 0;
+            }
+            put_into_service(m);
+        }
+        m.host.start();
+        if (m.role) // The quorums cannot do without it.
+            return;
+        work_for_a_while(random);
+        auto const knows = [&] {
+            return m.is_open &&
+                   std::ranges::count(m.status().problems, perdure::problem_kind::not_a_member,
+                                      &perdure::health_problem::kind) != 0;
+        };
+        if (!poll(knows, recovery_time()))
+            fail("an outsider does not notice it;", statuses());
+        when_open(m, [this, &m] { read_on(m); });
+        auto const ec = call(m.host, "an outsider's change", [&](done_function const& done) {
+            random.chance(0.7) ? m.object->group().async_add_member(m.id, m.address().address, done)
+                               : m.object->group().async_remove_member(group().front()->id, done);
+        });
+        work_for_a_while(random);
+        require(ec.failed(), "an outsider has changed the members;", statuses());
+        require(m.status().applied <= removed_at, "an outsider has read the log;", statuses());
+        recover();
+        reached("outsiders");
+        begin_change({"add", &m, role}, random);
+    }
     /// Gives the members new disks, one after the other.
     void renew_disks()
     {
@@ -408,6 +453,9 @@ private:
     {
         change_->caller = nullptr;
         change_->failed_on = &caller;
+        // An earlier call has removed the caller, so the operator asks a member.
+        if (ec && caller.is_open && !is_listed(caller, caller))
+            return require(!calls_must_succeed_, "a member cannot remove itself: ", ec);
         if (ec && ec != perdure::asio::error::invalid_argument)
             return require(!calls_must_succeed_, "a change fails in a healthy group: ", ec, ';',
                            statuses());
@@ -423,15 +471,20 @@ private:
             done.of->host.cut_power();
         }
     }
+    static bool is_listed(member const& m, member const& by)
+    {
+        return std::ranges::count(by.status().members, m.id, &perdure::member_status::id) != 0;
+    }
     /// No member that is ahead of the caller may contradict it.
     void require_changed(member const& caller, member const& changed) const
     {
+        // A member that has removed itself may lack that entry.
+        auto const known =
+            is_listed(caller, caller) ? caller.status().applied : caller.status().chosen;
         for (auto const& m : members_) {
-            if (!m.is_open || m.status().applied <= caller.status().applied)
+            if (!m.is_open || m.status().applied <= known)
                 continue;
-            auto const all = m.status().members;
-            auto const has = std::ranges::count(all, changed.id, &perdure::member_status::id) != 0;
-            if (has != changed.role.has_value())
+            if (is_listed(changed, m) != changed.role.has_value())
                 fail("a change that succeeded has not happened; member ", changed.id, statuses());
         }
     }

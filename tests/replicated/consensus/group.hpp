@@ -30,7 +30,7 @@
 /* Members of a group in one process, with a network, disks and clocks that a test spoils as it likes.
  *
  * The state of each is a counter. After every step it is checked that members agree on what is chosen, for ever; that every command
- * counts once; and that what clients were told fits one order. A violation is thrown, with what a person needs to look into it.
+ * counts once; that outsiders get none; and that what clients were told fits one order. A violation is thrown, with what a person needs to look into it.
  */
 namespace test {
 
@@ -828,7 +828,8 @@ private:
             if (on_fetch && !on_fetch(from))
                 return done.core->fetch_failed();
             auto const& source = at(from);
-            if (!source.core || !source.saved || cuts_.contains({from, id}) || random_.chance(0.1))
+            if (!source.core || !source.saved || cuts_.contains({from, id}) ||
+                random_.chance(0.1) || !source.core->admits(id))
                 return done.core->fetch_failed();
             ++fetched;
             if (o_.fetch_tail == 0ns)
@@ -867,7 +868,7 @@ private:
                 return;
             auto const e = l.entries(n.checked + 1, n.checked + 1).at(0);
             if (n.checked == chosen_.size())
-                chosen_.push_back(e);
+                add_chosen(e);
             require(n.checked < chosen_.size(), n.id,
                     "it knows something as chosen that nobody chose");
             auto const& known = chosen_[n.checked];
@@ -878,6 +879,18 @@ private:
                         ": proposed at " + to_string(known.proposed) + " and " +
                         to_string(e.proposed));
         }
+        require(l.chosen() <= readable_until_[n.id], n.id,
+                "an outsider has committed entries up to " + std::to_string(l.chosen()));
+    }
+    void add_chosen(detail::log_entry const& e)
+    {
+        chosen_.push_back(e);
+        if (e.kind != detail::entry_kind::configuration)
+            return;
+        for (auto& [id, last] : readable_until_)
+            last = std::min<log_index>(last, chosen_.size());
+        for (auto const& m : members().members)
+            readable_until_[m.id] = ~log_index(0);
     }
 
     void apply(node& n, detail::chosen_command const& c)
@@ -949,6 +962,7 @@ private:
     std::uint64_t commands_ = 0;
     std::uint32_t boots_ = 1000;
     std::vector<detail::log_entry> chosen_;
+    std::map<member_id, log_index> readable_until_; // a removed member's is its removal
     std::uint64_t values_ = 0;
     std::vector<std::uint64_t> order_of_;
     std::map<std::uint64_t, log_index> applied_;

@@ -259,3 +259,68 @@ TEST_CASE("replica: a learner that cannot get its vote keeps no other one out",
         CHECK(g.voter(id) == (id == 3));
     }
 }
+
+TEST_CASE("replica: a leader takes only commands through submit", "[replicated][core]")
+{
+    running g(3);
+    auto const leader = g.leader(), sender = g.follower();
+    auto smuggled = detail::without_member(g.members(), g.follower(1));
+    smuggled.index = g.chosen() + 2;
+    g.on_message = [&](member_id, detail::message& m) {
+        if (m.kind == detail::message_kind::submit)
+            m.entries.push_back({.kind = detail::entry_kind::configuration,
+                                 .bytes = detail::shared_bytes(encode(smuggled))});
+        return true;
+    };
+    CHECK_FALSE(g.works(sender, 5 * timeout));
+    CHECK(g.core(leader).members().members.size() == 3);
+    g.on_message = nullptr;
+    CHECK(g.works(sender));
+}
+
+TEST_CASE("replica: a follower takes no entries from an outsider", "[replicated][core]")
+{
+    running g(3);
+    g.run_for(timeout);
+    auto& core = g.core(g.follower());
+    auto const length = g.chosen();
+    core.receive({.kind = detail::message_kind::learned,
+                  .from = 9,
+                  .disk = 9,
+                  .group = g.members().group,
+                  .chosen = length + 1,
+                  .first = length + 1,
+                  .entries = {{.proposed = core.log().accepted()}}},
+                 g.clock(g.at(g.follower())));
+    CHECK(core.log().length() == length);
+}
+
+TEST_CASE("replica: a member that was away catches up, although all that it knew are replaced",
+          "[replicated][core]")
+{
+    running g(3);
+    auto const away = g.follower();
+    auto const change = [&](auto const& request) {
+        REQUIRE(g.run(20 * timeout, [&] {
+            auto const id = g.leader();
+            return id != 0 &&
+                   request(g.core(id), g.clock(g.at(id))) == detail::change_outcome::begun;
+        }));
+        g.run_for(10 * timeout);
+    };
+    g.crash(away);
+    for (member_id const id : {4U, 5U}) {
+        g.add_node(id);
+        change([&](replica_core& leader, time_point now) { return leader.add(id, "new", now); });
+    }
+    // If the others miss its return, they are ahead of it, answer it, and give it nothing.
+    bool const returns = GENERATE(false, true);
+    for (member_id const id : {away, 1U, 2U, 3U})
+        if (g.member(id) && (id != away || returns))
+            change([&](replica_core& leader, time_point now) { return leader.remove(id, now); });
+    if (returns)
+        change([&](replica_core& leader, time_point now) { return leader.add(away, "back", now); });
+    g.start(away);
+    CHECK(g.run(20 * timeout, [&] { return g.core(away).point().index == g.chosen(); }));
+    CHECK(g.works(away));
+}

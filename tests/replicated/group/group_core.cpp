@@ -570,6 +570,16 @@ TEST_CASE("group core: the leader's refusal reaches the member that asked", "[re
     CHECK(m.changes.at(change) == asio::error::invalid_argument);
 }
 
+TEST_CASE("group core: only members may ask for a snapshot", "[replicated][core]")
+{
+    group g;
+    auto const reaches_runner = [&](member_id from) {
+        return !g.at(1).core.receive(from, detail::group_message::kind::snapshot_ask, {}, g.now);
+    };
+    CHECK(reaches_runner(2));
+    CHECK(!reaches_runner(9));
+}
+
 TEST_CASE("group core: a leader whose state takes no entries makes way", "[replicated][core]")
 {
     group g;

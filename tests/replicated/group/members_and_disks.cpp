@@ -391,6 +391,52 @@ TEST_CASE("operation: a member learns that it was removed while it was down")
     s.pass(5s);
     auto const listed = s[gone].status().members;
     CHECK(std::ranges::count(listed, gone, &member_status::id) == 0);
+    CHECK(s[gone].state().count == 0);
+}
+
+TEST_CASE("operation: an outsider reads nothing, and adds itself only as an operator")
+{
+    bool const is_operator = GENERATE(false, true);
+    member_id const outsider = GENERATE(1U, 3U, 4U); // The leader, a follower, and a stranger.
+    site s(3, [=](replicated_options& o) { o.remote_admin = is_operator; });
+    if (outsider == 4) {
+        s.listed.push_back(s.address_of(4));
+        s.add_machine(4);
+    } else {
+        s.result(s.remove(outsider, outsider));
+    }
+    s.result(s.execute(2, 5));
+    s.pass(2s);
+    CHECK(*s.wait(s.query(outsider)).ec == errc::unavailable);
+    CHECK(*s.wait(s.execute(outsider, 1)).ec == errc::unavailable);
+    CHECK(s[outsider].state().count == 0);
+    REQUIRE(s[outsider].problems().size() == 1);
+    CHECK(s[outsider].problems()[0].kind == problem_kind::not_a_member);
+
+    auto const check_refused = [&](pending const& p) {
+        auto const ec = *s.wait(p).ec;
+        CHECK(ec == asio::error::invalid_argument);
+        CHECK_THAT(ec.what(), Catch::Contains("make the change on one of its members"));
+    };
+    check_refused(s.remove(outsider, 2));
+    check_refused(s.hand_over(outsider, 2));
+    check_refused(s.add(outsider, s.address_of(outsider == 4 ? 3 : 2)));
+    if (!is_operator)
+        check_refused(s.add(outsider, s.address_of(outsider)));
+    s.result(s.add(is_operator ? outsider : 2, s.address_of(outsider)));
+    CHECK(s.result(s.query(outsider)) == 5);
+    s.pass(1s);
+    CHECK(s[outsider].problems().empty());
+}
+
+TEST_CASE("operation: a follower can remove itself, even if it never gets that entry")
+{
+    site s(3, [](replicated_options& o) { o.consensus.messages_under_way = 1; });
+    s.occupy_disk(3, 200, [] {});
+    s.result(s.execute(1, 5)); // It fills the window of member 3.
+    s.result(s.remove(3, 3));
+    CHECK(s[3].status().members.size() == 2);
+    CHECK(s[3].status().applied < s[1].status().applied);
 }
 
 TEST_CASE("operation: founders that have lost their disks join their group again")

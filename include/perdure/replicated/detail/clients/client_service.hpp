@@ -18,7 +18,6 @@
 #include <perdure/replicated/detail/clients/client_message.hpp>
 #include <perdure/replicated/detail/clients/client_queries.hpp>
 #include <perdure/replicated/detail/consensus/replica_core.hpp>
-#include <perdure/replicated/detail/group/health/group_status.hpp>
 #include <perdure/replicated/detail/group/versions/group_settings.hpp>
 #include <perdure/replicated/detail/link/peer_engine.hpp>
 #include <perdure/snapshot/codec.hpp>
@@ -82,7 +81,7 @@ public:
         if (!r)
             return;
         ++calls_;
-        if (redirects_ || is_outside_group(*replica_))
+        if (redirects_ || replica_->is_outsider())
             return answer(client, *r, errc::unavailable);
         what == client_message::kind::query ? query(client, *r, *state)
                                             : execute(client, *r, *state);
@@ -153,7 +152,7 @@ private:
         auto const state = state_.lock();
         if (!state)
             return;
-        auto const& known = replica_->members();
+        auto const& known = replica_->known_members();
         client_message::welcome w{.leader = replica_->leader(world_.now_with_suspend()),
                                   .forms = forms_in(state->host().types()),
                                   .configuration = {known.group, known.index}};
@@ -193,7 +192,7 @@ private:
         // which has the clients' calls.
         bool const keeps_up = replica_->as_of() >= lately &&
                               !replica_->connections().watch().has_fallen_behind(self, now);
-        bool const log_works = replica_->members().find(self, replica_->log().disk()) &&
+        bool const log_works = replica_->known_members().find(self, replica_->log().disk()) &&
                                leader != 0 && !replica_->is_stalled() &&
                                (leader == self || keeps_up);
         bool const state_works =

@@ -101,6 +101,8 @@ public:
         if (streamed_ticks_ != 0 && !me.connections.is_arriving(streamer_))
             --streamed_ticks_;
         auto const applied = me.applied.index;
+        if (applied != applied_at_tick_ || follower.is_fetching())
+            fruitless_ticks_ = 0;
         if (std::exchange(applied_at_tick_, applied) != applied || me.role.leading() ||
             group == 0 || me.is_stalled || !held_request_.empty())
             return;
@@ -110,9 +112,12 @@ public:
         if (streamed_ticks_ != 0)
             return follower.ask(streamer_, applied, me.log, out);
         follower.stuck(applied, me.heartbeats, me.log, out, group);
-        // All members that this one knows may have been replaced.
+        // All members that this one knows may have been replaced. Those that still run may be ahead
+        // and supply nothing, because they were removed before this one was added.
+        bool const is_behind = me.is_behind_active_member(now);
+        fruitless_ticks_ = is_behind ? fruitless_ticks_ + 1 : 0;
         if (auto const peer = std::exchange(unknown_peer_, 0);
-            peer != 0 && !me.is_behind_active_member(now))
+            peer != 0 && (!is_behind || fruitless_ticks_ > source_patience))
             follower.ask(peer, applied, me.log, out);
     }
 
@@ -149,7 +154,8 @@ private:
     member_id streamer_ = 0;      // has sent the last committed entries
     unsigned streamed_ticks_ = 0; // for so long it relies on that member for the rest
     log_index applied_at_tick_ = 0;
-    member_id unknown_peer_ = 0; // sends heartbeats and is ahead, but is not in the configuration
+    unsigned fruitless_ticks_ = 0; // for so long it has asked known members in vain
+    member_id unknown_peer_ = 0;   // sends heartbeats and is ahead, but is not in the configuration
     bool is_backlogged_ = false;
     std::vector<outgoing_message> held_request_; // at most one
 };

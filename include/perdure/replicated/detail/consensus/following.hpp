@@ -146,6 +146,7 @@ public:
         return agreed;
     }
 
+    bool is_fetching() const { return snapshot_in_flight_ != 0; }
     /// Reports that the transfer of a snapshot has ended, with or without success.
     void fetched() { snapshot_in_flight_ = 0; }
     /// Requests a sync after a fetched snapshot has replaced the state. The leader would ask for

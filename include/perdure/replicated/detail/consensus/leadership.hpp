@@ -235,6 +235,7 @@ public:
         if (to_append_.empty() || !may_append(log))
             return 0;
         return to_append_.drain(log, [&](log_entry& e) {
+            BOOST_ASSERT(e.kind == entry_kind::command);
             e.proposed = ballot_;
             if (e.from.disk != log.disk())
                 note_forwarded(e.from.disk, log.length() + 1);

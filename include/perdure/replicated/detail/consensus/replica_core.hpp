@@ -231,6 +231,7 @@ public:
                     s_.outbox.next().ended.push_back({s_.commands.applied(), true});
         s_.applied = std::move(p);
         membership_.apply_configuration(s_, s_.applied.members);
+        s_.gate.update(s_.log, s_.applied);
         s_.follower.installed(s_.log);
         s_.catch_up.on_installed();
         return true;
@@ -384,6 +385,7 @@ public:
                 replication::advance_commit_index(s_);
         }
         replication::apply_committed_entries(s_, membership_);
+        s_.gate.update(s_.log, s_.applied);
         if (!s_.outbox.silent()) {
             // The entries before the transfer are applied by now.
             elections_.campaign_if_transferred(s_, now);
@@ -403,6 +405,9 @@ public:
         s_.outbox.next().deadline = next_deadline(now);
         effects_ = s_.outbox.finish(s_.log, s_.options.message_bytes, s_.options.rewrite_bytes,
                                     std::move(effects_), disk.records);
+        // This step may have committed a removal after a response was made.
+        std::erase_if(effects_.messages,
+                      [this](outgoing_message const& sent) { return s_.gate.blocks(sent); });
         s_.disk.time_next_write(s_.outbox, now);
         invariants_.check(s_, effects_);
         return effects_;
@@ -412,6 +417,18 @@ public:
 
     log_point const& point() const { return s_.applied; }
     configuration const& members() const { return s_.applied.members; }
+    /// As members(), unless another member has reported a later configuration without this one.
+    configuration const& known_members() const
+    {
+        return s_.is_excluded() ? s_.exclusion : s_.applied.members;
+    }
+    /// Whether this member knows a group that does not list it.
+    bool is_outsider() const
+    {
+        return known_members().index != 0 && !known_members().find(s_.options.self);
+    }
+    /// Whether that peer may read this member's state, and change its group: see member_gate.
+    bool admits(member_id id) const { return s_.gate.admits(id); }
     bool is_other_group(std::uint64_t group) const
     {
         auto const own =

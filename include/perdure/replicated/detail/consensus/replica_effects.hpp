@@ -77,7 +77,7 @@ struct replica_effects {
     std::vector<ended_command> ended{};
     /// The last confirmed read. After applying `commands`, answer the reads up to this ticket.
     std::uint64_t reads = 0;
-    /// The configuration has changed: see replica_core::members().
+    /// The configuration has changed: see replica_core::members() and known_members().
     bool members_changed = false;
 
     /// If it is not 0, fetch the snapshot at this index from `fetch_from`, and then call

@@ -54,7 +54,7 @@ inline bool is_known_member(replicated_log const& log, log_point const& applied,
     return last_configuration(log, applied, log.chosen()).find(m.from, m.disk) != nullptr;
 }
 
-/// Adds a configuration to a heartbeat response, for tail_recovery.
+/// Adds a configuration to a heartbeat response, for tail_recovery or for an outsider.
 inline message with_configuration(message m, configuration const& list)
 {
     if (list.index != 0)

@@ -60,6 +60,8 @@ namespace perdure::detail {
  * 1. Each command and each change request gets one outcome, also if the member fails.
  * 2. A member that has failed or left writes nothing, and its replica sends nothing.
  * 3. The log closes only after that.
+ * 4. Only peers that replica_core::admits get snapshots and digests, or change the group. With
+ *    `remote_admin`, others may add themselves.
  */
 class group_core {
     using phase = life_cycle::phase;
@@ -217,7 +219,7 @@ public:
             identities_.set_group(from, group_message::decode_group(body));
         if (what == kind::consensus)
             on_consensus(from, body, now);
-        else if (!listens_to(from))
+        else if (!listens_to(from) || (group_message::reads_state(what) && !replica_.admits(from)))
             return true;
         else if (what == kind::held_entries)
             tails_.on_report(from, body);
@@ -629,7 +631,7 @@ private:
             return;
         if (identities_.set_disk(from, m.disk))
             results_.forget(from);
-        if (is_state_overloaded_ && entry_count(m) != 0)
+        if (is_state_overloaded_ && entry_count(m) != 0 && m.kind != message_kind::answer)
             return;
         if (is_installing_ && m.kind == message_kind::learned && m.snapshot != 0)
             return;
@@ -649,8 +651,14 @@ private:
 
     void on_change(member_id from, bytes body, time_point now)
     {
-        if (auto const c = group_message::decode_change(body);
-            c && !changes_.propose(c->request, now))
+        auto const c = group_message::decode_change(body);
+        if (!c)
+            return;
+        // As an operator, the sender could also add itself with perdure-ctl.
+        bool const is_allowed =
+            replica_.admits(from) || (options_.remote_admin && c->request.who == from &&
+                                      c->request.what == change_request::kind::add);
+        if (is_allowed ? !changes_.propose(c->request, now) : changes_.is_judge_of(c->request))
             next_.control.push_back({from, group_message::encode_refusal(c->number)});
     }
 

@@ -423,7 +423,10 @@ private:
     {
         typename snapshot_exchange<World>::calls c;
         c.send = this->on_loop([this](member_id to, std::vector<std::byte> const& message) {
-            peers_.send(to, group_message::bulk_channel, message);
+            // A request may have waited for a snapshot from after its sender's removal.
+            if (static_cast<kind>(message.front()) == kind::snapshot_ask ||
+                core_.consensus().admits(to))
+                peers_.send(to, group_message::bulk_channel, message);
         });
         c.fetched = this->on_loop([this](std::shared_ptr<durable_image> const& image) {
             if (auto const ec = exchange_ ? exchange_->take_failure() : error_code())

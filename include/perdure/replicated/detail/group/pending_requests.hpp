@@ -12,7 +12,6 @@
 #include <perdure/error.hpp>
 #include <perdure/replicated/detail/consensus/replica_core.hpp>
 #include <perdure/replicated/detail/group/group_effects.hpp>
-#include <perdure/replicated/detail/group/health/group_status.hpp>
 #include <perdure/time.hpp>
 #include <perdure/world/detail/explained.hpp>
 
@@ -213,7 +212,7 @@ private:
     void reject(errc why, group_effects& out) const
     {
         error_code ec = why;
-        if (why == errc::unavailable && is_outside_group(replica_))
+        if (why == errc::unavailable && replica_.is_outsider())
             ec = explained(ec, "this member, which the group has removed or not added yet; send "
                                "commands to one of its members");
         out.decided.push_back({0, {}, true, ec});

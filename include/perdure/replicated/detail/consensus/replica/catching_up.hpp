@@ -11,8 +11,7 @@
 
 #include <algorithm>
 
-// How a replica gives committed entries to a member that lags, and gets them itself. Non-members
-// may catch up too.
+// How a replica gives committed entries to a member that lags, and gets them itself.
 namespace perdure::detail::catching_up {
 
 /// Sends committed entries from `first` on, or names the snapshot that has replaced them.
@@ -29,6 +28,8 @@ inline void send_committed(replica_state& s, member_id to, log_index first, time
 
 inline void on_catch_up_request(replica_state& s, message const& m, time_point now)
 {
+    if (!s.gate.admits(m.from)) // The gate would drop the entries, but only after reading the disk.
+        return;
     send_committed(s, m.from, m.first, now);
     // A learner gets its sync as soon as it reaches the entries in memory. Under load they
     // would be gone again before a prepare and its promise have made their way.
@@ -38,8 +39,19 @@ inline void on_catch_up_request(replica_state& s, message const& m, time_point n
         s.role.promised(promise_response{.only_requests_sync = true}.into(m));
 }
 
+/// Whether this member has accepted the log of a leader that it lists, and that responds.
+inline bool follows_known_leader(replica_state const& s, time_point now)
+{
+    auto const* const r = s.heartbeats.find(s.log.accepted().member);
+    return r && r->leads && r->promised == s.log.accepted() && s.me().is_active(*r, now) &&
+           s.log.whole();
+}
+
 inline void on_catch_up_response(replica_state& s, message const& m, time_point now)
 {
+    // An unknown peer is the last resort of a member whose group has changed without it.
+    if (!s.heartbeats.find(m.from) && follows_known_leader(s, now))
+        return;
     // A leader commits only by itself, because its followers trust its commit index.
     if (!s.role.leading() && !s.is_stalled())
         s.catch_up.on_response(s.me(), m, s.follower, s.log, s.outbox, now);

@@ -47,6 +47,8 @@ public:
         auto const deadline = election_deadline(s);
         if (now < deadline || !s.me().may_campaign())
             return;
+        if (s.is_excluded()) // It would campaign for ever, because it gets no further entries.
+            return;
         if (s.me().reaches_quorum(s.applied.members, now, deadline))
             campaign(s, now, {});
         else if (s.last_heartbeat < deadline)

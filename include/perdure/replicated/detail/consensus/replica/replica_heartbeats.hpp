@@ -4,6 +4,8 @@
 #ifndef PERDURE_REPLICATED_DETAIL_CONSENSUS_REPLICA_REPLICA_HEARTBEATS_HPP
 #define PERDURE_REPLICATED_DETAIL_CONSENSUS_REPLICA_REPLICA_HEARTBEATS_HPP
 
+#include <perdure/error.hpp>
+#include <perdure/replicated/configuration.hpp>
 #include <perdure/replicated/detail/consensus/campaign_timing.hpp>
 #include <perdure/replicated/detail/consensus/message.hpp>
 #include <perdure/replicated/detail/consensus/message_bodies.hpp>
@@ -12,6 +14,7 @@
 #include <perdure/replicated/detail/consensus/ticks.hpp>
 #include <perdure/time.hpp>
 
+#include <algorithm>
 #include <chrono>
 #include <cstddef>
 #include <utility>
@@ -19,8 +22,8 @@
 namespace perdure::detail {
 
 /// Sends and answers a replica's heartbeats, and counts the ticks at which it repeats lost work.
-/// Each member sends heartbeats to all others. Non-members may send them too, and so may members
-/// that this one does not know.
+/// Each member sends heartbeats to all others. Outsiders may send them too, and so may members that
+/// this one does not know. Both get the configuration that lacks them with the response.
 class replica_heartbeats {
 public:
     time_point next_heartbeat() const { return next_heartbeat_; }
@@ -93,6 +96,8 @@ public:
         if (request.has_damaged_tail)
             for (auto const& list : last_configurations(s.log, s.applied))
                 answer = with_configuration(std::move(answer), list);
+        if (!request.has_damaged_tail && !s.gate.admits(m.from))
+            answer = with_configuration(std::move(answer), s.gate.members());
         s.outbox.send(m.from, std::move(answer));
     }
 
@@ -103,6 +108,7 @@ public:
             return false;
         auto const response = heartbeat_response::of(m);
         s.connections.on_response(m.from, response, s.election.leader(), now);
+        note_exclusion(s, m, now);
         // The accept with this commit index may wait behind many entries.
         if (response.is_settled_leader && s.connections.is_connected(m.from) &&
             s.is_from_member(m) && s.has_highest_ballot(m) && s.log.accepted() == m.attempt &&
@@ -117,6 +123,25 @@ public:
     }
 
 private:
+    static void note_exclusion(replica_state& s, message const& m, time_point now)
+    {
+        if (m.entries.empty()) {
+            if (m.group == s.exclusion.group && m.chosen > s.exclusion.index)
+                s.exclusion = {}; // The group has added this member since.
+            return;
+        }
+        error_code ec;
+        auto list = decode_configuration(m.entries.back().bytes.view(), ec);
+        auto const known = list.group == s.exclusion.group ? s.exclusion.index : 0;
+        if (ec || list.group != s.group_to_follow(now) || list.find(s.options.self) ||
+            list.index <= (std::max)(known, s.applied.members.index))
+            return;
+        s.exclusion = std::move(list);
+        s.outbox.next().members_changed = true;
+        if (s.role.preparing())
+            s.step_down();
+    }
+
     time_point next_heartbeat_{}; // the next regular one
     time_point last_tick_ = (time_point::min)();
     std::size_t ticks_ = 0;

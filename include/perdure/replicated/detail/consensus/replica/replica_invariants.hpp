@@ -38,6 +38,7 @@ namespace perdure::detail {
  *     Raft: persist before responding. Paxos: acceptors use stable storage.
  *  7. At most one change of members is in flight, and the quorums before and after it intersect.
  *     Raft: single-server changes. Paxos: reconfiguration with a window of one.
+ *  8. Entries of the log go only to ids in the newest committed configuration: see member_gate.
  */
 class replica_invariants {
 public:
@@ -52,6 +53,7 @@ public:
         PERDURE_COSTLY_ASSERT(applied_entry_stays(s));           // 5
         PERDURE_COSTLY_ASSERT(votes_are_stored(s, effects));     // 6
         PERDURE_COSTLY_ASSERT(changes_members_one_at_a_time(s)); // 7
+        PERDURE_COSTLY_ASSERT(only_members_read(s, effects));    // 8
         led_ = s.role.leading() ? s.role.attempt() : ballot();
         length_ = s.log.length();
     }
@@ -134,6 +136,14 @@ private:
                 return false;
         }
         return true;
+    }
+
+    static bool only_members_read(replica_state const& s, replica_effects const& effects)
+    {
+        return s.gate.members().index >= s.applied.members.index &&
+               std::ranges::none_of(effects.messages, [&](outgoing_message const& sent) {
+                   return s.gate.blocks(sent);
+               });
     }
 
     // The leader has appended the entries after this one since the last check.

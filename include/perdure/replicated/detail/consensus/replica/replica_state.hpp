@@ -5,6 +5,7 @@
 #define PERDURE_REPLICATED_DETAIL_CONSENSUS_REPLICA_REPLICA_STATE_HPP
 
 #include <perdure/replicated/ballot.hpp>
+#include <perdure/replicated/configuration.hpp>
 #include <perdure/replicated/detail/consensus/catch_up.hpp>
 #include <perdure/replicated/detail/consensus/command_queue.hpp>
 #include <perdure/replicated/detail/consensus/discovery.hpp>
@@ -16,6 +17,7 @@
 #include <perdure/replicated/detail/consensus/log_point.hpp>
 #include <perdure/replicated/detail/consensus/log_retention.hpp>
 #include <perdure/replicated/detail/consensus/member_connections.hpp>
+#include <perdure/replicated/detail/consensus/member_gate.hpp>
 #include <perdure/replicated/detail/consensus/member_view.hpp>
 #include <perdure/replicated/detail/consensus/message.hpp>
 #include <perdure/replicated/detail/consensus/outbox.hpp>
@@ -47,6 +49,10 @@ struct replica_state {
     disk_watch disk;
     log_point applied{}; ///< The last entry that a step has returned, and its configuration.
     std::optional<quorum_system> quorum; ///< Of that configuration.
+    member_gate gate;
+    /// A committed configuration without this member, which another member has reported. An
+    /// outsider gets no entries, so its log may never show that one. No quorum depends on it.
+    configuration exclusion{};
 
     member_connections connections;
     pulse heartbeats;
@@ -89,6 +95,13 @@ struct replica_state {
 
     /// The first entry that is in memory, or can be read from the disk.
     log_index first_readable() const { return retention.first_readable(log); }
+
+    /// Whether `exclusion` is newer than the applied configuration.
+    bool is_excluded() const
+    {
+        return exclusion.index > applied.members.index &&
+               (!me().has_group() || exclusion.group == applied.members.group);
+    }
 
     // -- checks of a message's sender
 

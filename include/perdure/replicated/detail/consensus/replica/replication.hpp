@@ -31,13 +31,16 @@ inline void forward_commands(replica_state& s, command_forwarder& forwarder, boo
 {
     if (s.is_stalled() || !forwarder.prepare_to_send(s.me(), s.commands, s.log, s.outbox, now))
         return;
-    if (auto const to = forwarder.route(s.me(), s.commands, now); to != 0 && is_member)
+    if (auto const to = forwarder.route(s.me(), s.commands, now);
+        to != 0 && is_member && !s.is_excluded())
         command_forwarder::send(s.me(), to, s.commands, s.role, s.outbox);
 }
 
 inline void on_forwarded_commands(replica_state& s, message&& m)
 {
-    if (!s.is_from_member(m))
+    // A configuration would bypass all checks of propose_configuration.
+    auto const is_command = [](log_entry const& e) { return e.kind == entry_kind::command; };
+    if (!s.is_from_member(m) || !std::ranges::all_of(m.entries, is_command))
         return;
     if (!s.me().is_follower())
         return s.role.take(std::move(m.entries));

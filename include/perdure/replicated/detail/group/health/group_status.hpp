@@ -16,12 +16,6 @@
 
 namespace perdure::detail {
 
-/// Whether this member knows a group that does not list it.
-inline bool is_outside_group(replica_core const& r)
-{
-    return r.members().index != 0 && !r.members().find(r.options().self);
-}
-
 /// The reason why a member with an empty disk has no group yet. Empty if it waits for the other founders.
 inline std::string why_not_joined(replica_core const& r, replica_options const& o, time_point now)
 {
@@ -55,7 +49,7 @@ inline std::string why_not_joined(replica_core const& r, replica_options const& 
 inline std::string why_no_leader(replica_core const& r, member_id self, std::size_t all,
                                  std::size_t reachable, std::size_t lost, std::size_t stalled)
 {
-    auto const& members = r.members();
+    auto const& members = r.known_members();
     auto const of = std::to_string(reachable) + " of " + std::to_string(all) + " members ";
     if (members.index == 0)
         return "this member's directory is empty, and " + of +
@@ -87,11 +81,11 @@ inline replicated_status status_of(replica_core const& r, replica_options const&
                                    std::string const& why_inactive)
 {
     bool const open = why_inactive.empty();
-    auto const& members = r.members();
+    auto const& members = r.known_members();
     replicated_status s;
     s.self = o.self;
     s.election_timeout = o.election_timeout;
-    s.identity = members.group;
+    s.identity = r.members().group;
     s.leader = open ? r.leader(now) : 0;
     s.applied = r.point().index;
     s.chosen = r.log().chosen();

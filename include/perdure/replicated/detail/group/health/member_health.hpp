@@ -112,10 +112,10 @@ private:
     void examine_group(replicated_status const& s, time_point now,
                        std::vector<health_problem>& out) const
     {
-        if (is_outside_group(core_.consensus()))
+        if (core_.consensus().is_outsider())
             out.push_back(make_problem(problem_kind::not_a_member,
                                        "was removed from its group, or is not added yet",
-                                       "stop it, or add it"));
+                                       "stop it, or add it on a member or with perdure-ctl"));
         if (auto const ec = core_.snapshots().fetch_error())
             out.push_back(make_problem(problem_kind::snapshot_failed,
                                        "cannot store or load the snapshot that it needs",
@@ -146,8 +146,10 @@ private:
         else if (out.empty() && do_calls_time_out(now))
             out.push_back(timeout_problem(s));
         for (auto const& m : s.members) {
-            // A member that waits to begin has not asked the others yet.
-            if (!m.reachable && m.id != s.self && core_.beginning().begun() && !is_excused(m.id))
+            // A member that waits to begin has not asked the others yet, and an outsider asks only
+            // those that it knew.
+            if (!m.reachable && replica.others().find(m.id) && core_.beginning().begun() &&
+                !is_excused(m.id))
                 out.push_back(unreachable_problem(m));
             if (m.differs != 0)
                 out.push_back({.kind = problem_kind::member_differs,
@@ -195,7 +197,7 @@ private:
     {
         auto const& replica = core_.consensus();
         auto const link = replica.connections().watch().link();
-        bool const is_own_link_slow = !is_quorum(replica.members(), [&](member_id id) {
+        bool const is_own_link_slow = !is_quorum(replica.known_members(), [&](member_id id) {
             auto const m = std::ranges::find(s.members, id, &member_status::id);
             return m->reachable && !m->late;
         });

@@ -35,6 +35,9 @@ namespace perdure::detail {
  * A request that has timed out may still be in a message, or uncommitted in a log. It must not undo
  * a later one. So each attempt names the only configuration that it may change, and a request
  * succeeds only after a new configuration has committed, even if that has the same members.
+ *
+ * An outsider passes no barrier, because it gets no entries. It forwards its request at once, for
+ * the configuration that the members have reported, and the leader refuses it or adds the outsider.
  */
 class pending_changes {
 public:
@@ -109,6 +112,13 @@ public:
         return true;
     }
 
+    /// Whether a refusal from this member is final. An outdated request may repeat one that has
+    /// removed its own sender.
+    bool is_judge_of(change_request const& c) const
+    {
+        return replica_.lead().settled(replica_.log()) && !is_outdated(c);
+    }
+
     /// The leader has refused this request as impossible.
     void on_refused(std::uint64_t number, group_effects& out)
     {
@@ -149,6 +159,10 @@ private:
         std::vector<configured_member> proved_for{}; ///< The members of change_request::based_on.
     };
 
+    static constexpr char const* outsider_text =
+        "this process, which the group has removed or not added yet; make the change on one of "
+        "its members, or with perdure-ctl";
+
     std::chrono::nanoseconds retry_interval() const { return replica_.options().election_timeout; }
 
     /// Only heartbeat responses show that a request has succeeded. Under overload the regular ones
@@ -178,7 +192,7 @@ private:
 
     bool is_in_effect(change_request const& c, time_point now) const
     {
-        auto const* const m = replica_.members().find(c.who);
+        auto const* const m = replica_.known_members().find(c.who);
         switch (c.what) {
         case change_request::kind::add:
             return m && m->role == c.role && m->address == c.address;
@@ -206,8 +220,8 @@ private:
         auto const& request = p.forwarded.request;
         bool const is_late = now >= p.deadline;
         bool const is_current = p.barrier <= confirmed_;
-        auto const configuration = replica_.members().index;
-        if (is_outdated(request) && p.proved_for == replica_.members().members)
+        auto const configuration = replica_.known_members().index;
+        if (is_outdated(request) && p.proved_for == replica_.known_members().members)
             p.forwarded.request.based_on = configuration; // A probe changes only the index.
         if (is_current && !p.at_barrier)
             p.at_barrier = configuration;
@@ -222,6 +236,8 @@ private:
                 return error_code();
             return is_late ? std::optional<error_code>(errc::timed_out) : std::nullopt;
         }
+        if (is_late && replica_.is_outsider())
+            return explained(errc::timed_out, outsider_text);
         if (is_late || (is_current && is_outdated(request)))
             return errc::timed_out;
         if (is_current && awaits_vote(request)) {
@@ -232,7 +248,8 @@ private:
             return explained(errc::timed_out, "member " + std::to_string(request.who) +
                                                   ", which a later request has changed again");
         auto const leader = replica_.leader(now);
-        if (!is_current || leader == 0 || (now < p.next_try && configuration == p.last_based_on))
+        bool const may_send = replica_.is_outsider() ? !request.is_probe() : is_current;
+        if (!may_send || leader == 0 || (now < p.next_try && configuration == p.last_based_on))
             return std::nullopt;
         if (auto const* const holder = holder_of_address(request); holder && !p.is_sent) {
             auto const* const r = replica_.others().find(holder->id);
@@ -279,7 +296,7 @@ private:
     /// The member that has the address which a new one shall get; null if there is none.
     configured_member const* holder_of_address(change_request const& c) const
     {
-        auto const& all = replica_.members();
+        auto const& all = replica_.known_members();
         if (c.address.empty() || c.address.ends_with(":0") || all.find(c.who))
             return nullptr;
         auto const holder = std::ranges::find(all.members, c.address, &configured_member::address);
@@ -289,6 +306,8 @@ private:
     /// The error for a request that the leader has refused.
     error_code refusal_of(change_request const& c) const
     {
+        if (replica_.is_outsider())
+            return explained(asio::error::invalid_argument, outsider_text);
         auto text = "member " + std::to_string(c.who);
         auto const* const m = replica_.members().find(c.who);
         if (c.what == change_request::kind::hand_over)
@@ -307,7 +326,7 @@ private:
      */
     bool is_stored_by_quorum() const
     {
-        auto const& all = replica_.members();
+        auto const& all = replica_.known_members();
         if (all.index == 0 || !replica_.has_stored_members())
             return false;
         return is_quorum(all, [&](member_id id) {
@@ -322,8 +341,8 @@ private:
     {
         return std::ranges::all_of(replica_.others().reports(), [&](member_report const& r) {
             return r.asked < now - replica_.timeout_of(r.id) ||
-                   r.stored >= replica_.members().index || r.is_stalled ||
-                   !pulse::counts(r, replica_.members());
+                   r.stored >= replica_.known_members().index || r.is_stalled ||
+                   !pulse::counts(r, replica_.known_members());
         });
     }
 

@@ -70,6 +70,13 @@ enum class kind : std::uint8_t {
     cancel
 };
 
+/// Whether the response to this kind would tell of the receiver's state.
+constexpr bool reads_state(kind k) noexcept
+{
+    return k == kind::snapshot_ask || k == kind::results || k == kind::results_ask ||
+           k == kind::data_hash;
+}
+
 /// Snapshots and entries have their own channels, so that they do not delay heartbeats.
 inline constexpr std::uint8_t bulk_channel = 1;
 inline constexpr std::uint8_t log_channel = 2;
