@@ -419,8 +419,9 @@ TEST_CASE("operation: an outsider reads nothing, and adds itself only as an oper
         CHECK_THAT(ec.what(), Catch::Contains("make the change on one of its members"));
     };
     check_refused(s.remove(outsider, 2));
-    check_refused(s.hand_over(outsider, 2));
+    check_refused(s.hand_over(outsider, s[2].status().leader == 2 ? 9 : 2));
     check_refused(s.add(outsider, s.address_of(outsider == 4 ? 3 : 2)));
+    s.result(s.remove(outsider, outsider)); // A retry still succeeds.
     if (!is_operator)
         check_refused(s.add(outsider, s.address_of(outsider)));
     s.result(s.add(is_operator ? outsider : 2, s.address_of(outsider)));

@@ -62,6 +62,8 @@ struct member_report {
     std::chrono::nanoseconds disk_delay{0};
     /// Its replica_core::is_stalled(). It then counts for no quorum, as if it had crashed.
     bool is_stalled = false;
+    /// Its configuration does not list this member.
+    bool excludes = false;
 };
 
 /** The heartbeat tracker: numbers the rounds of heartbeats, and keeps the latest responses.
@@ -119,6 +121,7 @@ public:
         r->called_by = response.contacted_by_group;
         r->disk_delay = response.disk_delay;
         r->is_stalled = response.is_stalled;
+        r->excludes = !m.entries.empty();
         if (members.find(m.from, m.disk))
             r->known = r->asked;
         return r;

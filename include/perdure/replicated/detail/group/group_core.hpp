@@ -60,7 +60,7 @@ namespace perdure::detail {
  * 1. Each command and each change request gets one outcome, also if the member fails.
  * 2. A member that has failed or left writes nothing, and its replica sends nothing.
  * 3. The log closes only after that.
- * 4. Only peers that replica_core::admits get snapshots and digests, or change the group. With
+ * 4. Only peers that replica_core::admits get snapshots and digests, or change the members. With
  *    `remote_admin`, others may add themselves.
  */
 class group_core {
@@ -654,12 +654,18 @@ private:
         auto const c = group_message::decode_change(body);
         if (!c)
             return;
-        // As an operator, the sender could also add itself with perdure-ctl.
-        bool const is_allowed =
-            replica_.admits(from) || (options_.remote_admin && c->request.who == from &&
-                                      c->request.what == change_request::kind::add);
-        if (is_allowed ? !changes_.propose(c->request, now) : changes_.is_judge_of(c->request))
+        if (may_request(from, c->request) ? !changes_.propose(c->request, now)
+                                          : changes_.is_judge_of(c->request))
             next_.control.push_back({from, group_message::encode_refusal(c->number)});
+    }
+
+    /// An outsider may repeat its own removal, which changes nothing. As an operator, it may add
+    /// itself, as it could with perdure-ctl.
+    bool may_request(member_id from, change_request const& c) const
+    {
+        return replica_.admits(from) ||
+               (c.who == from && (c.what == change_request::kind::remove ||
+                                  (c.what == change_request::kind::add && options_.remote_admin)));
     }
 
     void on_results(member_id from, kind what, bytes body)

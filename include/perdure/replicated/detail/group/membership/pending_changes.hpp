@@ -36,8 +36,8 @@ namespace perdure::detail {
  * a later one. So each attempt names the only configuration that it may change, and a request
  * succeeds only after a new configuration has committed, even if that has the same members.
  *
- * An outsider passes no barrier, because it gets no entries. It forwards its request at once, for
- * the configuration that the members have reported, and the leader refuses it or adds the outsider.
+ * An outsider passes no barrier, because it gets no entries. It relies on the configuration in the
+ * leader's heartbeat responses instead.
  */
 class pending_changes {
 public:
@@ -112,8 +112,7 @@ public:
         return true;
     }
 
-    /// Whether a refusal from this member is final. An outdated request may repeat one that has
-    /// removed its own sender.
+    /// Whether this member may refuse the request. An outdated one may have taken effect already.
     bool is_judge_of(change_request const& c) const
     {
         return replica_.lead().settled(replica_.log()) && !is_outdated(c);
@@ -214,12 +213,30 @@ private:
         return log.accepted() == log.promised() && log.accepted().member == who;
     }
 
+    /// An outsider's read barrier: a leader has reported its configuration, and a quorum has
+    /// confirmed its ballot.
+    bool was_excluded_since(time_point then) const
+    {
+        auto const& all = replica_.known_members();
+        auto const is_confirmed = [&](member_report const& leader) {
+            return leader.leads && leader.excludes && leader.asked >= then &&
+                   is_quorum(all, [&](member_id id) {
+                       auto const* const r = replica_.others().find(id);
+                       return r && pulse::counts(*r, all) && r->asked >= then &&
+                              r->promised <= leader.promised;
+                   });
+        };
+        return replica_.is_outsider() &&
+               std::ranges::any_of(replica_.others().reports(), is_confirmed);
+    }
+
     /// @returns the outcome, if the request has one by now.
     std::optional<error_code> advance(pending& p, time_point now, group_effects& out)
     {
         auto const& request = p.forwarded.request;
         bool const is_late = now >= p.deadline;
-        bool const is_current = p.barrier <= confirmed_;
+        bool const is_current =
+            p.barrier <= confirmed_ || (!request.is_probe() && was_excluded_since(p.began));
         auto const configuration = replica_.known_members().index;
         if (is_outdated(request) && p.proved_for == replica_.known_members().members)
             p.forwarded.request.based_on = configuration; // A probe changes only the index.
@@ -248,8 +265,7 @@ private:
             return explained(errc::timed_out, "member " + std::to_string(request.who) +
                                                   ", which a later request has changed again");
         auto const leader = replica_.leader(now);
-        bool const may_send = replica_.is_outsider() ? !request.is_probe() : is_current;
-        if (!may_send || leader == 0 || (now < p.next_try && configuration == p.last_based_on))
+        if (!is_current || leader == 0 || (now < p.next_try && configuration == p.last_based_on))
             return std::nullopt;
         if (auto const* const holder = holder_of_address(request); holder && !p.is_sent) {
             auto const* const r = replica_.others().find(holder->id);
