@@ -65,6 +65,7 @@ struct follower_progress {
  *  Invariants:
  *  1. A follower's match index lies before the next entry to send.
  *  2. Messages in flight are in order, and end before that entry.
+ *  3. A follower whose sync was sent counts as having answered, so a lost sync is repeated.
  *
  *  @par Thread safety  Distinct objects: safe. Shared objects: unsafe.
  */
@@ -393,6 +394,8 @@ private:
             if (!std::is_sorted(f.under_way.begin(), f.under_way.end()) ||
                 (!f.under_way.empty() && f.under_way.back() >= f.next))
                 return 2;
+            if (f.synced && !f.answered)
+                return 3;
         }
         return 0;
     }
@@ -519,7 +522,7 @@ private:
         auto const last = std::clamp<log_index>(reached, inherited_, log.length());
         auto rest = log.entries(reached + 1, last);
         m.entries.insert(m.entries.end(), rest.begin(), rest.end());
-        f.synced = true;
+        f.synced = f.answered = true; // A long election may have reset `answered` since.
         f.told = m.chosen;
         f.next = last + 1;
         f.under_way = {last};
