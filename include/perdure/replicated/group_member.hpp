@@ -53,11 +53,15 @@ public:
      *  gone, start a new one with the old id and an empty directory: the group adds it
      *  automatically.
      *
+     *  Call it on a member. A process that is not added yet, or was removed, gets no state and can
+     *  change nothing. It may only add itself, and only if the leader has `remote_admin`.
+     *
      *  @par Completion signature        void(error_code)
      *  @par Errors                      timed_out: the change is not complete yet; a retry is safe.
      *                                   It cannot undo a later change that succeeds.
-     *                                   asio::error::invalid_argument: the change is impossible,
-     *                                   and had no effect; what() gives the reason. closed.
+     *                                   asio::error::invalid_argument: the change is impossible or
+     *                                   not allowed, and had no effect; what() gives the reason.
+     *                                   closed.
      *  @par Per-operation cancellation  none. `patience` limits the wait.
      */
     template <asio::completion_token_for<void(error_code)> Token = asio::deferred_t>
