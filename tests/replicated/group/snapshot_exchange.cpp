@@ -65,6 +65,31 @@ struct two_machines {
     }
     std::string address() { return machines.address("a").to_string() + ":7000"; }
 
+    void change(auto const& start)
+    {
+        std::optional<error_code> done;
+        start(*member.lock(), [&](error_code ec) { done = ec; });
+        REQUIRE(machines.run_until([&] { return done.has_value(); }, 20s));
+        REQUIRE(!*done);
+    }
+    /// Only members get snapshots. This one has no address, so it connects by itself.
+    void add(member_id id)
+    {
+        change(
+            [id](auto& m, auto done) { m.async_add_member(id, "", member_role::observer, done); });
+    }
+
+    /// Sets `came` to the next part, and skips the heartbeats before it.
+    void receive_part(std::optional<peer_message>& came)
+    {
+        link.lock()->async_receive([this, &came](error_code ec, peer_message m) {
+            if (!ec && m.bytes.front() == std::byte(group::kind::checked_part))
+                came = std::move(m);
+            else if (!ec)
+                receive_part(came);
+        });
+    }
+
     void execute(std::uint32_t key)
     {
         std::optional<error_code> done;
@@ -89,7 +114,7 @@ struct two_machines {
         for (std::uint64_t size = 1; all.size() != size;) {
             auto const ask = group::encode(group::snapshot_ask{reaching, all.size()});
             std::optional<peer_message> came;
-            link.lock()->async_receive([&](error_code, peer_message m) { came = std::move(m); });
+            receive_part(came);
             for (int i = 0; i != 20 && !came;
                  ++i) { // The first ones may come before there is a snapshot.
                 link.lock()->try_send(1, ask, group::bulk_channel);
@@ -97,8 +122,6 @@ struct two_machines {
             }
             REQUIRE(came);
             auto const bytes = std::span<std::byte const>(came->bytes);
-            if (bytes.front() != std::byte(group::kind::checked_part))
-                continue;
             auto const checked = group::decode_checked_part(bytes.subspan(1));
             REQUIRE(checked);
             auto const* const part = &checked->part;
@@ -139,6 +162,7 @@ TEST_CASE("snapshot exchange: who asks gets one snapshot, whatever is taken mean
 {
     two_machines m;
     m.machines.run_for(3s);
+    m.add(2);
     m.fill(1, 8);
     auto const pause = GENERATE(0s, 10s); // Of the receiver's disk.
     auto const image = m.fetch([&] {
@@ -156,13 +180,29 @@ TEST_CASE("snapshot exchange: a snapshot goes up to the last entry, whatever tha
     two_machines m;
     m.machines.run_for(3s);
     m.execute(1);
-    std::optional<error_code> added;
-    m.member.lock()->async_add_member({3, m.machines.address("b").to_string() + ":7000"},
-                                      member_role::observer, [&](error_code ec) { added = ec; });
-    REQUIRE(m.machines.run_until([&] { return added.has_value(); }, 20s));
-    CHECK(!*added);
+    m.add(2);
     auto const last = m.member.lock()->status().applied;
     CHECK(two_machines::count(m.fetch([] {}, last)) == 1);
+}
+
+TEST_CASE("snapshot exchange: an outsider gets no part, even if it has asked as a member",
+          "[replicated][sim]")
+{
+    std::optional<peer_message> came;
+    two_machines m;
+    m.machines.run_for(3s);
+    m.add(2);
+    m.receive_part(came);
+    auto const ask = group::encode(group::snapshot_ask{m.member.lock()->status().applied + 1, 0});
+    m.link.lock()->try_send(1, ask, group::bulk_channel); // It waits for a later snapshot.
+    m.machines.run_for(1s);
+    bool const is_removed = GENERATE(false, true);
+    if (is_removed) {
+        m.change([](auto& member, auto done) { member.async_remove_member(2, done); });
+        m.link.lock()->try_send(1, ask, group::bulk_channel);
+    }
+    m.fill(1, 8);
+    CHECK(came.has_value() == !is_removed);
 }
 
 TEST_CASE("snapshot exchange: members that ask concurrently need not ask again",
@@ -179,6 +219,8 @@ TEST_CASE("snapshot exchange: members that ask concurrently need not ask again",
             return link;
         });
     m.machines.run_for(3s);
+    for (auto const& [id, link] : links)
+        m.add(id);
     bool const has_snapshot = GENERATE(true, false);
     CAPTURE(has_snapshot);
     if (has_snapshot)
