@@ -9,6 +9,7 @@
 #include "support/depth.hpp"
 #include <perdure/replicated/etcd.hpp>
 #include <perdure/replicated/tls.hpp>
+#include <perdure/secret.hpp>
 #include <perdure/world/system_world.hpp>
 
 #include <boost/asio/awaitable.hpp>
@@ -370,6 +371,20 @@ TEST_CASE("etcd, real: over TLS, both sides show a certificate")
     auto stranger = client;
     stranger.authorities = "tls/stranger.pem";
     CHECK(told("localhost:", stranger).find("certificate verify failed") != std::string::npos);
+}
+
+TEST_CASE("etcd, real: a secret is refused, and a trusted network means no TLS")
+{
+    group g;
+    std::ofstream("service.secret") << std::string(32, 's');
+    etcd_options o{.members = {"http://127.0.0.1:" + std::to_string(port_of(1))},
+                   .security = secret("service.secret")};
+    CHECK_THROWS_WITH(g.processes[0].emplace(g.io, o),
+                      Catch::StartsWith("etcd_options::security is a secret; certificates"));
+    o.security = trusted_network();
+    g.processes[0].emplace(g.io, o);
+    g.set(1, "trusted/a", "1");
+    CHECK(g.get(1, "trusted/a").value == "1");
 }
 
 TEST_CASE("etcd, real: a holder that dies or is cut off is followed, and not before it knows",
