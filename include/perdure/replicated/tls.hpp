@@ -267,8 +267,8 @@ class tls_security final : public stream_security,
 public:
     /// @param source  of tls_credentials
     template <class Source>
-    tls_security(Source source, tls_options options)
-        : credentials_(std::move(source)), options_(options)
+    tls_security(Source const& source, tls_options options)
+        : credentials_(source), options_(options)
     {
     }
 
@@ -341,10 +341,10 @@ private:
  *  @param context  holds the certificate and the authorities, for keys that are not in files. This
  *                  function changes it to require and verify the other side's certificate.
  */
-inline std::shared_ptr<stream_security const> tls(std::shared_ptr<asio::ssl::context> context,
-                                                  tls_options options = {})
+inline std::shared_ptr<stream_security const>
+tls(std::shared_ptr<asio::ssl::context> const& context, tls_options options = {})
 {
-    return std::make_shared<detail::tls_security>(std::move(context), options);
+    return std::make_shared<detail::tls_security>(context, options);
 }
 
 /** Mutual TLS from PEM files. They are read now, and again for a new connection if they have
