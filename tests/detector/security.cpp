@@ -115,7 +115,7 @@ TEST_CASE("detector: localhost, and a node that only sends, listen on loopback",
     CHECK(at.address().is_loopback());
     named.close();
     heartbeats listed(
-        io, {.node = 1, .peers = {{.node = 1, .host = "localhost:" + std::to_string(at.port())}}});
+        io, {.node = 1, .peers = {{.node = 1, .host = "LocalHost:" + std::to_string(at.port())}}});
     listed.open();
     CHECK(listed.local_endpoint() == at);
     heartbeats sending(io, {.node = 2, .peers = {{1, at}}});

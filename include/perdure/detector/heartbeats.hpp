@@ -349,7 +349,7 @@ private:
                 ".security");
         if (name.host.empty())
             return at;
-        if (name.host == "localhost")
+        if (detail::is_localhost(name.host))
             return {asio::ip::address_v4::loopback(), name.port};
         error_code ec;
         auto const all = detail::any_address<detail::any_world::datagram_socket>(world, ec);

@@ -868,7 +868,7 @@ TEST_CASE("peer_link: in the real world, by name", "[replicated][asio]")
     error_code ec;
     late.open(ec);
     CHECK(ec == asio::error::address_in_use);
-    CHECK_THROWS_AS(perdure::peer_link(io, {.self = 1, .listen = "localhost:1"}),
+    CHECK_THROWS_AS(perdure::peer_link(io, {.self = 1, .listen = "orders-1:1"}),
                     std::invalid_argument);
 }
 

@@ -133,7 +133,7 @@ def strangers(programs: pathlib.Path) -> None:
         for number, other in (3, "trusted"), (4, make_secret("another-secret")):
             sent = network.sent([2], [1])
             stranger = start(number, other, f"stranger-{number}")
-            wait_until("the stranger calls", lambda: network.sent([2], [1]) > sent)  # noqa: B023
+            wait_until("the stranger calls", lambda: network.sent([2], [1]) > sent)
             time.sleep(max(5, 2 * needed))
             stranger.expect_running()
             stranger.kill()

@@ -6,8 +6,8 @@ import contextlib
 import http.client
 import json
 import pathlib
-import shutil
 import secrets
+import shutil
 import signal
 import subprocess
 import time

@@ -52,7 +52,7 @@ inline std::optional<asio::ip::udp::endpoint> numeric_endpoint(host_port const& 
 inline asio::ip::udp::endpoint endpoint_option(char const* field, std::string const& text)
 {
     if (host_port place; place.parse(bare_address(text))) {
-        if (place.host == "localhost")
+        if (is_localhost(place.host))
             return {asio::ip::address_v4::loopback(), place.port};
         if (auto const at = numeric_endpoint(place))
             return *at;
