@@ -1,5 +1,6 @@
 perdure_test(backup.cpp PARTS backup standby simulation LABELS sim large)
 perdure_test(restore.cpp PARTS backup standby simulation LABELS sim large)
+perdure_test(encryption.cpp PARTS backup standby replicated simulation wal_aes_gcm snapshot_lz4 LABELS sim large)
 
 # Real processes and a real S3 server. Namespaces stand in for other machines.
 if(NOT PERDURE_SANITIZER AND CMAKE_SYSTEM_NAME STREQUAL Linux)

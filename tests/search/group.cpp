@@ -50,7 +50,6 @@ public:
         r.draw("short_keys_for", options_.storage.sessions.keys_for, {200ms, 1s}, 2);
         if (neighbours_.empty() && r.has("group_backup", 1.5)) {
             stored_ = std::make_shared<perdure::memory_objects>();
-            options_.storage.encrypts_copies = true;
             draw(r, cluster_, backup_options_);
             cluster_.work("restore_promised", 2,
                           [this](random_stream& random) { restore_promised(random); });

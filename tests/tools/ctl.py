@@ -107,6 +107,7 @@ def wrong_usage():
     expect("restore a b --position 0", 64, "from 1 to")
     for place in ("s3:/backups/monday", "s3:backups", "S3://backups/monday", "gs://backups/monday"):
         expect(f"--at 127.0.0.1:1 backup {place}", 64, "looks like a URL")
+    expect("verify s3://ann:open/sesame@bucket/prefix", 64, "'s3://***@bucket/prefix' has a password")
     assert json.loads(ctl("can-stop x --json").stdout)["exit_code"] == 64
 
 
@@ -254,7 +255,7 @@ def secure(group):
     eventually(f"{at} {client} member add 2 {group.address[2]}", 3, "perdure:operator")
     assert list(members(f"{at} {operator}")) == [1]
     eventually(f"{at} {client} backup copy", 3, "perdure:operator")
-    eventually(f"{at} {operator} backup copy", 1, "set storage.encrypts_copies")
+    eventually(f"{at} {operator} backup copy", 0, "encrypted with key 7")
 
     sign("1", "member:1")
     group.start(2, [1, 2], "admin shared tls")
@@ -330,7 +331,7 @@ def lose_newest_objects():
 
 def recover(group):
     """All machines of an encrypted group are lost, twice."""
-    at, options = group.at(1, 2, 3), "admin backup encrypted encrypts_copies"
+    at, options = group.at(1, 2, 3), "admin backup encrypted"
     identities = set()
 
     def note_identity():
@@ -339,6 +340,7 @@ def recover(group):
     for member in (1, 2, 3):
         group.start(member, [1, 2, 3], options)
     note_identity()
+    until(lambda: [member.get("needed_keys") for member in members(at).values()] == [[7]] * 3)
     until(lambda: numbers("revisions"))
     pathlib.Path("backups/monday").mkdir(parents=True)
     for name in ("unfinished", "series-00000000000000000001-snapshot-00000000000000000001.snap"):

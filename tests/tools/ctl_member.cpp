@@ -3,7 +3,7 @@
 
 // A member for ctl.py, which counts all the time, and prints each count.
 //
-//     ctl_member ID [admin] [backup] [shared] [tls] [encrypted] [encrypts_copies] [continuous] ID=ADDRESS...
+//     ctl_member ID [admin] [backup] [shared] [tls] [encrypted] [continuous] ID=ADDRESS...
 //
 // It also writes each count to a named state, and adds the revision to the file `revisions`. `tls`
 // reads ID.pem, ID.key and authority.pem. `continuous` sends a backup to the directory `continuous`,
@@ -72,7 +72,6 @@ perdure::replicated_options options_of(std::vector<std::string> const& words)
                 perdure::changing_secret(perdure::no_secret, "counters.secret",
                                          word == "use_new" ? perdure::secret_step::use_new
                                                            : perdure::secret_step::accept_new);
-    o.storage.encrypts_copies = std::ranges::count(words, "encrypts_copies") != 0;
     return o;
 }
 

@@ -205,6 +205,8 @@ inline void parse_command(sorted_words const& given, arguments& a)
                     flag == "--admit-missing-role",
                 a.command + " has no option " + flag);
     auto const count = words.size() - first;
+    for (auto const& word : words)
+        require(!inspect::has_credentials(word), inspect::credentials_refusal(word));
     require(count >= form->least && count <= form->most,
             a.command + " takes " + std::string(form->operands));
     if (a.command == "backup" || a.reads_backup()) {

@@ -24,6 +24,7 @@
 #include <iostream>
 #include <map>
 #include <memory>
+#include <optional>
 #include <random>
 #include <span>
 #include <string_view>
@@ -147,13 +148,13 @@ public:
             copy(source, f);
             bytes += f.size;
         }
-        bool const is_encrypted = verify(list.files.back());
+        auto const key = verify(list.files.back());
         put(manifest.owner, perdure::as_bytes(manifest.owner));
         put(backup_manifest::name_of(1), manifest.encode());
         remove(mark);
         return place_ + " has group " + std::to_string(manifest.state.log.high) + " up to entry " +
                std::to_string(list.last) + ", in " + std::to_string(bytes) + " bytes" +
-               (is_encrypted ? ", encrypted" : "");
+               (key ? ", encrypted with key " + std::to_string(*key) : "");
     }
 
 private:
@@ -197,8 +198,8 @@ private:
         check_step();
     }
 
-    /// Reads the snapshot back, and compares its checksums. Returns whether it is encrypted.
-    bool verify(file const& f)
+    /// Reads the snapshot back, and compares its checksums. Returns its key, if it is encrypted.
+    std::optional<std::uint32_t> verify(file const& f)
     {
         auto snapshot = backend_.find(stored_name(f), ec_);
         check_step();
@@ -212,7 +213,9 @@ private:
         perdure::detail::snapshot_files::verify_chunks(frame, file_of, ec_);
         check(ec_, "the copy of the snapshot",
               "check the member's disk and the storage, and repeat the backup");
-        return perdure::detail::snapshot_format::is_encrypted(frame.header.flags);
+        if (!perdure::detail::snapshot_format::is_encrypted(frame.header.flags))
+            return std::nullopt;
+        return frame.header.key_id;
     }
 
     Backend backend_;
@@ -403,7 +406,9 @@ private:
             throw failure(exit_code::no, (why.empty() ? directory + " is not empty" : why) +
                                              "; name a new or empty directory");
         if (ec == errc::wrong_key)
-            throw failure(exit_code::no, a.backup + " is encrypted; give its keys with --log-keys");
+            throw failure(exit_code::no, a.backup +
+                                             " is encrypted; give its keys with --log-keys: " +
+                                             perdure::detail::explanation_of(ec));
         if (ec == errc::wrong_type)
             throw failure(exit_code::no,
                           a.backup + " holds another type than '" + a.type + "'; check the name");

@@ -142,6 +142,9 @@ private:
                 (is_note ? notes_ : problems_)
                     .push_back(member_name(r.status.self) + ' ' + perdure::detail::problem_line(p));
         }
+        if (r.needed_keys.size() > 1) // Only during a rotation is there a key to drop.
+            notes_.push_back(member_name(r.status.self) + " still needs the keys " + key_ids(r) +
+                             ", and a backup may need older ones");
         std::string unproved;
         for (auto const& p : unproved_peers(r))
             if (p.peer == r.status.self)
@@ -151,6 +154,13 @@ private:
         if (!unproved.empty())
             notes_.push_back(member_name(r.status.self) + " has no proof of the new secret from " +
                              unproved);
+    }
+    static std::string key_ids(admin::report const& r)
+    {
+        std::string all;
+        for (auto const id : r.needed_keys)
+            all += (all.empty() ? "" : ", ") + std::to_string(id);
+        return all;
     }
     /// Without this tool, which is gone in a moment.
     std::vector<perdure::peer_link_status> unproved_peers(admin::report const& r) const
@@ -263,7 +273,8 @@ private:
                    field("apply_version", r->apply_version) +
                    field("certificate_expires", r->certificate_expires) +
                    list("problems", r->status.problems, problem_json) +
-                   list("unproved_peers", unproved_peers(*r), peer_json);
+                   list("unproved_peers", unproved_peers(*r), peer_json) + R"(,"needed_keys":[)" +
+                   key_ids(*r) + ']';
         return out + '}';
     }
     static std::string peer_json(perdure::peer_link_status const& p)

@@ -183,6 +183,8 @@ inline replicated_options checked(replicated_options o)
     auto const* const own = listed(o, o.self);
     require(own != nullptr, "self", o.self, "one of members, which name this member too");
     o.storage.directory = o.directory;
+    if (auto& keys = o.storage.log.packing.encryption; o.log && !keys)
+        keys = encryption_of(*o.log); // For the member's snapshots and backups.
     o.storage = checked(std::move(o.storage));
 
     o.consensus.self = o.self;

@@ -191,6 +191,14 @@ TEST_CASE("admin: the bytes are those of the format's page, and limits are check
     for (auto size = timed.size(); size + 1 != unproved.size(); ++size)
         CHECK(!admin::decode_answer(std::span(unproved).subspan(1, size)));
 
+    auto encrypted = group_examples::admin_answer();
+    encrypted.state->needed_keys = {7, 8};
+    auto const keyed = admin::encode(encrypted);
+    CHECK(hex(keyed) ==
+          hex(answer) + "00000000000000000000000000" + "00000000020000000700000008000000");
+    CHECK(admin::encode(admin::decode_answer(std::span(keyed).subspan(1)).value()) == keyed);
+    CHECK(!admin::decode_answer(std::span(keyed).subspan(1, keyed.size() - 2)));
+
     auto large = group_examples::admin_answer();
     large.reason.assign(5000, 'x');
     large.state->status.members.resize(2000);

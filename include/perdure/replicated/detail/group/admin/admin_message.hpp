@@ -15,6 +15,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <string_view>
@@ -80,8 +81,9 @@ struct report {
     std::uint32_t release = 0;      ///< Of perdure: 1 000 000 major + 1 000 minor + patch.
     std::uint8_t apply_version = 0; ///< Of the program's first state.
     log_index snapshot = 0;         ///< The last entry of its newest snapshot; 0: it has none.
-    std::int64_t certificate_expires = 0; ///< Seconds since 1970; 0: it has no certificate.
-    std::string snapshot_error{};         ///< Why its last snapshot failed; empty if it did not.
+    std::int64_t certificate_expires = 0;  ///< Seconds since 1970; 0: it has no certificate.
+    std::string snapshot_error{};          ///< Why its last snapshot failed; empty if it did not.
+    std::set<std::uint32_t> needed_keys{}; ///< Of its log and snapshots; empty if unknown.
 };
 
 struct answer {
@@ -185,9 +187,10 @@ inline std::vector<std::byte> encode(answer const& a)
     problems = problems.first((std::min)(problems.size(), problems_max));
     std::span unproved(a.state->status.unproved_peers);
     unproved = unproved.first((std::min)(unproved.size(), members_max));
-    // Each of the three lists at the end is there if it has news, or a later one has.
-    bool const has_round_trips =
-        std::ranges::any_of(members, &member_status::late) || !unproved.empty();
+    auto const& keys = a.state->needed_keys;
+    // Each of the four lists at the end is there if it has news, or a later one has.
+    bool const has_unproved = !unproved.empty() || !keys.empty();
+    bool const has_round_trips = std::ranges::any_of(members, &member_status::late) || has_unproved;
     if (!problems.empty() || has_round_trips)
         out.u32(static_cast<std::uint32_t>(problems.size()));
     for (auto const& p : problems) {
@@ -198,12 +201,16 @@ inline std::vector<std::byte> encode(answer const& a)
     if (has_round_trips)
         for (auto const& m : members)
             field_writer<byte_writer>{out}(m.late, std::int64_t{m.round_trip.count()});
-    if (!unproved.empty())
+    if (has_unproved)
         out.u32(static_cast<std::uint32_t>(unproved.size()));
     for (auto const& p : unproved) {
         field_writer<byte_writer>{out}(p.peer, p.connected);
         text(p.address);
     }
+    if (!keys.empty())
+        out.u32(static_cast<std::uint32_t>(keys.size()));
+    for (auto const id : keys)
+        out.u32(id);
     return bytes;
 }
 inline void read_round_trips(byte_reader& in, std::span<member_status> members)
@@ -258,6 +265,8 @@ inline std::optional<answer> decode_answer(std::span<std::byte const> bytes)
             p.address = in.sized_text(text_bytes_max);
             p.is_unproved = true;
         }
+        for (count = in.remaining() == 0 ? 0 : in.u32(); count != 0 && in.ok(); --count)
+            r.needed_keys.insert(in.u32());
     } else if (is_readable && in.remaining() != 0) {
         auto const data = in.sized_bytes(in.remaining());
         a.data.assign(data.begin(), data.end());

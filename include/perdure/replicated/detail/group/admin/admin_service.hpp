@@ -139,8 +139,10 @@ private:
                                 .release = PERDURE_VERSION_MAJOR * 1'000'000 +
                                            PERDURE_VERSION_MINOR * 1'000 + PERDURE_VERSION_PATCH,
                                 .snapshot = group_.newest_snapshot()};
-        if (auto const state = state_.lock())
+        if (auto const state = state_.lock()) {
             r.apply_version = state->host().types().forms().apply;
+            r.needed_keys = state->host().needed_keys().value_or(r.needed_keys);
+        }
         if (auto const* const p = find_problem(r.status.problems, problem_kind::snapshot_failed))
             r.snapshot_error = reason_of(p->cause);
         if (auto const& security = group_.options().network.security)
