@@ -16,6 +16,7 @@
 #include <perdure/replicated/any_coordination.hpp>
 #include <perdure/replicated/detail/coordination/etcd_engine.hpp>
 #include <perdure/replicated/detail/coordination/etcd_gateway.hpp>
+#include <perdure/replicated/detail/link/link_security.hpp>
 #include <perdure/replicated/peer_link_options.hpp>
 #include <perdure/world/detail/ask.hpp>
 #include <perdure/world/detail/host_port.hpp>
@@ -147,7 +148,7 @@ private:
             (std::min<std::chrono::nanoseconds>)(o.patience, std::chrono::hours(24 * 365 * 100));
         detail::etcd_gateway::settings s{
             {}, o.user, o.password, (std::min)(o.silence_max, patience), patience};
-        bool const has_tls = o.security && !o.security->trusts_network();
+        bool const has_tls = detail::protects(o.security);
         // Of the kinds that protect anything, only a secret signs heartbeats.
         require(!has_tls || o.security->signers().empty(), "security", "a secret",
                 "certificates from tls(), because etcd knows no such secrets");

@@ -29,7 +29,6 @@
 #include <utility>
 #include <vector>
 
-namespace changing_secret_tests {
 namespace {
 
 namespace asio = boost::asio;
@@ -252,5 +251,3 @@ TEST_CASE("changing_secret: a primary and a work pool list the peers that use th
     m.run_until([&] { return pool.status().workers == 1; });
     CHECK(pool.status().unproved_peers.size() == (is_outdated ? 1U : 0U));
 }
-
-} // namespace changing_secret_tests

@@ -22,7 +22,6 @@
 #include <string>
 #include <vector>
 
-namespace secret_tests {
 namespace {
 
 using namespace linked_peers;
@@ -314,5 +313,3 @@ TEST_CASE("secret: a bad file is refused by name, and a final line break makes n
     CHECK_THROWS_AS(perdure::changing_secret("", files.with(example), secret_step::use_new),
                     std::invalid_argument);
 }
-
-} // namespace secret_tests

@@ -4,6 +4,7 @@
 #ifndef PERDURE_REPLICATED_DETAIL_LINK_POOL_SECURITY_HPP
 #define PERDURE_REPLICATED_DETAIL_LINK_POOL_SECURITY_HPP
 
+#include <perdure/replicated/detail/link/link_security.hpp>
 #include <perdure/replicated/detail/link/peer_rights.hpp>
 #include <perdure/replicated/peer_link_options.hpp>
 
@@ -31,7 +32,7 @@ public:
     static std::shared_ptr<stream_security const>
     around(std::shared_ptr<stream_security const> const& inner)
     {
-        return inner && !inner->trusts_network() ? std::make_shared<pool_security>(inner) : inner;
+        return protects(inner) ? std::make_shared<pool_security>(inner) : inner;
     }
 
     /// `is_worker`: the connection is incoming. Only workers dial.
