@@ -19,7 +19,8 @@ import sys
 import time
 
 BEGIN, LENGTH = 1761955200, 2 * 86400  # From 1 November 2025.
-LAYOUTS = ("checks", "response times", "no titles", "columns", "changes", "incidents", "log", "range query")
+LAYOUTS = ("checks", "response times", "no titles", "columns", "changes", "incidents", "log", "range query", "unnamed sites",
+           "only failures", "lone failures", "other word")
 WORDS = (("status", "up", "down"), ("success", "true", "false"), ("up", "1", "0"), ("result", "OK", "failed"))
 CLOCKS = ("%Y-%m-%dT%H:%M:%SZ", "%Y-%m-%d %H:%M:%S", "%d.%m.%Y %H:%M:%S", "%Y-%m-%d %H:%M:%S +0000 UTC", "")
 
@@ -52,6 +53,32 @@ def site_of(rng: random.Random, name: str, pace: int, is_even: bool) -> Site:
     return site
 
 
+def sites_of(rng: random.Random, layout: str) -> list[Site]:
+    is_even, pace = layout in ("columns", "range query", "unnamed sites"), rng.choice((60, 120))
+    sites = [site_of(rng, name, pace if is_even else rng.choice((pace, pace, 300)), is_even)
+             for name in ("shop", "blog", "café 2")[:rng.randint(1, 3)]]
+    if layout == "unnamed sites":  # One loop checks them in turn, and pauses for all.
+        step = rng.choice((pace // len(sites), 5))
+        times = set.intersection(*({at for at, _ in s.checks} for s in sites))
+        for i, site in enumerate(sites):
+            site.checks = [(at + i * step, up) for at, up in site.checks if at in times]
+            site.outages = [(at, at + pace) for at, up in site.checks if not up]
+    elif layout == "only failures":
+        return [s for s in sites if s.outages] or sites_of(rng, layout)
+    elif layout == "lone failures":  # After a failure, the monitor waits for an hour or more.
+        for site in sites:
+            site.checks = [(at, True) for at, _ in site.checks]
+            first = rng.randrange(10, 200)
+            last = next(i for i, (at, _) in enumerate(site.checks) if at > site.checks[first][0] + 3600)
+            site.outages = [(site.checks[first][0], site.checks[last + 1][0])]
+            site.checks[first:last + 1] = [(site.checks[first][0], False), (site.checks[last][0], False)]
+    elif layout == "other word":
+        for site in sites:
+            site.checks = site.checks[:rng.randrange(30, 50)]
+            site.outages = [(site.checks[0][0], site.checks[-1][0] + site.pace)]
+    return sites
+
+
 def changes_of(site: Site) -> list[tuple[int, bool]]:
     return [(BEGIN, True), *(change for start, end in site.outages for change in ((start, False), (end, True)))]
 
@@ -63,12 +90,13 @@ def file_of(rng: random.Random, layout: str, sites: list[Site]) -> tuple[str, di
         return json.dumps({"data": {"result": result}}), {s.name: ["--only", f"job={s.name}"] for s in sites}
     clock = rng.choice(CLOCKS)
     title, good, bad = WORDS[0] if layout in ("no titles", "log") else rng.choice(WORDS)
-    key = "2" if layout == "no titles" else rng.choice(("site", "shop floor"))
+    key = "2" if layout == "no titles" else rng.choice(("site", "shop floor", "time zone", "size class"))
     flags = {s.name: ["--only", f"{key}={s.name}"] for s in sites}
     titles: list[object] = [rng.choice(("time", "timestamp_utc", "Checked at")), key, title]
     rows: list[list[object]]
     if layout == "columns":
-        titles[1:] = (f'up{{instance="{s.name}", job="web"}}' for s in sites)
+        form = rng.choice(('up{{instance="{}", job="web"}}', "{}" if len(sites) > 1 else "{} up"))
+        titles[1:] = (form.format(s.name) for s in sites)
         flags = {s.name: ["--columns", f"result={name}"] for s, name in zip(sites, titles[1:])}
         known = [dict(s.checks) for s in sites]
         rows = [[at, *(int(k[at]) if at in k else "null" for k in known)] for at in range(BEGIN, BEGIN + LENGTH, sites[0].pace)]
@@ -87,6 +115,17 @@ def file_of(rng: random.Random, layout: str, sites: list[Site]) -> tuple[str, di
             titles = ["timestamp", key, title, "duration_seconds"]
             rows = [[*row, rng.randrange(10, 99) / 100] for row in rows]
             flags = {name: [*chosen, "--columns", f"result={title}"] for name, chosen in flags.items()}
+        elif layout == "only failures":
+            titles = ["timestamp", key, "status", "duration_seconds"]
+            rows = [[*row[:2], "down", rng.randrange(10, 99) / 100] for row in rows if row[2] == bad]
+            flags = {name: [*chosen, "--columns", "result=status"] for name, chosen in flags.items()}
+        elif layout == "unnamed sites":
+            del titles[1]
+            rows, flags = [[at, result] for at, _, result in rows], {}
+        elif layout == "other word":
+            word = rng.choice(("error", "timeout", "503", "KO"))
+            titles[2], rows = "result", [[*row[:2], word] for row in rows]
+            flags = {name: [*chosen, "--only", "result=fail", "--only", f"result={word}"] for name, chosen in flags.items()}
         else:  # These columns must not look like sites.
             titles += ["ping", "message"]
             rows = [[*row, rng.randrange(11, 15), "fine" if row[2] == good else "timeout"] for row in rows]
@@ -111,21 +150,33 @@ def answer(tool: str, text: str, flags: list[str], encoding: str = "utf-8") -> t
     return json.loads(run.stdout)["down_seconds"] if run.returncode == 0 else None, said
 
 
+def check_unnamed(tool: str, text: str, sites: list[Site]) -> None:
+    """No flag chooses one site, so the time counts in which any is down."""
+    whole = len({at for site in sites for start, end in site.outages for at in range(start, end)})
+    for flags in ([], ["--services", "all"]):
+        down, said = answer(tool, text, flags)
+        assert down is not None or (len(sites) > 1 and (not flags or "--interval" in said)), f"it asks without need {said}"
+        assert down is None or abs(down - whole) <= whole / 10, f"{whole} s were down, but {said}"
+
+
 def check(tool: str, seed: int) -> None:
     rng, layout = random.Random(seed), LAYOUTS[seed % len(LAYOUTS)]
-    is_even, pace = layout in ("columns", "range query"), rng.choice((60, 120))
-    sites = [site_of(rng, name, pace if is_even else rng.choice((pace, pace, 300)), is_even)
-             for name in ("shop", "blog", "café 2")[:rng.randint(1, 3)]]
+    sites = sites_of(rng, layout)
     text, flags = file_of(rng, layout, sites)
+    if layout == "unnamed sites":
+        return check_unnamed(tool, text, sites)
     for site in sites:
+        if layout == "lone failures":
+            flags[site.name] += ["--interval", f"{site.down}s"]
         down, said = answer(tool, text, flags[site.name])
         # No check shows exactly when an outage ends, so each may be off by one.
         assert down is not None and abs(down - site.down) <= len(site.outages) * 3 * site.pace, f"{site.down} s were down, but {said}"
-    down, said = answer(tool, text, ["--interval", "365d"] if layout == "changes" and rng.random() < 0.5 else [])
+    given = ["--interval", "365d"] if layout == "changes" and rng.random() < 0.5 else []
+    down, said = answer(tool, text, ["--only", "result=fail"] if layout == "other word" else given)
     if layout in ("incidents", "log"):  # In a list, each outage counts.
         assert down == len({at for site in sites for start, end in site.outages for at in range(start, end)}), said
     elif down is None:
-        assert len(sites) > 1 or layout in ("response times", "changes"), f"it asks without need {said}"
+        assert len(sites) > 1 or layout in ("response times", "changes", *LAYOUTS[-3:]), f"it asks without need {said}"
     else:
         assert all(abs(down - site.down) <= max(down, site.down) / 10 for site in sites), f"{[s.down for s in sites]} s were down, but {said}"
 
@@ -144,8 +195,19 @@ def check_fixed_cases(tool: str) -> None:
     for encoding in ("utf-8", "utf-8-sig", "utf-16", "cp1252"):
         expect(7200, f"start,minutes,site,text\n{BEGIN},120,café,{prose}\n", ["--only", "site=café"], encoding)
     for end in ("", "\n"):  # Any even number of bytes is valid as UTF-16.
-        down, said = answer(tool, checks("time,status,Büro", "up,", "down,") + end, [], "cp1252")
-        assert down == 7200 or "does not show its encoding" in said, said
+        expect(7200, checks("time,status,Büro", "up,Köln", "down,Köln") + end, ["--only", "Büro=Köln"], "cp1252")
+        expect(7200, f"début;durée (min);site\n{BEGIN};120;café{end}", ["--only", "site=café"], "cp1252")
+
+    for attempts in ("1", "3"):
+        expect(7200, checks("time,up,attempts", "1,1", f"0,{attempts}").replace(f"{BEGIN + 300 * 500},1,1", f"{BEGIN + 300 * 500},1,2"), [])
+    assert "'result=shop'  met" in expect(None, checks("Time,shop,blog", "1,1", "1,0"), [])
+    for word in ("ok", "pass", "200"):
+        expect(0, checks("time,result", word, word), ["--only", "result=fail"])
+    expect(0, checks("time,result", "gut", "gut"), ["--only", "result=fail", "--except", "result=gut"])
+    rng = random.Random(1)  # Failures by chance are those of one service.
+    for share in (0.01, 0.05, 0.2):
+        results = [rng.random() < share for _ in range(20000)]
+        expect(60 * sum(results), "time,up" + "".join(f"\n{BEGIN + 60 * i},{int(not r)}" for i, r in enumerate(results)), [])
 
     for no_code in ("None", "N/A", "-"):
         expect(7200, checks("time,status", "200", no_code), ["--except", "status=2*"])

@@ -24,7 +24,8 @@ struct check_layout {
     incident_table table;             ///< with its first rows; `columns.begin` has the time
     std::vector<std::size_t> results; ///< The first is certain, and the others are candidates.
     std::size_t first_line;           ///< No check is before it.
-    bool is_wide; ///< All columns after the time have only flags, so each is a service.
+    bool is_wide;         ///< All columns after the time have only flags, so each is a service.
+    bool has_ones_for_up; ///< They have the services' names as titles, as in an export of Grafana.
 };
 
 /// Under these titles, 1 and true mean up. Under "status" or "result", monitors disagree.
@@ -54,6 +55,24 @@ inline std::optional<double> share_in(std::string_view cell)
         !(share >= 0 && share <= 1 + 1e-9))
         return {};
     return std::min(share, 1.);
+}
+
+/// Whether there are several columns from `first` on, with only shares, many of which are 1.
+inline bool are_services(std::vector<column_title> const& titles, std::span<table_row const> rows,
+                         std::size_t first)
+{
+    long ones = 0;
+    for (auto c = first; c < titles.size(); ++c) {
+        if (says_down(titles[c].name) || titles[c].has_word({"error", "errors", "failures"}))
+            return false;
+        for (auto const& row : rows) {
+            auto const share = share_in(row.cell(c));
+            if (!share && !is_missing(row.cell(c)) && row.cell(c) != titles[c].written)
+                return false;
+            ones += share == 1. ? 2 : share ? -1 : 0; // One of two services may be down throughout.
+        }
+    }
+    return ones > 0 && titles.size() > first + 1;
 }
 
 /// @param by_content  the time's title may be unknown
@@ -108,9 +127,12 @@ inline std::optional<check_layout> layout_under(table_row const& title_row,
         return is_one_of(titles[c].name.substr(0, titles[c].name.find('{')),
                          {"up", "is up", "success", "probe success", "ok", "available", "online"});
     });
-    if (result == none || !names.result.empty())
-        result =
-            titled(names.result, {"result", "status", "state", "status code", "event", "value"});
+    if (result == none)
+        result = titled({}, {"result", "status", "state", "status code", "event", "value"});
+    bool const has_ones_for_up = result == none && time != none && title_row.line != 0 &&
+                                 are_services(titles, rows, time + 1);
+    if (!names.result.empty() || has_ones_for_up)
+        result = names.result.empty() ? time + 1 : titled(names.result, {});
     if (result == none && title_row.line == 0 && titles.size() == 2 && names.result.empty())
         result = 1 - time;
     auto const has_results = [&](std::size_t c) {
@@ -128,10 +150,10 @@ inline std::optional<check_layout> layout_under(table_row const& title_row,
     auto const is_no_flag = [](auto cell) {
         return !is_missing(cell) && !is_set(cell) && !is_clear(cell);
     };
-    bool const is_wide = result == time + 1 && first([&](auto c) {
-                                                   return c >= result && (any_cell(c, is_no_flag) ||
-                                                                          !any_cell(c, is_set));
-                                               }) == none;
+    auto const is_no_service = [&](auto c) {
+        return c >= result && (any_cell(c, is_no_flag) || !any_cell(c, is_set));
+    };
+    bool const is_wide = has_ones_for_up || (result == time + 1 && first(is_no_service) == none);
     std::vector results{result};
     for (std::size_t c = 0; c != titles.size() && names.result.empty(); ++c) {
         bool const begins_later = !any_cell(c, [](auto cell) { return !is_missing(cell); });
@@ -145,7 +167,8 @@ inline std::optional<check_layout> layout_under(table_row const& title_row,
     return check_layout{{std::move(columns), {}, {rows.begin(), rows.end()}},
                         std::move(results),
                         title_row.line != 0 ? title_row.line + 1 : rows.front().line,
-                        is_wide};
+                        is_wide,
+                        has_ones_for_up};
 }
 
 /// Without a row of titles, the columns' numbers serve as titles.

@@ -21,20 +21,16 @@ namespace tool::detail {
 /// Says what the cells of one column of results mean. Filters on that column name the downtime.
 class result_column {
 public:
-    /// @param like  a column whose flags mean the same; may be null
+    /// @param is_one_up  1 means up, whatever the title
     result_column(std::size_t c, column_title const& title, row_selection const& selection,
-                  result_column const* like)
+                  bool is_one_up)
         : place(c), tally{title.written}, selection_(selection)
     {
-        auto const names = [&](action does, char const* value) {
-            table_row const row{0, std::vector<std::string_view>(c + 1, value)};
-            return selection.matches(does, row, c);
-        };
         has_only_ = selection.has_filter(action::only, c);
         has_except_ = selection.has_filter(action::except, c);
         is_one_up_ = has_only_ || has_except_
                          ? names(action::only, "0") || names(action::except, "1")
-                         : has_flags_for_up(title) || (like != nullptr && like->is_one_up_);
+                         : has_flags_for_up(title) || is_one_up;
     }
 
     /// @param counts  adds the row to the tally
@@ -51,28 +47,43 @@ public:
         return {at, down, row.line, planned};
     }
 
-    /// Whether no value that counts as up can be a failure that the user has misspelled.
-    [[nodiscard]] bool is_all_up() const
+    [[nodiscard]] bool is_one_up() const { return is_one_up_; }
+
+    /// The values that have counted as up.
+    [[nodiscard]] std::vector<std::string> words_for_up() const
     {
-        auto values = tally.not_counted;
-        std::erase_if(values, [&](auto const& v) {
-            auto const known = meanings_.find(v.first);
-            return known == meanings_.end() || !known->second;
-        });
-        auto const is_up = [](auto const& v) { return says_up(v.first); };
-        return std::ranges::all_of(values, is_up) ||
-               (values.size() == 1 && !says_down(values.begin()->first));
+        std::vector<std::string> words;
+        for (auto const& [word, down] : meanings_)
+            if (down == 0.)
+                words.push_back(word);
+        return words;
+    }
+    /// Whether such a value cannot be the failure that an --only has named in vain.
+    [[nodiscard]] bool is_up(std::string const& word) const
+    {
+        return says_up(word) || names(action::except, word) || (is_one_up_ && share_in(word)) ||
+               is_one_of(word,
+                         {"pass", "passed", "success", "successful", "succeeded", "good", "yes"}) ||
+               (word.size() == 3 && is_number(word) && word[0] == '2') ||
+               (is_set(word) && names(action::only, "false")) ||
+               (is_clear(word) && (names(action::only, "1") || names(action::only, "true")));
     }
 
     std::size_t place;
     status_tally tally;
     std::string obstacle;   ///< the first unknown word; those count as down for comparisons
     bool has_known = false; ///< Some cell is a result.
+    bool has_zero = false;  ///< Some cell is 0 or false.
     bool may_be_up = false; ///< Some cell says neither "down" nor the stage of a ticket.
 
 private:
     using action = row_filter::action;
     static constexpr std::size_t values_max = 1000;
+
+    [[nodiscard]] bool names(action does, std::string_view value) const
+    {
+        return selection_.matches(does, {0, std::vector(place + 1, value)}, place);
+    }
 
     static void count(status_tally::counts& values, std::string_view cell)
     {
@@ -93,6 +104,7 @@ private:
         if (!is_named && ((is_missing(cell) && !lacks_code) || says_unwatched(cell)))
             return {};
         may_be_up = may_be_up || !(says_down(cell) || says_ticket(cell));
+        has_zero = has_zero || share_in(cell) == 0.;
         auto const share = is_one_up_ ? share_in(cell) : std::nullopt;
         if (!has_only_ && !has_except_ && !share && !says_up(cell) && !says_down(cell)) {
             if (obstacle.empty())

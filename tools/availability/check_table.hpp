@@ -29,7 +29,8 @@ class check_reader {
 public:
     /// @throws std::invalid_argument if a row or a filter is wrong
     check_reader(input const& in, check_layout layout, reading_options const& options)
-        : layout_(std::move(layout)),
+        : in_(in),
+          layout_(std::move(layout)),
           options_(options),
           selection_(layout_.table, options.filters),
           rows_(in, layout_, selection_, options.dates)
@@ -52,10 +53,11 @@ public:
     /// @param has_short_lengths  as incidents, they would be as short as response times
     [[nodiscard]] bool fits(bool has_short_lengths) const
     {
-        return results_.front().may_be_up && std::ranges::any_of(series_, [&](auto const& entry) {
-                   auto const& t = entry.second.results.front();
-                   return t.repeats && (has_short_lengths || t.is_steady());
-               });
+        return std::ranges::any_of(series_, [&](auto const& entry) {
+            auto const& t = entry.second.results.front();
+            return results_.front().may_be_up ? t.repeats && (has_short_lengths || t.is_steady())
+                                              : has_short_lengths && t.fails_steadily();
+        });
     }
 
     std::vector<reading> readings()
@@ -68,19 +70,26 @@ public:
                 if (r == 0 || results_[r].has_known)
                     services.push_back(reading_of(flags + (has_columns ? result_flag(r) : ""),
                                                   s.results[r], results_[r]));
+        auto const turns =
+            services.size() == 1 ? merged(mixture_.rhythm.turns) : std::vector<time_span>();
+        bool const is_chosen =
+            options_.services == service_choice::any || options_.services == service_choice::all;
+        if (is_chosen)
+            read_as_services(turns, services.front().list);
         auto const first = services.front();
         auto all = readings_of(std::move(services), options_.services);
         // Without the series, the rows may be one service that several probes check in turn.
         auto one = keys_.empty() ? first : reading_of(" --services one", mixture_, results_[0]);
-        bool const is_chosen =
-            options_.services == service_choice::any || options_.services == service_choice::all;
         if (!is_chosen && (keys_.empty() ? has_columns && all.size() == 1 : !has_columns) &&
             10 * covered_by(*one.list.watched) > 9 * covered_by(*all.back().list.watched))
             all.push_back(std::move(one));
         for (auto& r : all)
             r.list.zoned = rows_.is_zoned();
         describe(all.back().list, is_chosen);
-        return all;
+        return with_opposites(std::move(all), doubts(!turns.empty()),
+                              [this](reading_options const& other) {
+                                  return check_reader(in_, layout_, other).readings();
+                              });
     }
 
 private:
@@ -94,6 +103,30 @@ private:
     [[nodiscard]] std::vector<column_title> const& titles() const
     {
         return layout_.table.columns.titles;
+    }
+
+    /// While failed and good checks take turns, some of the unnamed services are down, but not all.
+    void read_as_services(std::vector<time_span> const& turns, incident_list& list) const
+    {
+        std::erase_if(list.incidents, [&](incident const& x) {
+            return !x.planned && is_within({x.begin, *x.end}, turns);
+        });
+        if (options_.services == service_choice::all)
+            for (auto const& [from, until] : turns)
+                list.incidents.push_back({0, from, until});
+    }
+
+    [[nodiscard]] std::vector<doubt> doubts(bool has_turns) const
+    {
+        auto all = doubts_of_gap(lone_gap_, options_);
+        if (has_turns && options_.services == service_choice::unknown)
+            all.emplace_back(doubt{" --services one", " --services all", options_}).other.services =
+                service_choice::all;
+        for (auto const& [title, word] : unknown_words_)
+            all.emplace_back(
+                   doubt{flag("--except", title, word), flag("--only", title, word), options_})
+                .other.filters.push_back({row_filter::action::only, title, word});
+        return all;
     }
 
     /// A number names the column if its title does not.
@@ -114,12 +147,18 @@ private:
         });
         results_.reserve(layout_.results.size());
         for (std::size_t c : layout_.results)
-            results_.emplace_back(c, titles()[c], selection_,
-                                  layout_.is_wide && !results_.empty() ? results_.data() : nullptr);
+            results_.emplace_back(
+                c, titles()[c], selection_,
+                layout_.has_ones_for_up ||
+                    (layout_.is_wide && !results_.empty() && results_[0].is_one_up()));
         for (std::size_t c = 0; c != titles().size(); ++c) {
             auto const& t = titles()[c];
-            bool const is_measured = t.unit != 0 || t.has_word({"ms", "latency", "duration", "rtt",
-                                                                "time", "bytes", "size"});
+            // Numbers under such a title may repeat in turns, but name no service.
+            bool const is_measured =
+                (t.unit != 0 ||
+                 t.has_word({"ms", "latency", "duration", "rtt", "time", "bytes", "size"})) &&
+                !layout_.table.has_cell(
+                    c, [](auto cell) { return !is_missing(cell) && !is_digit(cell.front()); });
             if (!is_measured && !layout_.table.columns.is_used(c) &&
                 std::ranges::count(layout_.results, c) == 0)
                 others_.push_back(c);
@@ -191,8 +230,10 @@ private:
     {
         auto const start = [this](timeline& t) {
             t.start(options_.interval ? options_.interval : t.pace(), sample_side::after);
+            lone_gap_ = std::max(lone_gap_, t.lone_gap());
         };
         start(mixture_);
+        lone_gap_ = {};
         for (auto& [flags, s] : series_)
             std::ranges::for_each(s.results, start);
         rows_.for_each([this](table_row const& row, time_point at) {
@@ -205,8 +246,21 @@ private:
         });
         selection_.require_matches([this](std::size_t c) {
             auto const r = std::ranges::find(results_, c, &result_column::place);
-            return r != results_.end() && r->is_all_up();
+            if (r == results_.end())
+                return false;
+            // The only word in a column may be the user's failure under another name.
+            auto const words = r->words_for_up();
+            bool const is_known =
+                std::ranges::all_of(words, [&](auto const& w) { return r->is_up(w); });
+            if (!is_known && words.size() == 1)
+                unknown_words_.emplace(r->tally.title, words.front());
+            return is_known || words.size() == 1;
         });
+        // Beside a column "up", one that is never 0 counts something, such as attempts.
+        for (auto& r : results_)
+            if (layout_.is_wide && !r.has_zero && has_flags_for_up(titles()[results_[0].place]) &&
+                !has_flags_for_up(titles()[r.place]))
+                r.has_known = false;
         if (std::ranges::none_of(results_, &result_column::has_known) &&
             results_[0].obstacle.empty())
             throw std::invalid_argument(
@@ -239,6 +293,7 @@ private:
         }
     }
 
+    input const& in_;
     check_layout layout_;
     reading_options const& options_;
     row_selection selection_;
@@ -246,7 +301,9 @@ private:
     std::vector<result_column> results_;
     std::vector<std::size_t> others_, keys_; ///< columns that may divide the rows, and that do
     std::map<std::string, series> series_;   ///< by the flags that choose them
-    timeline mixture_;                       ///< of all rows
+    std::pair<timeline::length, timeline::length> lone_gap_;
+    std::map<std::string, std::string> unknown_words_; ///< by the titles of their columns
+    timeline mixture_;                                 ///< of all rows
 };
 
 } // namespace tool::detail

@@ -87,9 +87,9 @@ inline bool has_steady_pace(incident_list const& list)
 {
     timeline starts;
     for (auto const& x : list.incidents)
-        if (starts.measure({x.begin}); starts.samples() == 1000)
+        if (starts.measure({x.begin, 1.}); starts.samples() == 1000)
             break;
-    return starts.is_steady();
+    return starts.is_steady() || starts.fails_steadily();
 }
 
 /// The filters may leave only the failed checks, which are too few to show a pace.

@@ -47,6 +47,10 @@ struct incident_table {
     std::vector<table_row> rows;
     char separator = ',';
 
+    [[nodiscard]] bool has_cell(std::size_t c, auto const& holds) const
+    {
+        return std::ranges::any_of(rows, [&](table_row const& row) { return holds(row.cell(c)); });
+    }
     /// The time in a column, with the day from another one if it lacks its own.
     [[nodiscard]] static std::string time_in(table_row const& row, std::size_t day,
                                              std::size_t time)

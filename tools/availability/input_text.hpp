@@ -52,11 +52,9 @@ inline std::string encoding_of(std::string_view bytes)
     for (std::int32_t i = 0; i < count && ucsdet_getConfidence(matches[i], &status) >= 80; ++i)
         if (std::string name = ucsdet_getName(matches[i], &status); name.starts_with("UTF-"))
             return name;
-    std::string const name = count != 0 ? ucsdet_getName(matches[0], &status) : "";
-    // It gives 10 to UTF-16 without any sign of it.
-    if (count == 0 || (name.starts_with("UTF-") && ucsdet_getConfidence(matches[0], &status) <= 10))
-        throw std::invalid_argument("the text does not show its encoding; save it as UTF-8, or "
-                                    "name it, as with --encoding windows-1252");
+    // It tells other encodings apart by their languages, and a table has too few words for that.
+    bool const is_sure = count != 0 && ucsdet_getConfidence(matches[0], &status) >= 50;
+    std::string const name = is_sure ? ucsdet_getName(matches[0], &status) : "ISO-8859-1";
     return name == "ISO-8859-1" ? "windows-1252" : name; // A later piece may have its extra signs.
 }
 
@@ -100,9 +98,10 @@ public:
         unsigned char bits = 0;
         for (char const c : piece)
             bits |= static_cast<unsigned char>(c | (c - 1));
-        // ASCII says nothing about the encoding, so ICU sees the first piece that has more.
+        // ASCII says nothing about the encoding, so ICU sees the first piece that has more, and
+        // the next one for the rest of its last character.
         if (!converter_ && bits >= 0x80)
-            converter_ = detail::converter_for(detail::encoding_of(piece));
+            converter_ = detail::converter_for(detail::encoding_of(piece + in_.piece(next_)));
         if (converter_)
             piece = converted(piece);
         if (after_return_ || piece.find('\r') != std::string::npos) {

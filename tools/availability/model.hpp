@@ -200,22 +200,47 @@ private:
         return tree_.any_of(causes, name);
     }
 
+    /// A diagram costs time for each node of its tree, so this copies only those that matter.
+    [[nodiscard]] availability::fault_tree part_below(node top) const
+    {
+        using availability::node_kind;
+        std::map<node, node> copies{{top, {}}};
+        for (auto n = copies.rbegin(); n != copies.rend(); ++n) { // Inputs come before their gate.
+            for (node const input : tree_.inputs(n->first)) {
+                copies.try_emplace(input);
+            }
+        }
+        availability::fault_tree part;
+        for (auto& [n, copy] : copies) {
+            std::vector<node> inputs;
+            for (node const input : tree_.inputs(n)) {
+                inputs.push_back(copies.at(input));
+            }
+            auto const kind = tree_.kind(n);
+            copy = kind == node_kind::event      ? part.add_event(tree_.events()[tree_.event(n)])
+                   : kind == node_kind::all_of   ? part.all_of(inputs)
+                   : kind == node_kind::any_of   ? part.any_of(inputs)
+                   : kind == node_kind::negation ? part.negation(inputs.front())
+                                                 : part.at_least(tree_.threshold(n), inputs);
+        }
+        return part;
+    }
+
     /// Members take turns, and each stays active until it fails. So failovers are the mean of the
     /// members' times up apart. A part whose failure stops the whole group causes none.
     double failovers_per_hour(node group, failover const& f)
     {
         using namespace availability;
-        tree_.set_top(group);
-        auto const in_group = importances(diagram(tree_));
+        auto const whole = part_below(group);
+        auto const in_group = importances(diagram(whole));
         double turns = 0, hours_up = 0;
         for (node const member : tree_.inputs(group)) {
-            tree_.set_top(member);
-            diagram const built(tree_);
+            diagram const built(part_below(member));
             auto const in_member = importances(built);
             double failures = 0;
             for (std::size_t e = 0; e != in_member.size(); ++e) {
-                auto const& event = tree_.events()[e];
-                if (in_member[e].birnbaum == 0 || in_group[e].given > 1 - 1e-12) {
+                auto const& event = built.events()[e];
+                if (in_member[e].birnbaum == 0 || in_group[whole.event(event.name)].given > 1 - 1e-12) {
                     continue;
                 }
                 if (std::isnan(event.failures)) {

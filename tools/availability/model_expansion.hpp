@@ -7,8 +7,10 @@
 #include "model.hpp"
 #include "text_error.hpp"
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <set>
 #include <string>
@@ -42,8 +44,9 @@ public:
         if (f.is == formula::kind::at_least) {
             expand_list(f, line);
         }
-        for (auto& part : f.parts) {
-            expand(part, line);
+        auto const cause = cause_of_list(f);
+        for (std::size_t i = 0; i != f.parts.size() && cause.empty(); ++i) {
+            expand(f.parts[i], line);
         }
         if (f.failover) {
             expand_failover(f, line);
@@ -51,6 +54,12 @@ public:
                    (f.threshold < 1 || f.threshold > f.parts.size())) {
             throw text_error(line, "'of' wants a whole number between 1 and " +
                                        std::to_string(f.parts.size()) + " before it");
+        }
+        if (!cause.empty()) {
+            formula whole{series(), {}, 0, {}};
+            whole.parts.push_back(std::move(f));
+            whole.parts.push_back(named(cause));
+            f = std::move(whole);
         }
     }
 
@@ -61,6 +70,20 @@ private:
     [[nodiscard]] formula::kind series() const
     {
         return model_.works ? formula::kind::all_of : formula::kind::any_of;
+    }
+
+    /// The common cause of all parts of a list, or "". It can stand in series with the list, whose
+    /// parts then share nothing and need no decision diagram.
+    [[nodiscard]] std::string cause_of_list(formula const& f) const
+    {
+        auto const cause_of = [this](formula const& part) {
+            auto const found = equal_.common_cause.find(part.name);
+            return found != equal_.common_cause.end() ? found->second : std::string();
+        };
+        bool const is_shared =
+            f.is == formula::kind::at_least &&
+            std::ranges::adjacent_find(f.parts, std::not_equal_to(), cause_of) == f.parts.end();
+        return is_shared ? cause_of(f.parts.front()) : std::string();
     }
 
     void expand_name(formula& f, std::size_t line) const

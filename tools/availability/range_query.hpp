@@ -118,8 +118,11 @@ inline std::vector<reading> read_range_query(input const& in, reading_options co
         std::ranges::max_element(series, {}, [](auto const& s) { return s.second.samples(); });
     longest->second.repeats = true; // Points are never a list of changes.
     auto const step = options.interval ? options.interval : longest->second.pace();
-    for (auto& [number, points] : series)
+    std::pair<timeline::length, timeline::length> lone_gap;
+    for (auto& [number, points] : series) {
         points.start(step, sample_side::before);
+        lone_gap = std::max(lone_gap, points.lone_gap());
+    }
     bool has_means = false;
     read_answers(in, [&](std::size_t number, time_point at, double up) {
         auto const points = series.find(number);
@@ -145,7 +148,9 @@ inline std::vector<reading> read_range_query(input const& in, reading_options co
         list.warnings.emplace_back(
             "each point seems to be one scrape, so outages shorter than the step may be missing or "
             "count as a whole step; with a step of 15m, query avg_over_time((QUERY)[15m:1m])");
-    return all;
+    return with_opposites(
+        std::move(all), doubts_of_gap(lone_gap, options),
+        [&](reading_options const& other) { return read_range_query(in, other); });
 }
 
 } // namespace tool

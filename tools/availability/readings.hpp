@@ -9,6 +9,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <iterator>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -45,6 +46,42 @@ inline std::string flag(std::string_view option, std::string_view name, std::str
     for (char const c : std::string(name) + "=" + std::string(value))
         text += c == '\'' ? std::string("'\\''") : std::string(1, c);
     return text + "'";
+}
+
+/// A choice that a reader has made without proof.
+struct doubt {
+    std::string flag, other_flag; ///< These confirm it, and choose the opposite.
+    reading_options other;        ///< with `other_flag`
+};
+
+/// The doubt about timeline::lone_gap(), unless the user has said how long a sample counts.
+inline std::vector<doubt>
+doubts_of_gap(std::pair<std::chrono::milliseconds, std::chrono::milliseconds> lone_gap,
+              reading_options o)
+{
+    if (o.interval || lone_gap.first.count() == 0)
+        return {};
+    auto const flag_of = [&o](std::chrono::milliseconds length) {
+        auto const whole = std::chrono::ceil<std::chrono::seconds>(length);
+        o.interval = whole;
+        return " --interval " + std::to_string(whole.count()) + "s";
+    };
+    return {{flag_of(lone_gap.second), flag_of(lone_gap.first), o}};
+}
+
+/// Puts the opposite of each doubt before a reader's own readings. @param read  takes other options
+inline std::vector<reading> with_opposites(std::vector<reading> own,
+                                           std::vector<doubt> const& doubts, auto const& read)
+{
+    std::vector<reading> all;
+    for (auto const& d : doubts) {
+        for (auto& r : read(d.other))
+            all.emplace_back(std::move(r)).flags += d.other_flag;
+        for (auto& r : own)
+            r.flags += d.flag;
+    }
+    std::ranges::move(own, std::back_inserter(all));
+    return all;
 }
 
 inline std::vector<time_span> spans_of(incident_list const& list, bool planned = false)

@@ -280,12 +280,6 @@ private:
     {
         return std::ranges::any_of(filters_, holds);
     }
-    template <class Predicate>
-    [[nodiscard]] bool any_cell(std::size_t c, Predicate const& holds) const
-    {
-        return std::ranges::any_of(table_.rows,
-                                   [&](table_row const& row) { return holds(row.cell(c)); });
-    }
     [[nodiscard]] std::string const& title(std::size_t c) const
     {
         return table_.columns.titles[c].written;
@@ -378,8 +372,8 @@ private:
     /// Monitors disagree on whether 1 is up or down, so kind_of() asks the user.
     [[nodiscard]] bool has_only_flags(std::size_t c) const
     {
-        return may_have_codes(table_.columns.titles[c]) && any_cell(c, is_set) &&
-               any_cell(c, is_clear) && !any_cell(c, [&](std::string_view cell) {
+        return may_have_codes(table_.columns.titles[c]) && table_.has_cell(c, is_set) &&
+               table_.has_cell(c, is_clear) && !table_.has_cell(c, [&](std::string_view cell) {
                    return !is_set(cell) && !is_clear(cell);
                });
     }

@@ -4,6 +4,7 @@
 #ifndef PERDURE_TOOLS_AVAILABILITY_SAMPLES_HPP
 #define PERDURE_TOOLS_AVAILABILITY_SAMPLES_HPP
 
+#include "failure_rhythm.hpp"
 #include "incidents.hpp"
 #include "time_spans.hpp"
 
@@ -42,7 +43,8 @@ public:
         if (last_ && last_->at == s.at) {
             if (last_->down != s.down && obstacle.empty())
                 obstacle = "the lines " + std::to_string(last_->line) + " and " +
-                           std::to_string(s.line) + " have different results for one time";
+                           std::to_string(s.line) +
+                           " have different results for one time; choose one service with --only";
             return;
         }
         if (last_) {
@@ -53,6 +55,8 @@ public:
             repeats = repeats || s.down == last_->down;
             falls_ = s.at < last_->at;
         }
+        if (s.down == 1.)
+            rhythm.add(s.at, list_.samples);
         last_ = s;
         ++list_.samples;
     }
@@ -71,6 +75,21 @@ public:
 
     /// Whether the pace is no chance, as it often is among a few incidents.
     [[nodiscard]] bool is_steady() const { return samples() >= 100 && pace(); }
+
+    /// Whether most samples are failures at a monitor's pace, as in a log without its good checks.
+    [[nodiscard]] bool fails_steadily() const
+    {
+        return 2 * rhythm.steady >= std::max<std::size_t>(samples(), 1);
+    }
+
+    /// An unwatched gap between two failures, if no other gap shows how often the monitor checks
+    /// a failed service; otherwise 0. The second is the interval. @pre start()
+    [[nodiscard]] std::pair<length, length> lone_gap() const
+    {
+        auto const gap = median_of(failure_gaps_);
+        bool const is_lone = obstacle.empty() && median_of(failure_gaps_, 2) == length();
+        return {is_lone && gap > 10 * failure_pace_ ? gap : length(), list_.interval};
+    }
 
     void start(std::optional<length> interval, sample_side side)
     {
@@ -106,6 +125,7 @@ public:
 
     std::string obstacle; ///< why the samples give no result
     bool repeats = false; ///< Two samples in a row have the same result.
+    failure_rhythm rhythm;
 
 private:
     using histogram = std::map<length, std::size_t>;

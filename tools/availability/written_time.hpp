@@ -200,13 +200,12 @@ inline bool read_clock(time_scanner& in, written_time& t)
     return in.done();
 }
 
-/// A shortcut for 2026-11-03T14:05:00Z, because programs write millions of rows in this form.
+/// A shortcut for 2026-11-03T14:05:00.250Z, because programs write millions of rows in this form.
 inline std::optional<written_time> read_iso_time(std::string_view text)
 {
     using namespace std::chrono;
-    if ((text.size() != 19 && (text.size() != 20 || text[19] != 'Z')) || text[4] != '-' ||
-        text[7] != '-' || (text[10] != 'T' && text[10] != ' ') || text[13] != ':' ||
-        text[16] != ':') {
+    if (text.size() < 19 || text[4] != '-' || text[7] != '-' ||
+        (text[10] != 'T' && text[10] != ' ') || text[13] != ':' || text[16] != ':') {
         return {};
     }
     bool has_digits = true;
@@ -216,10 +215,21 @@ inline std::optional<written_time> read_iso_time(std::string_view text)
     };
     auto const date = year(static_cast<int>(100 * two(0) + two(2))) / month(two(5)) / day(two(8));
     unsigned const h = two(11), m = two(14), s = two(17);
-    if (!has_digits || !date.ok() || h > 23 || m > 59 || s > 59) {
+    std::size_t at = 19;
+    unsigned fraction = 0; // in tenths of a millisecond
+    if (text.size() > 20 && text[19] == '.') {
+        for (unsigned scale = 1000; ++at != text.size() && is_digit(text[at]); scale /= 10) {
+            fraction += scale * static_cast<unsigned>(text[at] - '0');
+        }
+    }
+    auto const zone = text.substr(at);
+    if (!has_digits || !date.ok() || h > 23 || m > 59 || s > 59 || at == 20 ||
+        !(zone.empty() || zone == "Z" || zone == "+00:00")) {
         return {};
     }
-    return written_time{sys_days(date) + seconds(3600 * h + 60 * m + s), text.size() == 20};
+    return written_time{sys_days(date) + seconds(3600 * h + 60 * m + s) +
+                            milliseconds((fraction + 5) / 10),
+                        !zone.empty()};
 }
 
 /// The "E+01" at the front of a text, as spreadsheets write it after a number; else nothing.
