@@ -23,7 +23,7 @@ case $* in
 esac
 
 refresh_package_lists
-need_boost
+need_boost json program_options # The tools can then be built with it too.
 install_needed
 mkdir -p build
 for flag in "${boost_flags[@]}"; do sed 's/[^[:alnum:]/_.,=-]/\\&/g' <<<"$flag"; done >build/boost.flags

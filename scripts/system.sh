@@ -24,7 +24,7 @@ unpacked_boost=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)/build/boost
 
 # need_boost sets these: the prefix of the chosen Boost, the directory that has boost/, and the compiler's options for it.
 boost_root=/usr boost_include=/usr/include boost_flags=()
-boost_to_unpack=
+boost_to_unpack= boost_wanted=(serialization)
 
 # boost_version [PREFIX]: such as 108100, or 0 if no Boost is there.
 boost_version() {
@@ -42,11 +42,11 @@ boost_release() {
 # boost_fits PREFIX: its headers are new enough, and of the release that PERDURE_BOOST names, if any.
 boost_fits() { (( $(boost_version "$1") >= 108100 )) && [[ -z ${PERDURE_BOOST:-} || $(boost_release "$1") == "$PERDURE_BOOST" ]]; }
 
-# boost_libraries PREFIX: its directory that has Serialization, JSON and ProgramOptions. Fails if it has none.
+# boost_libraries PREFIX: its directory that has the wanted libraries. Fails if it has none.
 boost_libraries() {
     local directory library
     for directory in "$1"/lib64 "$1"/lib "$1"/lib/*-linux-*; do
-        for library in serialization json program_options; do
+        for library in "${boost_wanted[@]}"; do
             [[ -e $directory/libboost_$library.so || -e $directory/libboost_$library.a ]] || continue 2
         done
         echo "$directory"
@@ -66,10 +66,11 @@ offered_boost() {
     done
 }
 
-# need_boost: Boost 1.81 or newer with the compiled libraries Serialization, JSON and ProgramOptions. Debian's releases of Boost exclude each other, so
+# need_boost [LIBRARY...]: Boost 1.81 or newer with the compiled library serialization, and with these. Debian's releases of Boost exclude each other, so
 # this never installs a second one, but unpacks it. Boost_ROOT names your own, and PERDURE_BOOST=1.88 one of the distribution's releases.
 need_boost() {
-    local system= prefix release
+    local system= prefix release library
+    boost_wanted+=("$@")
     for prefix in "${system_prefixes[@]}"; do
         if [[ -z $system ]] && (( $(boost_version "$prefix") )); then system=$prefix; fi
     done
@@ -89,12 +90,13 @@ need_boost() {
         [[ -n $release ]] || refuse_boost "This system has ${system:+Boost $(boost_release "$system") in $system, and }no package of it that apt could supply."
         if [[ -n $system ]]; then boost_to_unpack=$release; choose_boost "$unpacked_boost"; return; fi
     fi
-    perdure_packages+=("libboost$release-dev" "libboost-serialization$release-dev" "libboost-json$release-dev" "libboost-program-options$release-dev")
+    perdure_packages+=("libboost$release-dev")
+    for library in "${boost_wanted[@]}"; do perdure_packages+=("libboost-${library//_/-}$release-dev"); done
 }
 
 refuse_boost() {
     cat >&2 <<REFUSAL
-perdure needs Boost ${PERDURE_BOOST:-1.81 or newer}, with the compiled libraries Serialization, JSON and ProgramOptions. $1
+perdure needs Boost ${PERDURE_BOOST:-1.81 or newer}, with these compiled libraries: ${boost_wanted[*]}. $1
 With apt, 'sudo apt-get update' may find one. Otherwise install your system's package if that is new enough, or build one
 from the sources at https://www.boost.org:
   ./bootstrap.sh --prefix=\$HOME/boost --with-libraries=serialization,json,program_options && ./b2 install
@@ -159,7 +161,7 @@ need_build_tools() {
     need /usr/include/zstd.h libzstd-dev
     need /usr/include/openssl/md5.h libssl-dev
     need /usr/include/postgresql/libpq-fe.h libpq-dev
-    need_boost
+    need_boost json program_options # for the tools
 }
 
 need_protobuf() {

@@ -40,7 +40,7 @@ expect() {
     said=$(OFFERED=$1 bash -euc '
         source "$0/scripts/system.sh"
         system_prefixes=("$1/local" "$1/usr") unpacked_boost=$1/unpacked
-        need_boost
+        need_boost ${MORE-json program_options}
         install_needed
         echo "flags: ${boost_flags[*]}."' "$checkout" "$work" 2>&1) || status=$?
     if (( status != $2 )) || ! grep -Eq -- "$3" <<<"$said" || grep -Eq -- "$4" <<<"$said"; then
@@ -54,6 +54,7 @@ expect "1.83 1.81 1.88" 0 'install .* libboost1.83-dev' '1\.81|1\.88'
 
 boost "$work/usr" 88 serialization
 expect "1.83 1.88" 0 'install .* libboost-json1.88-dev' '1\.83'
+MORE='' expect "1.83 1.88" 0 'flags: \.' ^apt-get # Only the tools need more.
 boost "$work/usr" 88 json
 expect "1.83 1.88" 0 'install .* libboost-program-options1.88-dev' '1\.83'
 boost "$work/usr" 88 program_options
