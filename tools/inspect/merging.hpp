@@ -54,7 +54,8 @@ public:
         list_second();
         bool const is_marked = std::ranges::count(markers_, own_marker()) != 0;
         bool const is_blank = markers_.empty() && segments_.empty();
-        if (!notes_.uses_second && (is_blank || is_marked))
+        // Only the lock file's notes can tell an unused second directory from an unmounted one.
+        if (!notes_.uses_second && (is_blank ? notes_.log.has_value() : is_marked))
             return {"nothing: the log has no records in a second directory"};
         if (is_blank && !may_give_up)
             throw std::runtime_error(
