@@ -11,6 +11,7 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <utility>
 #include <vector>
 
 namespace perdure::availability::detail {
@@ -67,6 +68,12 @@ public:
 private:
     void join_threshold(std::uint32_t threshold)
     {
+        // Inputs with a common cause begin with the same variable, so their next one decides.
+        std::ranges::stable_sort(inputs_, std::ranges::greater{}, [&](edge e) {
+            auto const& top = diagram_.nodes()[e >> 1];
+            return std::pair(top.level,
+                             (std::min)(diagram_.level(top.high), diagram_.level(top.low)));
+        });
         // partial_[j]: j more inputs are needed
         partial_.assign(threshold + 1, decision_diagram::no);
         partial_[0] = decision_diagram::yes;
