@@ -36,10 +36,10 @@ print(down)
 """
 
 
-def checks(step_ms: int, monitor: str) -> Iterator[str]:
+def checks(step_ms: int, monitor: str, fraction: str = "") -> Iterator[str]:
     yield f"time,{'monitor,' if monitor else ''}result\n"
     moments = [(datetime.fromtimestamp(ms / 1000, UTC), ms) for ms in range(0, 86_400_000, step_ms)]
-    day = [f"T{t.time().isoformat('milliseconds' if step_ms % 1000 else 'seconds')}Z,{monitor}{'down' if ms // 60_000 == 600 else 'up'}\n"
+    day = [f"T{t.time().isoformat('milliseconds' if step_ms % 1000 else 'seconds')}{fraction}Z,{monitor}{'down' if ms // 60_000 == 600 else 'up'}\n"
            for t, ms in moments]
     for number in range(365):
         yield str(date(2026, 1, 1) + timedelta(number)).join(["", *day])
@@ -73,7 +73,8 @@ def main() -> None:
     tool, times = sys.argv[1], int(sys.argv[2]) if len(sys.argv) > 2 else 1
     files = {"checks.csv": checks(15_000 // times, "")}
     if times == 1:
-        files |= {"named_checks.csv": checks(15_000, "checkout,"), "range_query.json": answer(), "incidents.csv": incidents()}
+        files |= {"named_checks.csv": checks(15_000, "checkout,"), "milliseconds.csv": checks(15_000, "", ".250"),
+                  "range_query.json": answer(), "incidents.csv": incidents()}
     print("| file | perdure, s | MB | Python, s | MB |\n|---|---|---|---|---|")
     for name, pieces in files.items():
         with tempfile.TemporaryDirectory() as directory:

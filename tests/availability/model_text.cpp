@@ -265,6 +265,18 @@ TEST_CASE("model text: failovers and elections", "[availability]")
                WithinRel(unequal.downtime(1e7, random) / 1e7, 0.03));
 }
 
+TEST_CASE("model text: common causes keep a large election small", "[availability]")
+{
+    auto const nodes = [](std::string const& members) {
+        std::string const rest = " mtbf 30 d mttr 1 h count 100 common 2%\n";
+        auto const m = tool::read_model("component a" + rest + "component b" + rest +
+                                        "system = election(" + members + ") takes 2 s");
+        return diagram(m.tree(), {.nodes_max = 100'000}).nodes();
+    };
+    CHECK(nodes("a") == 0);
+    CHECK(nodes("a, b") < 30'000);
+}
+
 TEST_CASE("model text: likely mistakes get a note", "[availability]")
 {
     using notes = std::vector<std::string>;

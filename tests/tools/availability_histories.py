@@ -201,6 +201,9 @@ def check_fixed_cases(tool: str) -> None:
     for attempts in ("1", "3"):
         expect(7200, checks("time,up,attempts", "1,1", f"0,{attempts}").replace(f"{BEGIN + 300 * 500},1,1", f"{BEGIN + 300 * 500},1,2"), [])
     assert "'result=shop'  met" in expect(None, checks("Time,shop,blog", "1,1", "1,0"), [])
+    assert "'result=blog'  missed" in expect(None, checks("Time,shop,note,blog", "1,a,1", "1,b,0"), [])
+    changes = f"time,where,status\n{BEGIN},a,up\n{BEGIN},b,up\n{BEGIN + 600},b,down\n{BEGIN + 7800},b,up"
+    assert "'where=a'  met" in expect(None, changes, ["--interval", "365d"])
     for word in ("ok", "pass", "200"):
         expect(0, checks("time,result", word, word), ["--only", "result=fail"])
     expect(0, checks("time,result", "gut", "gut"), ["--only", "result=fail", "--except", "result=gut"])

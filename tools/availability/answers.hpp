@@ -4,8 +4,8 @@
 #ifndef PERDURE_TOOLS_AVAILABILITY_ANSWERS_HPP
 #define PERDURE_TOOLS_AVAILABILITY_ANSWERS_HPP
 
-#include "../common/plain_text.hpp"
 #include "curve.hpp"
+#include "json_report.hpp"
 #include "model_objective.hpp"
 #include <perdure/availability/estimate.hpp>
 #include <perdure/availability/structure/cut_sets.hpp>
@@ -13,13 +13,13 @@
 #include <perdure/availability/structure/importance.hpp>
 #include <perdure/availability/structure/system_times.hpp>
 #include <perdure/availability/text.hpp>
-#include <perdure/detail/valid_text.hpp>
+
+#include <boost/algorithm/string/replace.hpp>
 
 #include <algorithm>
 #include <cmath>
 #include <cstddef>
 #include <cstdint>
-#include <cstdio>
 #include <optional>
 #include <ostream>
 #include <string>
@@ -56,19 +56,6 @@ struct answers {
 };
 
 namespace detail {
-
-inline std::string short_number(double x, char const* format = "%.4g")
-{
-    char text[64];
-    std::snprintf(text, sizeof text, format, x);
-    return text;
-}
-
-/// For JSON, which has no infinity.
-inline std::string json_number(double x)
-{
-    return std::isfinite(x) ? short_number(x, "%.17g") : "null";
-}
 
 /// At most `width` characters of a name, and so many spaces that there are as many.
 inline std::string padded(std::string_view name, std::size_t width)
@@ -178,77 +165,58 @@ inline void print_objective(answers const& a, std::ostream& out)
     }
 }
 
-inline void print_objective_json(objective_forecast const& o, std::ostream& out)
+inline void add_json(objective_forecast const& o, detail::json::object& report)
 {
-    using detail::json_number;
-    using detail::json_text;
-    out << ",\n  \"met\": " << (o.met ? "true" : "false")
-        << ",\n  \"objective_percent\": " << detail::short_number(o.percent, "%.15g")
-        << ",\n  \"chance_of_miss\": ";
-    char const* separator = "{";
+    detail::json::object chances;
     for (auto const& p : o.periods) {
-        out << std::exchange(separator, ", ") << json_text(p.name) << ": "
-            << detail::short_number(p.missed, "%.6f");
+        chances[p.name] = std::round(p.missed * 1e6) / 1e6;
     }
-    out << (o.periods.empty() ? "null,\n  \"chance_unknown_because\": " + json_text(o.unknown) : "}")
-        << ",\n  \"improvements\": [";
-    separator = "\n";
+    report.insert({{"met", o.met}, {"objective_percent", o.percent}, {"chance_of_miss", chances}});
+    if (chances.empty()) {
+        report["chance_of_miss"] = nullptr;
+        report["chance_unknown_because"] = o.unknown;
+    }
+    auto& improvements = report["improvements"].emplace_array();
     for (auto const& x : o.improvements) {
-        out << std::exchange(separator, ",\n") << "    {\"change\": " << json_text(x.change)
-            << ", \"unavailability\": " << json_number(x.down) << "}";
+        improvements.push_back({{"change", x.change}, {"unavailability", x.down}});
     }
-    out << "\n  ]";
 }
 
 inline void print_json(answers const& a, std::ostream& out)
 {
-    using detail::json_number;
-    using detail::json_text;
-    out << "{\n  \"model\": " << json_text(a.title)
-        << ",\n  \"unavailability\": " << json_number(a.down);
-    if (a.interval) {
-        out << ",\n  \"interval\": {\"sure\": " << json_number(a.interval->sure.level())
-            << ", \"lower\": " << json_number(a.interval->lower.value())
-            << ", \"median\": " << json_number(a.interval->value.value())
-            << ", \"upper\": " << json_number(a.interval->upper.value()) << "}";
+    detail::json::object report{{"model", a.title}, {"unavailability", a.down}};
+    if (auto const& x = a.interval) {
+        report["interval"] = {{"sure", x->sure.level()}, {"lower", x->lower.value()},
+                              {"median", x->value.value()}, {"upper", x->upper.value()}};
     }
     if (a.times) {
-        out << ",\n  \"failures_per_hour\": " << json_number(a.times->failures)
-            << ",\n  \"mean_up_hours\": " << json_number(a.times->mean_up)
-            << ",\n  \"mean_down_hours\": " << json_number(a.times->mean_down);
+        report.insert({{"failures_per_hour", a.times->failures}, {"mean_up_hours", a.times->mean_up},
+                       {"mean_down_hours", a.times->mean_down}});
     }
     if (a.objective) {
-        print_objective_json(*a.objective, out);
-    }
-    if (a.sets.empty()) {
-        out << "\n}\n";
-        return;
+        add_json(*a.objective, report);
     }
     if (a.order_max != availability::any_order) {
-        out << ",\n  \"cut_set_order\": " << a.order_max;
+        report["cut_set_order"] = a.order_max;
     }
-    out << ",\n  \"minimal_cut_sets\": " << a.sets << ",\n  \"most_probable\": [";
+    detail::json::array causes, components, curve;
     for (std::size_t i = 0; i < a.worst.size(); ++i) {
-        out << (i == 0 ? "\n" : ",\n") << "    {\"events\": " << json_text(a.worst_names[i])
-            << ", \"probability\": " << json_number(a.worst[i].probability) << "}";
+        causes.push_back({{"events", a.worst_names[i]}, {"probability", a.worst[i].probability}});
     }
-    out << "\n  ],\n  \"components\": [";
-    for (std::size_t i = 0; i < a.events.size(); ++i) {
-        auto const& e = a.events[i];
-        out << (i == 0 ? "\n" : ",\n") << "    {\"name\": " << json_text(e.name)
-            << ", \"down\": " << json_number(e.down)
-            << ", \"birnbaum\": " << json_number(e.importance.birnbaum)
-            << ", \"criticality\": " << json_number(e.importance.criticality)
-            << ", \"diagnostic\": " << json_number(e.importance.diagnostic)
-            << ", \"achievement_worth\": " << json_number(e.importance.achievement_worth)
-            << ", \"reduction_worth\": " << json_number(e.importance.reduction_worth) << "}";
+    for (auto const& [name, down, x] : a.events) {
+        components.push_back({{"name", name}, {"down", down}, {"birnbaum", x.birnbaum},
+                              {"criticality", x.criticality}, {"diagnostic", x.diagnostic},
+                              {"achievement_worth", x.achievement_worth}, {"reduction_worth", x.reduction_worth}});
     }
-    out << "\n  ],\n  \"curve\": [";
-    for (std::size_t i = 0; i < a.curve.size(); ++i) {
-        out << (i == 0 ? "" : ", ") << "[" << json_number(a.curve[i].time / availability::hours(1))
-            << ", " << json_number(a.curve[i].down) << "]";
+    for (auto const& p : a.curve) {
+        curve.push_back({p.time / availability::hours(1), p.down});
     }
-    out << "]\n}\n";
+    if (!a.sets.empty()) {
+        report.insert({{"minimal_cut_sets", 0}, {"most_probable", causes}, {"components", components}, {"curve", curve}});
+    }
+    // The count may have more digits than a number of Boost.JSON.
+    std::string const count = "\n  \"minimal_cut_sets\": ";
+    out << boost::replace_first_copy(detail::laid_out(report), count + "0", count + a.sets);
 }
 
 } // namespace tool

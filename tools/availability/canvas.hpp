@@ -61,7 +61,7 @@ public:
               << size << "' fill='" << colour << "' " << more << ">" << xml_text(words)
               << "</text>\n";
     }
-    void raw(std::string const& svg) { body_ << svg << "\n"; }
+    void raw(auto const&... svg) { (body_ << ... << svg) << "\n"; }
     void write(std::ostream& out, double width, double height, std::string_view title) const
     {
         out << "<svg xmlns='http://www.w3.org/2000/svg' width='" << width << "' height='" << height

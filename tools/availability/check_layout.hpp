@@ -7,13 +7,11 @@
 #include "row_selection.hpp"
 
 #include <algorithm>
-#include <charconv>
 #include <cstddef>
 #include <optional>
 #include <span>
 #include <string>
 #include <string_view>
-#include <system_error>
 #include <utility>
 #include <vector>
 
@@ -25,7 +23,7 @@ struct check_layout {
     std::vector<std::size_t> results; ///< The first is certain, and the others are candidates.
     std::size_t first_line;           ///< No check is before it.
     bool is_wide;         ///< All columns after the time have only flags, so each is a service.
-    bool has_ones_for_up; ///< They have the services' names as titles, as in an export of Grafana.
+    bool has_ones_for_up; ///< The results' titles are names of services, as Grafana exports them.
 };
 
 /// Under these titles, 1 and true mean up. Under "status" or "result", monitors disagree.
@@ -47,32 +45,31 @@ inline std::optional<double> share_in(std::string_view cell)
     bool const is_percentage = cell.ends_with('%');
     std::string text(trimmed(cell.substr(0, cell.size() - (is_percentage ? 1 : 0))));
     std::ranges::replace(text, ',', '.');
-    double share = 0;
-    auto const [end, error] = std::from_chars(text.data(), text.data() + text.size(), share);
-    share /= is_percentage ? 100 : 1;
+    double const share = number_in<double>(text).value_or(-1) / (is_percentage ? 100 : 1);
     // A mean of ones may be rounded to a little above 1.
-    if (error != std::errc{} || end != text.data() + text.size() ||
-        !(share >= 0 && share <= 1 + 1e-9))
-        return {};
-    return std::min(share, 1.);
+    return share >= 0 && share <= 1 + 1e-9 ? std::optional(std::min(share, 1.)) : std::nullopt;
 }
 
-/// Whether there are several columns from `first` on, with only shares, many of which are 1.
-inline bool are_services(std::vector<column_title> const& titles, std::span<table_row const> rows,
-                         std::size_t first)
+/// The columns whose cells are mostly shares, if there are several, and many of their cells are 1.
+inline std::vector<std::size_t> columns_of_shares(std::vector<column_title> const& titles,
+                                                  std::span<table_row const> rows)
 {
+    std::vector<std::size_t> found;
     long ones = 0;
-    for (auto c = first; c < titles.size(); ++c) {
-        if (says_down(titles[c].name) || titles[c].has_word({"error", "errors", "failures"}))
-            return false;
+    for (std::size_t c = 0; c != titles.size(); ++c) {
+        long shares = 0, own_ones = 0;
         for (auto const& row : rows) {
             auto const share = share_in(row.cell(c));
-            if (!share && !is_missing(row.cell(c)) && row.cell(c) != titles[c].written)
-                return false;
-            ones += share == 1. ? 2 : share ? -1 : 0; // One of two services may be down throughout.
+            shares += share ? 1 : is_missing(row.cell(c)) ? 0 : -1;
+            own_ones += share == 1. ? 2 : share ? -1 : 0; // One of two services may stay down.
+        }
+        if (shares >= 0 && !says_down(titles[c].name) &&
+            !is_one_of(titles[c].name, {"error", "errors", "failures"})) {
+            found.push_back(c);
+            ones += own_ones;
         }
     }
-    return ones > 0 && titles.size() > first + 1;
+    return ones > 0 && found.size() > 1 ? found : std::vector<std::size_t>();
 }
 
 /// @param by_content  the time's title may be unknown
@@ -129,10 +126,9 @@ inline std::optional<check_layout> layout_under(table_row const& title_row,
     });
     if (result == none)
         result = titled({}, {"result", "status", "state", "status code", "event", "value"});
-    bool const has_ones_for_up = result == none && time != none && title_row.line != 0 &&
-                                 are_services(titles, rows, time + 1);
-    if (!names.result.empty() || has_ones_for_up)
-        result = names.result.empty() ? time + 1 : titled(names.result, {});
+    bool const has_title = result != none;
+    if (!names.result.empty())
+        result = titled(names.result, {});
     if (result == none && title_row.line == 0 && titles.size() == 2 && names.result.empty())
         result = 1 - time;
     auto const has_results = [&](std::size_t c) {
@@ -143,7 +139,11 @@ inline std::optional<check_layout> layout_under(table_row const& title_row,
     };
     if (time == none || (result == none && !names.result.empty()))
         return {};
-    result = result == none ? first(has_results) : result;
+    auto const services = has_title || title_row.line == 0 || first(has_results) != none
+                              ? std::vector<std::size_t>()
+                              : columns_of_shares(titles, rows);
+    if (result == none)
+        result = services.empty() ? first(has_results) : services.front();
     auto const may_be_up = [](auto cell) { return !says_down(cell) && !says_ticket(cell); };
     if (result == none || result == time || (by_content && !any_cell(result, may_be_up)))
         return {};
@@ -153,12 +153,13 @@ inline std::optional<check_layout> layout_under(table_row const& title_row,
     auto const is_no_service = [&](auto c) {
         return c >= result && (any_cell(c, is_no_flag) || !any_cell(c, is_set));
     };
-    bool const is_wide = has_ones_for_up || (result == time + 1 && first(is_no_service) == none);
+    bool const is_wide = result == time + 1 && first(is_no_service) == none;
     std::vector results{result};
     for (std::size_t c = 0; c != titles.size() && names.result.empty(); ++c) {
         bool const begins_later = !any_cell(c, [](auto cell) { return !is_missing(cell); });
         if (c != result &&
-            (has_results(c) || (is_wide && c > result) || (begins_later && c != time && c != day)))
+            (has_results(c) || (is_wide && c > result) || std::ranges::count(services, c) != 0 ||
+             (begins_later && c != time && c != day)))
             results.push_back(c);
     }
     columns.begin = time;
@@ -168,7 +169,7 @@ inline std::optional<check_layout> layout_under(table_row const& title_row,
                         std::move(results),
                         title_row.line != 0 ? title_row.line + 1 : rows.front().line,
                         is_wide,
-                        has_ones_for_up};
+                        !services.empty()};
 }
 
 /// Without a row of titles, the columns' numbers serve as titles.

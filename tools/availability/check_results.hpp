@@ -38,13 +38,22 @@ public:
     {
         auto const cell = row.cell(place);
         bool const planned = selection_.matches(action::maintenance, row);
-        auto const known = meanings_.find(cell);
-        auto const down = planned ? 0. : known != meanings_.end() ? known->second : meaning_of(row);
-        if (!planned && known == meanings_.end() && meanings_.size() < values_max)
-            meanings_.emplace(cell, down);
-        if (counts && !(down > 0. && down < 1.))
-            count(down > 0. ? tally.counted : tally.not_counted, cell);
-        return {at, down, row.line, planned};
+        if (!last_ || last_->cell != cell || last_->planned != planned) { // Most rows repeat it.
+            auto const known = meanings_.find(cell);
+            auto const down = planned                    ? 0.
+                              : known != meanings_.end() ? known->second
+                                                         : meaning_of(row);
+            if (!planned && known == meanings_.end() && meanings_.size() < values_max)
+                meanings_.emplace(cell, down);
+            auto& values = down > 0. ? tally.counted : tally.not_counted;
+            bool const is_tallied =
+                !(down > 0. && down < 1.) && (values.size() < values_max || values.contains(cell));
+            last_ = result{std::string(cell), planned, down,
+                           is_tallied ? &values[std::string(cell)] : nullptr};
+        }
+        if (counts && last_->rows != nullptr)
+            ++*last_->rows;
+        return {at, last_->down, row.line, planned};
     }
 
     [[nodiscard]] bool is_one_up() const { return is_one_up_; }
@@ -80,17 +89,16 @@ private:
     using action = row_filter::action;
     static constexpr std::size_t values_max = 1000;
 
+    struct result {
+        std::string cell;
+        bool planned;
+        std::optional<double> down;
+        std::size_t* rows; ///< in the tally
+    };
+
     [[nodiscard]] bool names(action does, std::string_view value) const
     {
         return selection_.matches(does, {0, std::vector(place + 1, value)}, place);
-    }
-
-    static void count(status_tally::counts& values, std::string_view cell)
-    {
-        if (auto const found = values.find(cell); found != values.end())
-            ++found->second;
-        else if (values.size() < values_max)
-            values.emplace(cell, 1);
     }
 
     /// Returns the share of the check's time that is down, or nothing if nobody watched.
@@ -120,6 +128,7 @@ private:
     row_selection const& selection_;
     bool has_only_, has_except_, is_one_up_;
     std::map<std::string, std::optional<double>, std::less<>> meanings_;
+    std::optional<result> last_;
 };
 
 } // namespace tool::detail

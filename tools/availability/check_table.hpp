@@ -143,7 +143,7 @@ private:
     {
         std::erase_if(layout_.results, [this, first = layout_.results.front()](std::size_t c) {
             return c != first && selection_.has_filter(c) && !layout_.is_wide &&
-                   !has_flags_for_up(titles()[c]);
+                   !layout_.has_ones_for_up && !has_flags_for_up(titles()[c]);
         });
         results_.reserve(layout_.results.size());
         for (std::size_t c : layout_.results)
@@ -215,7 +215,7 @@ private:
                                                "target", "url", "endpoint", "name"});
             long evidence = 0;
             for (auto const& [flags, s] : series_)
-                evidence += is_name ? s.others[i].returns : s.others[i].evidence;
+                evidence += s.others[i].evidence(is_name);
             if (evidence > most) {
                 most = evidence;
                 best = others_[i];

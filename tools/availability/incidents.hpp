@@ -248,7 +248,7 @@ private:
             status_tally tally{columns_.titles[c].written, {}, {}, selection_.understands_status()};
             for (auto const& row : table_.rows) {
                 if (!bad_.skipped().contains(row.line) &&
-                    !selection_.is_filtered_by_other_than(c, row)) {
+                    !selection_.is_filtered_by_other_than({c}, row)) {
                     bool const counts = selection_.kind_of(row) == row_kind::down;
                     ++(counts ? tally.counted : tally.not_counted)[std::string(row.cell(c))];
                 }
@@ -456,10 +456,9 @@ private:
                 !columns_.is_length(c)) {
                 return;
             }
-            auto const word = lower(row.cell(c));
-            bool const is_over = (said && *said > x.begin) || word == "resolved" ||
-                                 word == "closed" || word == "fixed" || word == "completed" ||
-                                 word == "behoben";
+            bool const is_over =
+                (said && *said > x.begin) ||
+                has({"resolved", "closed", "fixed", "completed", "behoben"}, lower(row.cell(c)));
             if (!x.end && is_over) {
                 hidden.push_back(&row);
             }

@@ -12,6 +12,7 @@
 #include <map>
 #include <string>
 #include <string_view>
+#include <utility>
 
 namespace tool::detail {
 
@@ -27,27 +28,37 @@ public:
     void add(std::string_view value, sample const& s, std::size_t most)
     {
         ++rows_;
-        if (auto const found = values_.find(value); found != values_.end()) {
-            auto& last = found->second;
+        if (latest_ == nullptr || latest_->first != value) {
+            auto const found = values_.find(value);
+            latest_ = found != values_.end() ? &*found : nullptr;
+        }
+        if (latest_ != nullptr) {
+            auto& last = latest_->second;
             seen const now{s, rows_, rows_ - last.row, std::chrono::abs(s.at - last.check.at)};
             bool const changes = s.down != last.check.down;
             bool const keeps_pace = 2 * now.gap <= 3 * last.gap && 2 * last.gap <= 3 * now.gap;
             // The changes of one service take turns too, but with alternating results.
             bool const keeps_turn = now.rows_apart == last.rows_apart && s.down == previous_.down;
             if (now.rows_apart > 1) {
-                ++returns;
+                ++returns_;
                 if (changes || last.rows_apart != 0) // Otherwise no pace is known yet.
-                    evidence += changes || keeps_pace || keeps_turn ? 1 : -1;
+                    returns_at_pace_ += changes || keeps_pace || keeps_turn ? 1 : -1;
             }
             last = now;
         } else if (values_.size() < most) {
             values_.emplace(value, seen{s, rows_});
+            ties_ += rows_ > 1 && s.at == previous_.at ? 1 : 0;
         }
         previous_ = s;
     }
 
-    long returns = 0;
-    long evidence = 0; ///< returns like those of a service, minus the others
+    /// Returns like those of a service, minus the others. A service with one row never returns, but
+    /// it may share its time with another. Values that rarely repeat are rather ids.
+    [[nodiscard]] long evidence(bool is_name) const
+    {
+        bool const has_few = values_.size() < 16 && 2 * values_.size() <= rows_;
+        return (is_name ? returns_ : returns_at_pace_) + (has_few ? ties_ : 0);
+    }
 
 private:
     struct seen {
@@ -58,7 +69,9 @@ private:
     };
 
     std::map<std::string, seen, std::less<>> values_;
+    std::pair<std::string const, seen>* latest_ = nullptr; ///< saves the search if a value repeats
     std::size_t rows_ = 0;
+    long returns_ = 0, returns_at_pace_ = 0, ties_ = 0;
     sample previous_{};
 };
 

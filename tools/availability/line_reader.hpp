@@ -4,8 +4,9 @@
 #ifndef PERDURE_TOOLS_AVAILABILITY_LINE_READER_HPP
 #define PERDURE_TOOLS_AVAILABILITY_LINE_READER_HPP
 
-#include "text_error.hpp"
+#include "written_time.hpp"
 
+#include <algorithm>
 #include <charconv>
 #include <cstddef>
 #include <string>
@@ -79,19 +80,11 @@ public:
     }
 
 private:
-    /// Those of other languages too: all that is beyond ASCII once the input was read.
-    static bool letter(char c)
-    {
-        return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || c == '_' ||
-               static_cast<unsigned char>(c) >= 0x80;
-    }
-    static bool digit(char c) { return c >= '0' && c <= '9'; }
+    static bool letter(char c) { return is_letter(c) || c == '_'; }
 
     void next()
     {
-        while (at_ < text_.size() && (text_[at_] == ' ' || text_[at_] == '\t')) {
-            ++at_;
-        }
+        at_ = std::min(text_.find_first_not_of(" \t", at_), text_.size());
         now_ = {};
         if (at_ == text_.size() || text_[at_] == '#') {
             return;
@@ -99,14 +92,14 @@ private:
         auto const begin = at_;
         char const c = text_[at_];
         if (letter(c)) {
-            while (at_ < text_.size() && (letter(text_[at_]) || digit(text_[at_]) ||
+            while (at_ < text_.size() && (letter(text_[at_]) || is_digit(text_[at_]) ||
                                           text_[at_] == '-' || text_[at_] == '.')) {
                 ++at_;
             }
             now_ = {token::kind::name, text_.substr(begin, at_ - begin), 0};
             return;
         }
-        if (digit(c) || c == '.' || c == '-' || c == '+') {
+        if (is_digit(c) || c == '.' || c == '-' || c == '+') {
             double value = 0;
             auto const first = text_.data() + begin + (c == '+' ? 1 : 0);
             auto const [end, error] = std::from_chars(first, text_.data() + text_.size(), value);
@@ -115,7 +108,7 @@ private:
                                             "' is no number that a double can hold");
             }
             at_ = static_cast<std::size_t>(end - text_.data());
-            if (at_ + 1 < text_.size() && text_[at_] == ',' && digit(text_[at_ + 1])) {
+            if (at_ + 1 < text_.size() && text_[at_] == ',' && is_digit(text_[at_ + 1])) {
                 auto const after = text_.find_first_not_of("0123456789.,", at_);
                 throw text_error(line_, "'" + std::string(text_.substr(begin, after - begin)) +
                                             "' has a comma; write numbers with a point for "

@@ -15,6 +15,8 @@
 #include "pictures.hpp"
 #include <perdure/availability/open_psa.hpp>
 
+#include <boost/algorithm/string/join.hpp>
+
 #include <algorithm>
 #include <chrono>
 #include <cstddef>
@@ -77,44 +79,27 @@ Exit status: 0 done, 1 the input is wrong or has several readings (the message s
 2 wrong usage, 3 a miss with --fail-on-miss.
 )";
 
-struct wrong_usage {
-    std::string why;
-};
+using tool::wrong_usage;
 
 struct options {
-    std::vector<std::string> files;
-    std::string output;
-    std::string picture;
-    std::string top;
-    std::string encoding;
-    std::optional<double> mission;
-    std::string objective;
-    std::string period;
-    int period_months = 1;
-    std::vector<tool::row_filter> filters;
-    std::vector<std::string> maintenance_files;
-    tool::window_choice windows = tool::window_choice::unknown;
-    tool::date_order dates = tool::date_order::unknown;
-    tool::service_choice services = tool::service_choice::unknown;
-    std::optional<tool::column_names> columns;
-    std::optional<std::chrono::milliseconds> last;
-    std::optional<std::chrono::milliseconds> interval;
-    std::optional<std::uint32_t> order_max;
-    bool json = false;
-    bool probability_only = false;
-    bool fails_on_miss = false;
-    bool gaps_are_up = false;
+    tool::command_line given;
+    std::vector<std::string> files = given.operands;
+    std::string picture = given.value("--svg"), top = given.value("--top");
+    std::string objective = given.value("--objective"), encoding = given.value("--encoding");
+    bool json = given.has("--json"), probability_only = given.has("--probability-only");
+    std::optional<double> mission{};
+    std::optional<std::uint32_t> order_max{};
+    tool::period_question question{}; ///< without the objective, the calendar and the files' texts
 
+    [[nodiscard]] auto count_of(tool::detail::word_list names) const
+    {
+        return std::ranges::count_if(names, [this](auto name) { return given.has(name); });
+    }
     [[nodiscard]] bool needs_history() const
     {
-        return !period.empty() || last || interval || gaps_are_up || dates != tool::date_order::unknown ||
-               columns || !filters.empty() || !maintenance_files.empty() || picture == "budget" ||
-               services != tool::service_choice::unknown;
-    }
-    [[nodiscard]] bool needs_model() const
-    {
-        return (!picture.empty() && picture != "budget") || !top.empty() || mission || order_max ||
-               probability_only;
+        return picture == "budget" ||
+               count_of({"--month", "--quarter", "--year", "--last", "--interval", "--gaps-are-up", "--dates",
+                         "--columns", "--only", "--except", "--maintenance", "--maintenance-file", "--services"}) != 0;
     }
 };
 
@@ -141,110 +126,75 @@ std::chrono::milliseconds length_option(std::string_view option, std::string con
 
 void check_options(options const& o)
 {
-    if (o.files.empty()) {
-        throw wrong_usage{"which model?"};
-    }
-    if (o.windows != tool::window_choice::unknown && o.maintenance_files.empty()) {
-        throw wrong_usage{"--windows belongs to --maintenance-file"};
-    }
-    if (o.objective.empty() && (o.needs_history() || o.fails_on_miss)) {
-        throw wrong_usage{"periods, filters, maintenance, --dates, --columns, --interval, --gaps-are-up, "
-                          "--services, --svg budget and --fail-on-miss belong to --objective"};
-    }
-    if (o.last && !o.period.empty()) {
-        throw wrong_usage{"give only one of --month, --quarter, --year and --last"};
-    }
-    if (o.probability_only && (o.order_max || !o.objective.empty() || !o.picture.empty())) {
-        throw wrong_usage{"--probability-only excludes --cut-set-order, --objective and --svg"};
-    }
-    if (!o.objective.empty() && !o.picture.empty() && o.picture != "budget") {
-        throw wrong_usage{"the picture of an --objective is --svg budget"};
-    }
+    auto const refuse_if = [](bool is_wrong, char const* why) {
+        if (is_wrong) {
+            throw wrong_usage{why};
+        }
+    };
+    refuse_if(o.files.empty(), "which model?");
+    refuse_if(o.given.has("--windows") && o.question.maintenance.empty(),
+              "--windows belongs to --maintenance-file");
+    refuse_if(o.objective.empty() && (o.needs_history() || o.given.has("--fail-on-miss")),
+              "periods, filters, maintenance, --dates, --columns, --interval, --gaps-are-up, "
+              "--services, --svg budget and --fail-on-miss belong to --objective");
+    refuse_if(o.count_of({"--month", "--quarter", "--year", "--last"}) > 1,
+              "give only one of --month, --quarter, --year and --last");
+    refuse_if(o.probability_only && o.count_of({"--cut-set-order", "--objective", "--svg"}) != 0,
+              "--probability-only excludes --cut-set-order, --objective and --svg");
+    refuse_if(!o.objective.empty() && !o.picture.empty() && o.picture != "budget",
+              "the picture of an --objective is --svg budget");
 }
 
-/// Returns the place of the value among those that are allowed.
+/// Returns the place of the value among those that are allowed, from 1.
 int choice(std::string const& option, std::string const& value, std::vector<std::string> const& allowed)
 {
     auto const found = std::ranges::find(allowed, value);
-    std::string all = allowed.front();
-    for (std::size_t i = 1; i != allowed.size(); ++i) {
-        all += (i + 1 == allowed.size() ? " and " : ", ") + allowed[i];
-    }
     if (found == allowed.end()) {
-        throw wrong_usage{option + " is '" + value + "'; allowed are " + all};
+        throw wrong_usage{option + " is '" + value + "'; allowed are " + boost::join(allowed, ", ")};
     }
-    return static_cast<int>(found - allowed.begin());
+    return static_cast<int>(found - allowed.begin()) + 1;
 }
 
 options read_options(int argc, char** argv)
 try {
-    using action = tool::row_filter::action;
-    tool::command_line const given(
-        {argv + 1, argv + argc}, {"--json", "--fail-on-miss", "--gaps-are-up", "--probability-only"},
-        {"--svg", "--output", "--top", "--objective", "--month", "--quarter", "--year", "--last",
-         "--interval", "--cut-set-order", "--only", "--except", "--maintenance", "--maintenance-file",
-         "--windows", "--services", "--dates", "--columns", "--encoding", "--mission"});
-    options o;
-    o.files = given.operands;
-    for (auto const& [word, value] : given.options) {
-        if (word == "--json") {
-            o.json = true;
-        } else if (word == "--svg") {
-            choice(word, o.picture = value, {"structure", "curve", "importance", "budget"});
-        } else if (word == "--output") {
-            o.output = value;
-        } else if (word == "--top") {
-            o.top = value;
-        } else if (word == "--objective") {
-            o.objective = value;
-        } else if (word == "--month" || word == "--quarter" || word == "--year") {
-            int const months = word == "--month" ? 1 : word == "--quarter" ? 3 : 12;
-            if (!o.period.empty() && o.period_months != months) {
-                throw wrong_usage{"give only one of --month, --quarter and --year"};
-            }
-            o.period = value;
-            o.period_months = months;
+    using namespace tool;
+    options o{{{argv + 1, argv + argc},
+               {"--json", "--fail-on-miss", "--gaps-are-up", "--probability-only"},
+               {"--svg", "--output", "--top", "--objective", "--month", "--quarter", "--year", "--last",
+                "--interval", "--cut-set-order", "--only", "--except", "--maintenance", "--maintenance-file",
+                "--windows", "--services", "--dates", "--columns", "--encoding", "--mission"}}};
+    auto& q = o.question;
+    q.gaps_are_up = o.given.has("--gaps-are-up");
+    for (auto const& [word, value] : o.given.options) {
+        if (word == "--svg") {
+            choice(word, value, {"structure", "curve", "importance", "budget"});
         } else if (word == "--last") {
-            o.last = length_option(word, value, "30d");
+            q.last = length_option(word, value, "30d");
         } else if (word == "--interval") {
-            o.interval = length_option(word, value, "5min");
-        } else if (word == "--fail-on-miss") {
-            o.fails_on_miss = true;
-        } else if (word == "--gaps-are-up") {
-            o.gaps_are_up = true;
-        } else if (word == "--probability-only") {
-            o.probability_only = true;
-        } else if (word == "--cut-set-order") {
-            int const order = tool::detail::is_number(value) ? tool::detail::small_number(value) : 0;
-            if (order < 1) {
-                throw wrong_usage{"--cut-set-order is '" + value + "'; it must be a whole number from 1"};
-            }
-            o.order_max = static_cast<std::uint32_t>(order);
-        } else if (word == "--only") {
-            o.filters.push_back(tool::read_filter(action::only, value));
-        } else if (word == "--except") {
-            o.filters.push_back(tool::read_filter(action::except, value));
-        } else if (word == "--maintenance") {
-            o.filters.push_back(tool::read_filter(action::maintenance, value));
+            q.interval = length_option(word, value, "5min");
+        } else if (word == "--only" || word == "--except" || word == "--maintenance") {
+            row_filter::action const does{choice(word, word, {"--only", "--except", "--maintenance"}) - 1};
+            q.filters.push_back(read_filter(does, value));
         } else if (word == "--maintenance-file") {
-            o.maintenance_files.push_back(value);
+            q.maintenance.emplace_back(value, "");
         } else if (word == "--windows") {
-            o.windows = tool::window_choice{1 + choice(word, value, {"all", "matching"})};
+            q.windows = window_choice{choice(word, value, {"all", "matching"})};
         } else if (word == "--services") {
-            o.services = tool::service_choice{1 + choice(word, value, {"any", "all", "one"})};
+            q.services = service_choice{choice(word, value, {"any", "all", "one"})};
         } else if (word == "--dates") {
-            o.dates = tool::date_order{1 + choice(word, value, {"dmy", "mdy"})};
+            q.dates = date_order{choice(word, value, {"dmy", "mdy"})};
         } else if (word == "--columns") {
-            tool::read_column_names(value, o.columns ? *o.columns : o.columns.emplace());
+            read_column_names(value, q.columns);
         } else if (word == "--encoding") {
-            tool::detail::converter_for(o.encoding = value);
-        } else if (word == "--mission") {
-            char* end = nullptr;
-            double const hours = std::strtod(value.c_str(), &end);
-            if (end == value.c_str() || *end != 0 || !(hours >= 0 && hours < 1e15)) {
-                throw wrong_usage{"--mission is '" + value + "'; it must be a number of hours"};
+            detail::converter_for(value);
+        } else if (word == "--cut-set-order") {
+            if (o.order_max = detail::number_in<std::uint32_t>(value); !(o.order_max >= 1U)) {
+                throw wrong_usage{word + " is '" + value + "'; it must be a whole number from 1"};
             }
-            o.mission = hours;
+        } else if (word == "--mission") {
+            if (o.mission = detail::number_in<double>(value); !(o.mission >= 0 && o.mission < 1e15)) {
+                throw wrong_usage{word + " is '" + value + "'; it must be a number of hours"};
+            }
         } else if (word == "--help") {
             std::cout << usage;
             std::exit(0);
@@ -271,26 +221,18 @@ outcome judge_period(options const& o, tool::input history, std::ostream& out)
     if (o.files.size() > 1) {
         throw wrong_usage{"one list of incidents at a time"};
     }
-    if (o.needs_model()) {
+    if (o.count_of({"--top", "--mission", "--cut-set-order"}) != 0) {
         throw wrong_usage{"--top, --mission and --cut-set-order are for models, and this file is none"};
     }
-    tool::period_question q;
+    auto q = o.question;
     q.percent = tool::read_objective(o.objective);
-    if (!o.period.empty()) {
-        q.when = tool::read_period(o.period, o.period_months);
+    for (auto const& [name, months] : {std::pair{"--month", 1}, {"--quarter", 3}, {"--year", 12}}) {
+        q.when = o.given.has(name) ? tool::read_period(o.given.value(name), months) : q.when;
     }
     q.incidents = std::move(history);
-    q.services = o.services;
-    q.last = o.last;
-    q.gaps_are_up = o.gaps_are_up;
-    q.interval = o.interval;
-    q.dates = o.dates;
-    q.columns = o.columns.value_or(tool::column_names());
-    q.filters = o.filters;
-    q.windows = o.windows;
-    for (auto const& file : o.maintenance_files) {
+    for (auto& [file, text] : q.maintenance) {
         try {
-            q.maintenance.emplace_back(file, tool::read_input(tool::input::open(file, o.encoding)).text);
+            text = tool::read_input(tool::input::open(file, o.encoding)).text;
         } catch (std::exception const& e) {
             throw std::invalid_argument(file + ": " + e.what());
         }
@@ -438,7 +380,7 @@ outcome solve(options const& o, std::vector<tool::input_text> const& inputs, std
     }
     auto const notes = model ? model->notes : std::vector<std::string>();
     if (o.picture == "structure") {
-        model ? tool::draw_structure(*model, title, out) : tool::draw_structure(tree, title, out);
+        tool::draw_structure(tree, model && model->works, title, out);
         return {skipped, notes};
     }
     tool::calculation c(title, tree, mission, model ? &*model : nullptr);
@@ -453,7 +395,7 @@ outcome run(options const& o, std::ostream& out)
     if (!o.objective.empty() && !tool::is_xml(first)) {
         auto const head = tool::head_of(first, tool::row_bytes_max);
         if (!tool::looks_like_model(head) ||
-            tool::detail::find_titles(head, o.columns.value_or(tool::column_names()))) {
+            tool::detail::find_titles(head, o.question.columns)) {
             return judge_period(o, std::move(first), out);
         }
     }
@@ -475,26 +417,25 @@ int main(int argc, char** argv)
 {
     try {
         auto const o = read_options(argc, argv);
-        auto inputs = o.files;
-        inputs.insert(inputs.end(), o.maintenance_files.begin(), o.maintenance_files.end());
-        for (auto const& file : inputs) {
-            if (!o.output.empty() && tool::same_file(file, o.output)) {
-                throw wrong_usage{"--output '" + o.output + "' is the file that is read"};
-            }
+        auto const output = o.given.value("--output");
+        auto const is_output = [&](std::string const& file) { return tool::same_file(file, output); };
+        if (std::ranges::any_of(o.files, is_output) ||
+            std::ranges::any_of(o.question.maintenance, is_output, &std::pair<std::string, std::string>::first)) {
+            throw wrong_usage{"--output '" + output + "' is the file that is read"};
         }
         // A file keeps its old content if a step fails.
         std::ostringstream for_file;
-        auto const result = run(o, o.output.empty() ? std::cout : for_file);
-        tool::write_output(o.output, for_file.str());
+        auto const result = run(o, output.empty() ? std::cout : for_file);
+        tool::write_output(output, for_file.str());
         for (auto const& part : result.unread) {
             std::cerr << "not read: " << tool::detail::plain(part) << "\n";
         }
         for (auto const& note : result.notes) {
             std::cerr << "note: " << tool::detail::plain(note) << "\n";
         }
-        return o.fails_on_miss && result.missed ? 3 : 0;
+        return o.given.has("--fail-on-miss") && result.missed ? 3 : 0;
     } catch (wrong_usage const& e) {
-        std::cerr << tool::detail::plain(e.why) << "\n\n" << usage;
+        std::cerr << tool::detail::plain(e.what()) << "\n\n" << usage;
         return 2;
     } catch (tool::several_readings const& e) {
         std::cerr << "perdure-availability: " << e.what() << "\n";

@@ -12,9 +12,11 @@
 #include <perdure/availability/structure/importance.hpp>
 #include <perdure/availability/two_state.hpp>
 
+#include <algorithm>
 #include <cmath>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <optional>
 #include <string>
@@ -30,11 +32,10 @@ namespace availability = perdure::availability;
 struct formula {
     enum class kind { name, all_of, any_of, at_least, negation };
     kind is = kind::name;
-    std::string name; ///< of a component or formula; else what a picture calls it
+    std::string name; ///< of a component or formula
     std::uint32_t threshold = 0;
     std::vector<formula> parts;
-    /// A place in model::failovers. The first part is then the group, and the others are its outages.
-    std::optional<std::size_t> failover{};
+    std::optional<std::size_t> failover{}; ///< A place in model::failovers. The parts are members.
 };
 
 /// The replacement of a group's active member, by a failover or an election.
@@ -53,6 +54,7 @@ struct component {
     std::optional<availability::two_state> unit;
     std::optional<availability::unavailability_posterior> learnt; ///< where data were given
     std::string declared{}; ///< the name in its line, which all parts of a `count` share
+    std::string cause{};    ///< the component that stands for their `common` failures
 
     /// The chance to be down `t` after the start. A component with rates starts up.
     [[nodiscard]] availability::chance down_at(availability::duration t) const
@@ -81,6 +83,7 @@ struct model {
     formula top;
     bool works = true; ///< `system = ...` says what must work, `top = ...` what must happen
     availability::duration mission = availability::days(30);
+    std::vector<std::string> order{}; ///< of the formulas: each before those that use it
     std::vector<failover> failovers{};
     std::vector<std::string> notes{}; ///< what is allowed, but probably a mistake
 
@@ -103,58 +106,52 @@ public:
     }
     availability::fault_tree build()
     {
-        // Formulas before those that use them; the order needs no recursion.
-        std::vector<std::string> waiting;
-        for (auto const& [name, f] : model_.formulas) {
-            waiting.push_back(name);
-            while (!waiting.empty()) {
-                auto const current = waiting.back();
-                if (nodes_.contains(current)) {
-                    waiting.pop_back();
-                    continue;
-                }
-                auto const before = waiting.size();
-                missing(model_.formulas.at(current), waiting);
-                if (waiting.size() == before) {
-                    nodes_.emplace(current, node_of(model_.formulas.at(current), current));
-                    waiting.pop_back();
-                }
-            }
+        for (auto const& name : model_.order) {
+            nodes_.emplace(name, node_of(model_.formulas.at(name), name));
         }
-        tree_.set_top(node_of(model_.top, model_.top.is == formula::kind::name
-                                              ? std::string()
-                                              : (model_.works ? "system" : "top")));
+        tree_.set_top(node_of(model_.top, model_.works ? "system" : "top"));
         return std::move(tree_);
     }
 
 private:
     using node = availability::fault_tree::node;
 
-    void missing(formula const& f, std::vector<std::string>& names) const
+    node node_of(formula const& f, std::string const& name = {})
     {
-        if (f.is == formula::kind::name && model_.formulas.contains(f.name) &&
-            !nodes_.contains(f.name)) {
-            names.push_back(f.name);
+        if (auto const known = nodes_.find(f.name); known != nodes_.end()) {
+            return known->second;
         }
-        for (auto const& part : f.parts) {
-            missing(part, names);
-        }
-    }
-    node node_of(formula const& f, std::string const& name)
-    {
         if (f.is == formula::kind::name) {
-            if (auto const known = nodes_.find(f.name); known != nodes_.end()) {
-                return known->second;
-            }
-            return event_of(*components_.at(f.name));
+            auto const own = event_of(f.name);
+            return cause_of(f).empty() ? own : tree_.any_of(std::vector{own, event_of(cause_of(f))});
         }
-        if (f.failover) {
-            return with_failover(node_of(f.parts.front(), {}), model_.failovers[*f.failover], name);
-        }
+        // A cause of all parts stands beside their gate, which then needs no decision diagram.
+        auto const by_cause = [this](formula const& part) { return cause_of(part); };
+        bool const has_cause = f.is != formula::kind::negation && !cause_of(f.parts.front()).empty() &&
+                               std::ranges::adjacent_find(f.parts, std::not_equal_to(), by_cause) == f.parts.end();
         std::vector<node> parts;
         for (auto const& part : f.parts) {
-            parts.push_back(node_of(part, {}));
+            parts.push_back(has_cause ? event_of(part.name) : node_of(part));
         }
+        if (!has_cause && !f.failover) {
+            return gate_of(f, parts, name);
+        }
+        std::vector causes{gate_of(f, parts, {})};
+        if (has_cause) {
+            causes.push_back(event_of(cause_of(f.parts.front())));
+        }
+        if (f.failover) {
+            add_failovers(causes, model_.failovers[*f.failover]);
+        }
+        return tree_.any_of(causes, name);
+    }
+    [[nodiscard]] std::string cause_of(formula const& f) const
+    {
+        auto const found = components_.find(f.name);
+        return found != components_.end() ? found->second->cause : std::string();
+    }
+    node gate_of(formula const& f, std::vector<node> const& parts, std::string const& name)
+    {
         auto const n = static_cast<std::uint32_t>(parts.size());
         switch (f.is) {
         case formula::kind::all_of:
@@ -163,12 +160,11 @@ private:
             return model_.works ? tree_.all_of(parts, name) : tree_.any_of(parts, name);
         case formula::kind::at_least:
             return tree_.at_least(model_.works ? n - f.threshold + 1 : f.threshold, parts, name);
-        case formula::kind::negation:
-        case formula::kind::name:
-            break;
+        default:
+            return tree_.negation(parts.front(), name);
         }
-        return tree_.negation(parts.front(), name);
     }
+    node event_of(std::string const& name) { return event_of(*components_.at(name)); }
     node event_of(component const& c)
     {
         availability::basic_event event{c.name, at_ ? c.down_at(*at_) : c.down};
@@ -181,11 +177,10 @@ private:
 
     /// As in availability::leader_based(), failovers are outages in series with the group. Those
     /// that fail are a second event, because their length matters for a month's budget.
-    node with_failover(node group, failover const& f, std::string const& name)
+    void add_failovers(std::vector<node>& causes, failover const& f)
     {
         using namespace availability;
-        auto const failovers = rate::per_hour(failovers_per_hour(group, f));
-        std::vector<node> causes{group};
+        auto const failovers = rate::per_hour(failovers_per_hour(causes.front(), f));
         auto const add = [&](std::string event, double share, duration length) {
             two_state const unit(share * failovers, rate::per(length));
             causes.push_back(
@@ -197,7 +192,6 @@ private:
         if (f.time.if_failed.count() > 0) {
             add(f.name_if_failed(), f.time.failure_chance, f.time.if_failed);
         }
-        return tree_.any_of(causes, name);
     }
 
     /// A diagram costs time for each node of its tree, so this copies only those that matter.

@@ -14,6 +14,7 @@
 #include <cmath>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <optional>
 #include <set>
@@ -57,7 +58,7 @@ public:
         for (auto const& [name, f] : model_.formulas) {
             check_names(f, lines_.at(name));
         }
-        check_cycles();
+        sort_formulas();
         model_expansion expansion(model_, equal_);
         expansion.expand(model_.top, top_line_);
         for (auto& [name, f] : model_.formulas) {
@@ -84,7 +85,7 @@ private:
         in.expect("=");
         owner_ = name;
         owned_failovers_ = 0;
-        auto f = any_of(in, 0);
+        auto f = joined(in, 0);
         end(in);
         if (name == "system" || name == "top") {
             if (top_line_ != 0) {
@@ -157,182 +158,132 @@ private:
         }
         return value;
     }
+    /// The numbers in a component's line.
+    struct component_line {
+        std::string name;
+        std::size_t line;
+        std::optional<availability::duration> mtbf{}, mttr{}, up{}, down{};
+        std::optional<double> u{}, failures{}, repairs{}, parts{}, common{};
+
+        void require(bool holds, std::string const& otherwise) const
+        {
+            if (!holds) {
+                throw text_error(line, "component '" + name + "' " + otherwise);
+            }
+        }
+    };
+
     void read_component(line_reader& in)
     {
-        auto const name = in.name();
-        declare(name, in.line());
-        std::optional<availability::duration> mtbf, mttr, up, down;
-        std::optional<double> u, failures, repairs, parts, common;
-        auto const once = [&](auto& field, std::string const& what, auto value) {
-            if (field) {
-                throw text_error(in.line(), "component '" + name + "' has two of " + what);
-            }
-            field = value;
-        };
+        component_line said{in.name(), in.line()};
+        declare(said.name, in.line());
         while (in.now().is != token::kind::end) {
-            if (in.accept("mtbf")) {
-                once(mtbf, "mtbf", time(in));
-            } else if (in.accept("mttr")) {
-                once(mttr, "mttr", time(in));
-            } else if (in.accept("up")) {
-                once(up, "up", time(in));
-            } else if (in.accept("down")) {
-                once(down, "down", time(in));
-            } else if (in.accept("failures")) {
-                once(failures, "failures", count(in));
-            } else if (in.accept("repairs")) {
-                once(repairs, "repairs", count(in));
-            } else if (in.is("unavailability") || in.is("probability")) {
-                auto const what = std::string(in.take().text);
-                once(u, what, share(in, "component '" + name + "': " + what));
+            std::string const word(in.now().text), what = "component '" + said.name + "': " + word;
+            auto const once = [&](auto& field, auto value) {
+                said.require(!std::exchange(field, value), "has two of " + word);
+            };
+            if (in.accept("mtbf") || in.accept("mttr")) {
+                once(word == "mtbf" ? said.mtbf : said.mttr, time(in));
+            } else if (in.accept("up") || in.accept("down")) {
+                once(word == "up" ? said.up : said.down, time(in));
+            } else if (in.accept("failures") || in.accept("repairs")) {
+                once(word == "failures" ? said.failures : said.repairs, count(in));
+            } else if (in.accept("unavailability") || in.accept("probability")) {
+                once(said.u, share(in, what));
             } else if (in.accept("availability")) {
-                once(u, "availability", 1 - share(in, "component '" + name + "': availability"));
+                once(said.u, 1 - share(in, what));
             } else if (in.accept("count")) {
-                once(parts, "count", in.number());
+                once(said.parts, in.number());
             } else if (in.accept("common")) {
-                once(common, "common", share(in, "component '" + name + "': common"));
+                once(said.common, share(in, what));
             } else {
                 in.refuse("mtbf, mttr, availability, unavailability, probability, count, common, "
                           "failures, repairs, up or down");
             }
         }
         try {
-            auto c = component_of(in.line(), name, mtbf, mttr, u, failures, repairs, up, down);
-            c.declared = name;
-            if (parts || common) {
-                add_equal_parts(in.line(), std::move(c), parts.value_or(0), common.value_or(0));
+            if (said.parts || said.common) {
+                add_equal_parts(said, component_of(said));
             } else {
-                model_.components.push_back(std::move(c));
+                model_.components.push_back(component_of(said));
             }
         } catch (text_error const&) {
             throw;
         } catch (std::invalid_argument const& e) { // numbers that are each in range, but not together
-            throw text_error(in.line(), "component '" + name + "': " + e.what());
+            throw text_error(in.line(), "component '" + said.name + "': " + e.what());
         }
     }
     /// A share `common` of each part's failures hits all of them (the beta factor model).
-    void add_equal_parts(std::size_t line, component c, double count, double common)
+    void add_equal_parts(component_line const& said, component c)
     {
-        auto const refuse = [&](char const* rule) {
-            throw text_error(line, "component '" + c.name + "' " + rule);
-        };
-        if (common > 0 && count < 2) {
-            refuse("has a common cause, so it needs a count of at least 2");
-        }
-        if (!(count >= 1 && count <= 1000) || count != std::floor(count)) {
-            refuse("needs a whole count from 1 to 1000");
-        }
-        if (c.learnt) {
-            refuse("has both a count and data; give each part its own line, or use an mtbf");
-        }
-        if (model_.components.size() > 200'000) {
-            refuse("is too many; a model with counts may have 200 000 components");
-        }
-        auto const cause = c.name + ":common";
+        double const count = said.parts.value_or(0), common = said.common.value_or(0);
+        said.require(common == 0 || count >= 2, "has a common cause, so it needs a count of at least 2");
+        said.require(count >= 1 && count <= 1000 && count == std::floor(count), "needs a whole count from 1 to 1000");
+        said.require(!c.learnt, "has both a count and data; give each part its own line, or use an mtbf");
+        said.require(model_.components.size() <= 200'000, "is too many; a model with counts may have 200 000 components");
         if (common > 0) {
-            model_.components.push_back(c.scaled(common));
-            model_.components.back().name = cause;
+            auto& cause = model_.components.emplace_back(c.scaled(common));
             c = c.scaled(1 - common);
+            c.cause = cause.name += ":common";
         }
-        auto& members = equal_.members[c.declared];
         for (int i = 1; i <= count; ++i) {
             c.name = c.declared + "-" + std::to_string(i);
-            declare(c.name, line);
-            members.push_back(c.name);
+            declare(c.name, said.line);
+            equal_[c.declared].push_back(c.name);
             model_.components.push_back(c);
-            if (common > 0) {
-                equal_.common_cause.emplace(c.name, cause);
-            }
         }
     }
-    static component component_of(std::size_t line, std::string const& name,
-                       std::optional<availability::duration> mtbf,
-                       std::optional<availability::duration> mttr, std::optional<double> u,
-                       std::optional<double> failures, std::optional<double> repairs,
-                       std::optional<availability::duration> up,
-                       std::optional<availability::duration> down)
+    static component component_of(component_line const& said)
     {
-        auto const refuse = [&](char const* rule) {
-            throw text_error(line, "component '" + name + "' " + rule);
-        };
+        using namespace availability;
+        auto [name, line, mtbf, mttr, up, down, u, failures, repairs, parts, common] = said;
         bool const data = failures || repairs || up || down;
-        if (u && (mtbf || data)) {
-            refuse("has both an unavailability and times; only an mttr may stand beside it");
+        said.require(!u || !(mtbf || data), "has both an unavailability and times; only an mttr may stand beside it");
+        said.require(!mttr || mttr->count() > 0, "has an mttr of 0");
+        tool::component c{name, chance(u.value_or(0)), {}, {}, name};
+        if (u && mttr) {
+            said.require(*u < 1, "is always down, so it can have no mttr");
+            c.unit = two_state(*u / (1 - *u) * rate::per(*mttr), rate::per(*mttr));
         }
-        component c{name, {}, {}, {}};
         if (u) {
-            c.down = availability::chance(*u);
-            if (mttr && !(mttr->count() > 0 && *u < 1)) {
-                refuse(*u < 1 ? "has an mttr of 0" : "is always down, so it can have no mttr");
-            }
-            if (mttr) {
-                auto const repaired = availability::rate::per(*mttr);
-                c.unit = availability::two_state(*u / (1 - *u) * repaired, repaired);
-            }
             return c;
         }
-        if (data && !(failures && repairs && up && down)) {
-            refuse("needs all of failures, repairs, up and down, or none of them");
-        }
+        said.require(!data || (failures && repairs && up && down), "needs all of failures, repairs, up and down, or none of them");
         if (data && !mtbf) {
-            if (!(*failures > 0 && *repairs > 0 && up->count() > 0 && down->count() > 0)) {
-                refuse("has seen no failure or no repair, so it needs an mtbf and mttr as a plan");
-            }
+            said.require(*failures > 0 && *repairs > 0 && up->count() > 0 && down->count() > 0,
+                         "has seen no failure or no repair, so it needs an mtbf and mttr as a plan");
             mtbf = *up / *failures;
             mttr = mttr.value_or(*down / *repairs);
         }
-        if (!mtbf) {
-            refuse("needs an mtbf, an availability, an unavailability, or data");
-        }
-        if (!(mtbf->count() > 0)) {
-            refuse("has an mtbf of 0");
-        }
-        if (mttr && !(mttr->count() > 0)) {
-            refuse("has an mttr of 0");
-        }
-        if (!mttr && data) {
-            refuse("needs an mttr beside its mtbf");
-        }
-        auto const rate = [&](availability::duration mean) {
-            double const r = 1 / mean.count();
-            if (!(r < 1e300)) {
-                refuse("has a time that is too short");
-            }
-            return availability::rate::per_second(r);
+        said.require(mtbf.has_value(), "needs an mtbf, an availability, an unavailability, or data");
+        said.require(mtbf->count() > 0, "has an mtbf of 0");
+        said.require(mttr || !data, "needs an mttr beside its mtbf");
+        auto const rate_of = [&said](duration mean) {
+            said.require(1 / mean.count() < 1e300, "has a time that is too short");
+            return rate::per_second(1 / mean.count());
         };
-        c.unit = availability::two_state(rate(*mtbf), mttr ? rate(*mttr) : availability::rate{});
+        c.unit = two_state(rate_of(*mtbf), mttr ? rate_of(*mttr) : rate{});
         if (data) {
-            availability::evidence seen{};
+            evidence seen{};
             seen.failures = *failures;
             seen.repairs = *repairs;
             seen.up = *up;
             seen.down = *down;
-            c.learnt.emplace(seen, availability::assumption{*c.unit, 0.5});
+            c.learnt.emplace(seen, assumption{*c.unit, 0.5});
             c.unit = c.learnt->unit();
         }
-        double const x = c.unit->steady_state().value();
-        c.down = mttr ? availability::chance(x) : availability::chance(1, 0);
+        c.down = mttr ? chance(c.unit->steady_state().value()) : chance(1, 0);
         return c;
     }
 
-    formula any_of(line_reader& in, int depth)
+    /// Parts with `|` between them, or with `&`, which binds more tightly.
+    formula joined(line_reader& in, int depth, bool is_any = true)
     {
-        auto f = all_of(in, depth);
-        return in.is("|") ? more(in, std::move(f), formula::kind::any_of, "|", depth) : f;
-    }
-    formula all_of(line_reader& in, int depth)
-    {
-        auto f = one(in, depth);
-        return in.is("&") ? more(in, std::move(f), formula::kind::all_of, "&", depth) : f;
-    }
-    formula more(line_reader& in, formula first, formula::kind kind, std::string_view sign, int depth)
-    {
-        formula f{kind, {}, 0, {}};
-        f.parts.push_back(std::move(first));
-        while (in.accept(sign)) {
-            f.parts.push_back(kind == formula::kind::any_of ? all_of(in, depth) : one(in, depth));
-        }
-        return f;
+        formula f{is_any ? formula::kind::any_of : formula::kind::all_of, {}, 0, {}};
+        do {
+            f.parts.push_back(is_any ? joined(in, depth, false) : one(in, depth));
+        } while (in.accept(is_any ? "|" : "&"));
+        return std::move(f.parts.size() == 1 ? f.parts.front() : f);
     }
     formula one(line_reader& in, int depth)
     {
@@ -345,7 +296,7 @@ private:
             return f;
         }
         if (in.accept("(")) {
-            auto f = any_of(in, depth + 1);
+            auto f = joined(in, depth + 1);
             in.expect(")");
             return f;
         }
@@ -379,7 +330,7 @@ private:
         in.expect("(");
         formula f{formula::kind::at_least, {}, 0, {}};
         do {
-            f.parts.push_back(any_of(in, depth + 1));
+            f.parts.push_back(joined(in, depth + 1));
         } while (in.accept(","));
         in.expect(")");
         return f;
@@ -411,14 +362,11 @@ private:
     void note_unused()
     {
         std::set<std::string> used;
-        std::vector<std::string> waiting;
-        names_in(model_.top, waiting);
-        while (!waiting.empty()) {
-            auto const name = std::move(waiting.back());
-            waiting.pop_back();
-            if (auto const f = model_.formulas.find(name);
-                used.insert(name).second && f != model_.formulas.end()) {
-                names_in(f->second, waiting);
+        auto const use = [&](std::string const& name) { used.insert(name); };
+        each_name(model_.top, use);
+        for (auto name = model_.order.rbegin(); name != model_.order.rend(); ++name) {
+            if (used.contains(*name)) {
+                each_name(model_.formulas.at(*name), use);
             }
         }
         for (auto const& c : model_.components) {
@@ -430,62 +378,47 @@ private:
         }
     }
 
-    void check_names(formula const& f, std::size_t line) const
-    {
-        if (f.is == formula::kind::name && !lines_.contains(f.name)) {
-            throw text_error(line, "there is no component or formula '" + f.name + "'");
-        }
-        for (auto const& part : f.parts) {
-            check_names(part, line);
-        }
-    }
-    static void names_in(formula const& f, std::vector<std::string>& names)
+    static void each_name(formula const& f, std::function<void(std::string const&)> const& visit)
     {
         if (f.is == formula::kind::name) {
-            names.push_back(f.name);
+            visit(f.name);
         }
         for (auto const& part : f.parts) {
-            names_in(part, names);
+            each_name(part, visit);
         }
     }
-    /// Formulas that refer to themselves, without recursion: chains of them may be long.
-    void check_cycles() const
+    void check_names(formula const& f, std::size_t line) const
     {
-        enum class mark { open, done };
-        std::map<std::string, mark> seen;
-        struct visit {
-            std::string name;
-            std::vector<std::string> below;
-        };
-        for (auto const& [root, unused] : model_.formulas) {
-            std::vector<visit> path;
-            auto const enter = [&](std::string const& name) {
-                auto const f = model_.formulas.find(name);
-                if (f == model_.formulas.end()) {
-                    return;
-                }
-                auto const [place, fresh] = seen.emplace(name, mark::open);
-                if (!fresh) {
-                    if (place->second == mark::open) {
-                        throw text_error(lines_.at(name), "'" + name + "' is below itself");
-                    }
-                    return;
-                }
-                path.push_back({name, {}});
-                names_in(f->second, path.back().below);
-            };
-            if (!seen.contains(root)) {
-                enter(root);
+        each_name(f, [&](std::string const& name) {
+            if (!lines_.contains(name)) {
+                throw text_error(line, "there is no component or formula '" + name + "'");
             }
-            while (!path.empty()) {
-                if (path.back().below.empty()) {
-                    seen[path.back().name] = mark::done;
-                    path.pop_back();
+        });
+    }
+    /// A search in depth without recursion, because chains of formulas may be long.
+    void sort_formulas()
+    {
+        std::map<std::string, bool> is_sorted; // False while the search is below that formula.
+        std::vector<std::string> waiting;
+        auto const wait_for = [&](std::string const& name) {
+            if (auto const seen = is_sorted.find(name); seen != is_sorted.end() && !seen->second) {
+                throw text_error(lines_.at(name), "'" + name + "' is below itself");
+            }
+            if (model_.formulas.contains(name)) {
+                waiting.push_back(name);
+            }
+        };
+        for (auto const& root : model_.formulas) {
+            for (wait_for(root.first); !waiting.empty();) {
+                auto const [seen, is_new] = is_sorted.emplace(waiting.back(), false);
+                if (is_new) {
+                    each_name(model_.formulas.at(seen->first), wait_for);
                     continue;
                 }
-                auto const name = path.back().below.back();
-                path.back().below.pop_back();
-                enter(name);
+                if (!std::exchange(seen->second, true)) {
+                    model_.order.push_back(seen->first);
+                }
+                waiting.pop_back();
             }
         }
     }

@@ -191,7 +191,7 @@ inline log_coverage coverage_of(incident_table const& table, row_selection const
         auto const state = state_of(row, selection, status);
         if (std::ranges::any_of(monitors,
                                 [&](auto c) { return selection.is_filtered_by(c, row); }) ||
-            (state == log_state::paused && selection.is_filtered_by_other_than(status, row)))
+            (state == log_state::paused && selection.is_filtered_by_other_than({status}, row)))
             continue;
         if (auto const x = read_log_row(table, row, state, order))
             rows.push_back(*x);

@@ -4,14 +4,13 @@
 #ifndef PERDURE_TOOLS_AVAILABILITY_PERIOD_REPORT_HPP
 #define PERDURE_TOOLS_AVAILABILITY_PERIOD_REPORT_HPP
 
-#include "../common/plain_text.hpp"
 #include "incidents.hpp"
+#include "json_report.hpp"
 #include "time_spans.hpp"
 #include <perdure/availability/slo.hpp>
 #include <perdure/availability/text.hpp>
 
 #include <algorithm>
-#include <charconv>
 #include <chrono>
 #include <cmath>
 #include <cstddef>
@@ -22,7 +21,6 @@
 #include <stdexcept>
 #include <string>
 #include <string_view>
-#include <system_error>
 #include <utility>
 #include <vector>
 
@@ -222,11 +220,8 @@ inline double read_objective(std::string text)
     if (number.ends_with('%')) {
         number = detail::trimmed(number.substr(0, number.size() - 1));
     }
-    double percent = 0;
-    auto const [end, error] =
-        std::from_chars(number.data(), number.data() + number.size(), percent);
-    if (error != std::errc{} || end != number.data() + number.size() ||
-        !(percent >= 1 && percent < 100)) {
+    double const percent = detail::number_in<double>(number).value_or(0);
+    if (!(percent >= 1 && percent < 100)) {
         throw std::invalid_argument("the objective is '" + text +
                                     "'; it must be a percentage from 1 to below 100, as 99.9");
     }
@@ -290,17 +285,8 @@ inline std::string period_name(period p)
     if (p.rolling || p.months != 1) {
         return period_text(p);
     }
-    static constexpr char const* names[] = {"January",   "February", "March",    "April",
-                                            "May",       "June",     "July",     "August",
-                                            "September", "October",  "November", "December"};
-    return std::string(names[static_cast<unsigned>(p.first.month()) - 1]) + " " +
+    return std::string(month_names[static_cast<unsigned>(p.first.month()) - 1]) + " " +
            std::to_string(static_cast<int>(p.first.year()));
-}
-inline std::string percentage(double x, char const* format = "%.10g %%")
-{
-    char text[40];
-    std::snprintf(text, sizeof text, format, x);
-    return text;
 }
 
 /// "'Down' in 2 rows, 'Slow' in 1 row"
@@ -323,13 +309,13 @@ inline std::string tally_text(status_tally::counts const& values)
 inline std::string rounded_down(double percent, int decimals)
 {
     double const scale = std::pow(10., decimals);
-    return percentage(std::floor(percent * scale + 1e-6) / scale, "%.12g %%");
+    return short_number(std::floor(percent * scale + 1e-6) / scale, "%.12g %%");
 }
 inline std::string watched_share(period_report const& r)
 {
     double const percent = 100 * static_cast<double>(r.watched.count()) /
                            std::max(static_cast<double>(r.gone.count()), 1.);
-    return percent < 0.1 ? percentage(percent, "%.2g %%")
+    return percent < 0.1 ? short_number(percent, "%.2g %%")
                          : rounded_down(std::min(percent, r.unwatched.empty() ? 100 : 99.9), 1);
 }
 
@@ -343,8 +329,9 @@ inline std::string amounts(period_report const& r)
 inline std::string verdict(period_report const& r)
 {
     return std::string(r.met() ? "yes" : "no") + (r.over() || !r.met() ? "" : ", so far") +
-           (r.source.is_partial ? ", by partial data: " : ": ") + percentage(r.percent) + " is " +
-           (r.met() ? "met" : "missed") + " in " + period_name(r.when) + ", " + amounts(r);
+           (r.source.is_partial ? ", by partial data: " : ": ") +
+           short_number(r.percent, "%.10g %%") + " is " + (r.met() ? "met" : "missed") + " in " +
+           period_name(r.when) + ", " + amounts(r);
 }
 
 inline std::string reached_text(period_report const& r)
@@ -399,52 +386,23 @@ inline void print_reading(incident_list const& list, std::ostream& out)
     }
 }
 
-inline void print_reading_json(incident_list const& list, std::ostream& out)
-{
-    auto const object = [](auto const& pairs, auto const& to_json) {
-        std::string text;
-        for (auto const& [key, value] : pairs) {
-            text += (text.empty() ? "" : ", ") + json_text(key) + ": " + to_json(value);
-        }
-        return "{" + text + "}";
-    };
-    auto const number = [](std::size_t n) { return std::to_string(n); };
-    out << ",\n  \"columns\": " << object(list.columns, json_text) << ",\n  \"statuses\": [";
-    char const* separator = "";
-    for (auto const& status : list.statuses) {
-        out << std::exchange(separator, ", ") << "{\"column\": " << json_text(status.title)
-            << ", \"counted\": " << object(status.counted, number)
-            << ", \"not_counted\": " << object(status.not_counted, number) << "}";
-    }
-    out << "],\n  \"skipped_rows\": " << list.skipped.size() << ",\n  \"warnings\": [";
-    separator = "";
-    for (auto const& warning : warnings_of(list)) {
-        out << std::exchange(separator, ", ") << json_text(warning);
-    }
-    out << "]" << (list.is_partial ? ",\n  \"partial\": true" : "");
-    if (list.samples != 0) {
-        out << ",\n  \"samples\": " << list.samples << ",\n  \"interval_seconds\": "
-            << percentage(static_cast<double>(list.interval.count()) / 1000, "%.15g");
-    }
-}
-
 } // namespace detail
 
 /// The answer in one line, and the numbers behind it.
 inline void print_period(period_report const& r, std::ostream& out)
 {
-    using detail::percentage;
+    using detail::short_number;
     using perdure::availability::duration;
     using perdure::availability::to_text;
     auto const days = [](std::chrono::milliseconds t) {
-        return percentage(static_cast<double>(t.count()) / 86400e3, "%.3g");
+        return short_number(static_cast<double>(t.count()) / 86400e3, "%.3g");
     };
     out << detail::verdict(r) << "; " << detail::reached_text(r) << "\n";
     for (auto const& warning : detail::warnings_of(r.source)) {
         out << "note: " << detail::plain(warning) << "\n";
     }
     out << "\n";
-    out << "objective     " << percentage(r.percent) << "\n";
+    out << "objective     " << short_number(r.percent, "%.10g %%") << "\n";
     out << r.when.kind() << std::string(14 - r.when.kind().size(), ' ')
         << detail::period_name(r.when) << ", "
         << (r.when.rolling ? "until " + detail::iso_time(r.when.rolling->second)
@@ -486,27 +444,54 @@ inline void print_period(period_report const& r, std::ostream& out)
 
 inline void print_period_json(period_report const& r, std::ostream& out)
 {
+    using namespace detail;
     auto const seconds = [](std::chrono::milliseconds t) {
-        return detail::percentage(static_cast<double>(t.count()) / 1000, "%.15g");
+        return static_cast<double>(t.count()) / 1000;
     };
-    out << "{\n  \"met\": " << (r.met() ? "true" : "false")
-        << ",\n  \"objective_percent\": " << detail::percentage(r.percent, "%.15g") << ",\n  \""
-        << r.when.kind() << "\": \"" << detail::period_text(r.when) << "\",\n  \"" << r.when.kind()
-        << "_over\": " << (r.over() ? "true" : "false")
-        << ",\n  \"reached_percent\": " << detail::percentage(r.reached(), "%.15g")
-        << ",\n  \"start\": \"" << detail::iso_time(r.when.span().first)
-        << "\",\n  \"watched_seconds\": " << seconds(r.watched)
-        << ",\n  \"unwatched_seconds\": " << seconds(r.gone - r.watched);
-    detail::print_reading_json(r.source, out);
-    if (auto const& x = r.longest) {
-        out << ",\n  \"longest\": {\"line\": " << x->line << ", \"start\": \""
-            << detail::iso_time(x->begin) << "\", \"seconds\": " << seconds(*x->end - x->begin)
-            << "}";
+    auto const object = [](auto const& pairs) {
+        json::object fields;
+        for (auto const& [name, value] : pairs)
+            fields[name] = value;
+        return fields;
+    };
+    auto const& list = r.source;
+    json::array statuses;
+    for (auto const& s : list.statuses) {
+        statuses.push_back({{"column", s.title},
+                            {"counted", object(s.counted)},
+                            {"not_counted", object(s.not_counted)}});
     }
-    out << ",\n  \"incidents\": " << r.incidents << ",\n  \"down_seconds\": " << seconds(r.down)
-        << (r.maintenance ? ",\n  \"maintenance_seconds\": " + seconds(*r.maintenance) : "")
-        << ",\n  \"budget_seconds\": " << seconds(r.budget)
-        << ",\n  \"left_seconds\": " << seconds(r.budget - r.down) << "\n}\n";
+    auto const warnings = warnings_of(list);
+    json::object report{{"met", r.met()},
+                        {"objective_percent", r.percent},
+                        {r.when.kind(), period_text(r.when)},
+                        {r.when.kind() + "_over", r.over()},
+                        {"reached_percent", r.reached()},
+                        {"start", iso_time(r.when.span().first)},
+                        {"watched_seconds", seconds(r.watched)},
+                        {"unwatched_seconds", seconds(r.gone - r.watched)},
+                        {"columns", object(list.columns)},
+                        {"statuses", statuses},
+                        {"skipped_rows", list.skipped.size()},
+                        {"warnings", json::array(warnings.begin(), warnings.end())}};
+    if (list.is_partial) {
+        report["partial"] = true;
+    }
+    if (list.samples != 0) {
+        report.insert({{"samples", list.samples}, {"interval_seconds", seconds(list.interval)}});
+    }
+    if (auto const& x = r.longest) {
+        report["longest"] = {{"line", x->line},
+                             {"start", iso_time(x->begin)},
+                             {"seconds", seconds(*x->end - x->begin)}};
+    }
+    report.insert({{"incidents", r.incidents}, {"down_seconds", seconds(r.down)}});
+    if (r.maintenance) {
+        report["maintenance_seconds"] = seconds(*r.maintenance);
+    }
+    report.insert(
+        {{"budget_seconds", seconds(r.budget)}, {"left_seconds", seconds(r.budget - r.down)}});
+    out << laid_out(report);
 }
 
 } // namespace tool

@@ -10,7 +10,6 @@
 #include <boost/json/basic_parser_impl.hpp>
 
 #include <algorithm>
-#include <charconv>
 #include <chrono>
 #include <cmath>
 #include <cstddef>
@@ -21,7 +20,6 @@
 #include <stdexcept>
 #include <string>
 #include <string_view>
-#include <system_error>
 #include <utility>
 #include <vector>
 
@@ -131,12 +129,11 @@ private:
     {
         auto const in = places_.back();
         if (in == place::point) {
-            double x = 0;
-            auto const* const last = w.data() + w.size();
-            auto const read = std::from_chars(w.data() + (w.starts_with('+') ? 1 : 0), last, x);
-            if (read.ec != std::errc{} || read.ptr != last)
+            auto const x =
+                number_in<double>(std::string_view(w).substr(w.starts_with('+') ? 1 : 0));
+            if (!x)
                 throw std::invalid_argument("a point has " + in_quotes(w) + ", which is no number");
-            return number(x);
+            return number(*x);
         }
         if (in == place::answer && key_ == "error")
             throw std::invalid_argument("Prometheus refused the query: " + w);

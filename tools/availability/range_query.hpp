@@ -109,7 +109,7 @@ inline std::vector<reading> read_range_query(input const& in, reading_options co
         throw std::invalid_argument(
             "a series has no rows for --maintenance; use --maintenance-file");
     std::erase_if(series, [&](auto const& s) {
-        return selection.is_filtered_by_other_than(incident_columns::none, table.rows[s.first]);
+        return selection.is_filtered_by_other_than({}, table.rows[s.first]);
     });
     if (series.empty())
         throw std::invalid_argument("the filters leave no series");

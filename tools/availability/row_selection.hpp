@@ -237,11 +237,6 @@ public:
     {
         return any_filter([&](filter const& f) { return f.column == c && rejects(f, row); });
     }
-    [[nodiscard]] bool is_filtered_by_other_than(std::size_t c, table_row const& row) const
-    {
-        return any_filter([&](filter const& f) { return f.column != c && rejects(f, row); });
-    }
-
     [[nodiscard]] bool is_filtered_by_other_than(std::vector<std::size_t> const& columns,
                                                  table_row const& row) const
     {

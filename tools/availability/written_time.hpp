@@ -4,6 +4,7 @@
 #ifndef PERDURE_TOOLS_AVAILABILITY_WRITTEN_TIME_HPP
 #define PERDURE_TOOLS_AVAILABILITY_WRITTEN_TIME_HPP
 
+#include "../common/plain_text.hpp"
 #include "text_error.hpp"
 
 #include <algorithm>
@@ -15,7 +16,6 @@
 #include <optional>
 #include <string>
 #include <string_view>
-#include <system_error>
 #include <utility>
 
 // Dates, times of day and lengths of time as people and spreadsheets write them.
@@ -103,13 +103,14 @@ inline int small_number(std::string_view digits)
     return x;
 }
 
+inline constexpr std::array<std::string_view, 12> month_names = {
+    "January", "February", "March",     "April",   "May",      "June",
+    "July",    "August",   "September", "October", "November", "December"};
+
 inline int month_named(std::string_view word)
 {
-    static constexpr std::array<std::string_view, 12> names = {
-        "january", "february", "march",     "april",   "may",      "june",
-        "july",    "august",   "september", "october", "november", "december"};
-    for (std::size_t i = 0; i < names.size() && word.size() >= 3; ++i) {
-        if (names[i].starts_with(word) || (word == "sept" && i == 8)) {
+    for (std::size_t i = 0; i < month_names.size() && word.size() >= 3; ++i) {
+        if (lower(month_names[i]).starts_with(word)) {
             return static_cast<int>(i) + 1;
         }
     }
@@ -425,9 +426,8 @@ inline std::chrono::milliseconds read_length(std::string_view text, double unit,
             refuse("may have a mark for decimals or for thousands; write it without thousands, and "
                    "not with three decimals");
         }
-        double value = 0;
-        if (auto const r = std::from_chars(number.data(), number.data() + number.size(), value);
-            number.empty() || r.ec != std::errc{} || r.ptr != number.data() + number.size()) {
+        auto const value = number_in<double>(number);
+        if (!value) {
             refuse("is none; write 90 min, 1 h 30 min or 1:30:00");
         }
         in.skip(" ");
@@ -444,7 +444,7 @@ inline std::chrono::milliseconds read_length(std::string_view text, double unit,
             refuse("has no unit; name it there, or with --columns seconds=TITLE, minutes=TITLE or "
                    "hours=TITLE");
         }
-        seconds += value * (own == 0 ? unit : own);
+        seconds += *value * (own == 0 ? unit : own);
         in.skip(", ");
         if (in.rest().starts_with("and ")) {
             in.word();

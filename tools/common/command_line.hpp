@@ -8,16 +8,22 @@
 #include <boost/program_options/parsers.hpp>
 #include <boost/program_options/value_semantic.hpp>
 
+#include <algorithm>
 #include <stdexcept>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
 namespace tool {
 
+struct wrong_usage : std::invalid_argument {
+    using std::invalid_argument::invalid_argument;
+};
+
 /// The words of a command line. All tools take both `--x y` and `--x=y`, and no abbreviations.
 struct command_line {
-    /// @throws std::invalid_argument if an option is unknown, or its value is missing or needless
+    /// @throws wrong_usage if an option is unknown, or its value is missing or needless
     command_line(std::vector<std::string> const& words, std::vector<std::string> const& switches,
                  std::vector<std::string> const& with_value)
     try {
@@ -36,12 +42,24 @@ struct command_line {
             if (o.string_key.empty())
                 operands.push_back(value);
             else if (value.empty() && !o.value.empty()) // A script's variable may be unset.
-                throw std::invalid_argument("--" + o.string_key + " needs a value");
+                throw wrong_usage("--" + o.string_key + " needs a value");
             else
                 options.emplace_back("--" + o.string_key, value);
         }
     } catch (boost::program_options::error const& e) {
-        throw std::invalid_argument(e.what());
+        throw wrong_usage(e.what());
+    }
+
+    [[nodiscard]] bool has(std::string_view name) const
+    {
+        return std::ranges::any_of(options, [name](auto const& o) { return o.first == name; });
+    }
+    /// The option's last value.
+    [[nodiscard]] std::string value(std::string_view name, std::string otherwise = {}) const
+    {
+        for (auto const& o : options)
+            otherwise = o.first == name ? o.second : otherwise;
+        return otherwise;
     }
 
     std::vector<std::string> operands;

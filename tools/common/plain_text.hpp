@@ -7,12 +7,36 @@
 #include <perdure/detail/valid_text.hpp>
 
 #include <boost/json/serialize.hpp>
+#include <boost/json/value.hpp>
 
+#include <charconv>
 #include <cstddef>
+#include <cstdio>
+#include <optional>
 #include <string>
 #include <string_view>
+#include <system_error>
 
 namespace tool::detail {
+
+namespace json = boost::json;
+
+/// Nothing unless the whole text is such a number.
+template <class Number>
+std::optional<Number> number_in(std::string_view text)
+{
+    Number x{};
+    auto const [end, error] = std::from_chars(text.data(), text.data() + text.size(), x);
+    return error == std::errc{} && end == text.data() + text.size() ? std::optional(x)
+                                                                    : std::nullopt;
+}
+
+inline std::string short_number(double x, char const* format = "%.4g")
+{
+    char text[64];
+    std::snprintf(text, sizeof text, format, x);
+    return text;
+}
 
 /// Replaces each character that controls a terminal or the direction of text by `with(code)`.
 inline std::string replace_controls(std::string_view utf8, auto const& with)
@@ -38,16 +62,19 @@ inline std::string plain(std::string_view text)
     return replace_controls(perdure::detail::valid_text(text), [](unsigned) { return "?"; });
 }
 
-/// The same as a string of JSON, with its quotes.
+/// One line of JSON, which is safe for a terminal too.
+inline std::string json_line(json::value const& value)
+{
+    using namespace perdure::detail;
+    return replace_controls(valid_text(json::serialize(value)), [](unsigned c) {
+        return "\\u" + hex_digits_of(static_cast<char>(c >> 8)) +
+               hex_digits_of(static_cast<char>(c));
+    });
+}
+
 inline std::string json_text(std::string_view text)
 {
-    auto const valid = perdure::detail::valid_text(text);
-    return replace_controls(boost::json::serialize(boost::json::string_view(valid)),
-                            [](unsigned c) {
-                                using perdure::detail::hex_digits_of;
-                                return "\\u" + hex_digits_of(static_cast<char>(c >> 8)) +
-                                       hex_digits_of(static_cast<char>(c));
-                            });
+    return json_line(json::string_view(text));
 }
 
 } // namespace tool::detail
