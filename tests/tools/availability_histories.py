@@ -204,6 +204,9 @@ def check_fixed_cases(tool: str) -> None:
     assert "'result=blog'  missed" in expect(None, checks("Time,shop,note,blog", "1,a,1", "1,b,0"), [])
     changes = f"time,where,status\n{BEGIN},a,up\n{BEGIN},b,up\n{BEGIN + 600},b,down\n{BEGIN + 7800},b,up"
     assert "'where=a'  met" in expect(None, changes, ["--interval", "365d"])
+    turns = "time,up" + "".join(f"\n{BEGIN + 20 * i},{int(i % 3 != 1 or not 900 <= i < 1260)}" for i in range(3000))
+    for services, want in (("all", 7200), ("one", 2400), ("any", 0)):
+        expect(want, turns, ["--services", services])
     for word in ("ok", "pass", "200"):
         expect(0, checks("time,result", word, word), ["--only", "result=fail"])
     expect(0, checks("time,result", "gut", "gut"), ["--only", "result=fail", "--except", "result=gut"])

@@ -186,11 +186,14 @@ inline void print_json(answers const& a, std::ostream& out)
 {
     detail::json::object report{{"model", a.title}, {"unavailability", a.down}};
     if (auto const& x = a.interval) {
-        report["interval"] = {{"sure", x->sure.level()}, {"lower", x->lower.value()},
-                              {"median", x->value.value()}, {"upper", x->upper.value()}};
+        report["interval"] = {{"sure", x->sure.level()},
+                              {"lower", x->lower.value()},
+                              {"median", x->value.value()},
+                              {"upper", x->upper.value()}};
     }
     if (a.times) {
-        report.insert({{"failures_per_hour", a.times->failures}, {"mean_up_hours", a.times->mean_up},
+        report.insert({{"failures_per_hour", a.times->failures},
+                       {"mean_up_hours", a.times->mean_up},
                        {"mean_down_hours", a.times->mean_down}});
     }
     if (a.objective) {
@@ -204,15 +207,22 @@ inline void print_json(answers const& a, std::ostream& out)
         causes.push_back({{"events", a.worst_names[i]}, {"probability", a.worst[i].probability}});
     }
     for (auto const& [name, down, x] : a.events) {
-        components.push_back({{"name", name}, {"down", down}, {"birnbaum", x.birnbaum},
-                              {"criticality", x.criticality}, {"diagnostic", x.diagnostic},
-                              {"achievement_worth", x.achievement_worth}, {"reduction_worth", x.reduction_worth}});
+        components.push_back({{"name", name},
+                              {"down", down},
+                              {"birnbaum", x.birnbaum},
+                              {"criticality", x.criticality},
+                              {"diagnostic", x.diagnostic},
+                              {"achievement_worth", x.achievement_worth},
+                              {"reduction_worth", x.reduction_worth}});
     }
     for (auto const& p : a.curve) {
         curve.push_back({p.time / availability::hours(1), p.down});
     }
     if (!a.sets.empty()) {
-        report.insert({{"minimal_cut_sets", 0}, {"most_probable", causes}, {"components", components}, {"curve", curve}});
+        report.insert({{"minimal_cut_sets", 0},
+                       {"most_probable", causes},
+                       {"components", components},
+                       {"curve", curve}});
     }
     // The count may have more digits than a number of Boost.JSON.
     std::string const count = "\n  \"minimal_cut_sets\": ";

@@ -29,6 +29,7 @@ public:
         auto const gap = [this](std::size_t i) {
             return abs(recent_[i].first - recent_[i + 1].first);
         };
+        bool is_found = false; // Each multiple of a round is steady too.
         for (std::size_t failing = 1; failing <= failing_max && failing + 1 < recent_.size();
              ++failing) {
             auto const round = abs(at - recent_[failing].first);
@@ -39,7 +40,8 @@ public:
             auto& streak = streaks_[failing - 1];
             streak = is_round && 8 * abs(gap(0) - gap(failing)) <= round ? streak + 1 : 0;
             steady += failing == 1 && streak != 0 ? 1U : 0U;
-            if (streak >= (rounds - 1) * failing && rows > failing) {
+            if (streak >= (rounds - 1) * failing && rows > failing &&
+                !std::exchange(is_found, true)) {
                 auto const [from, last] = std::minmax(at, recent_[rounds * failing].first);
                 if (turns.empty() || turns.back().second < from || last < turns.back().first)
                     turns.emplace_back(from, last);

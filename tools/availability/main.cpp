@@ -98,8 +98,9 @@ struct options {
     [[nodiscard]] bool needs_history() const
     {
         return picture == "budget" ||
-               count_of({"--month", "--quarter", "--year", "--last", "--interval", "--gaps-are-up", "--dates",
-                         "--columns", "--only", "--except", "--maintenance", "--maintenance-file", "--services"}) != 0;
+               count_of({"--month", "--quarter", "--year", "--last", "--interval", "--gaps-are-up",
+                         "--dates", "--columns", "--only", "--except", "--maintenance",
+                         "--maintenance-file", "--services"}) != 0;
     }
 };
 
@@ -150,7 +151,8 @@ int choice(std::string const& option, std::string const& value, std::vector<std:
 {
     auto const found = std::ranges::find(allowed, value);
     if (found == allowed.end()) {
-        throw wrong_usage{option + " is '" + value + "'; allowed are " + boost::join(allowed, ", ")};
+        throw wrong_usage{option + " is '" + value + "'; allowed are " +
+                          boost::join(allowed, ", ")};
     }
     return static_cast<int>(found - allowed.begin()) + 1;
 }
@@ -160,9 +162,10 @@ try {
     using namespace tool;
     options o{{{argv + 1, argv + argc},
                {"--json", "--fail-on-miss", "--gaps-are-up", "--probability-only"},
-               {"--svg", "--output", "--top", "--objective", "--month", "--quarter", "--year", "--last",
-                "--interval", "--cut-set-order", "--only", "--except", "--maintenance", "--maintenance-file",
-                "--windows", "--services", "--dates", "--columns", "--encoding", "--mission"}}};
+               {"--svg",      "--output", "--top",         "--objective",        "--month",
+                "--quarter",  "--year",   "--last",        "--interval",         "--cut-set-order",
+                "--only",     "--except", "--maintenance", "--maintenance-file", "--windows",
+                "--services", "--dates",  "--columns",     "--encoding",         "--mission"}}};
     auto& q = o.question;
     q.gaps_are_up = o.given.has("--gaps-are-up");
     for (auto const& [word, value] : o.given.options) {
@@ -173,7 +176,8 @@ try {
         } else if (word == "--interval") {
             q.interval = length_option(word, value, "5min");
         } else if (word == "--only" || word == "--except" || word == "--maintenance") {
-            row_filter::action const does{choice(word, word, {"--only", "--except", "--maintenance"}) - 1};
+            row_filter::action const does{
+                choice(word, word, {"--only", "--except", "--maintenance"}) - 1};
             q.filters.push_back(read_filter(does, value));
         } else if (word == "--maintenance-file") {
             q.maintenance.emplace_back(value, "");
@@ -192,7 +196,8 @@ try {
                 throw wrong_usage{word + " is '" + value + "'; it must be a whole number from 1"};
             }
         } else if (word == "--mission") {
-            if (o.mission = detail::number_in<double>(value); !(o.mission >= 0 && o.mission < 1e15)) {
+            if (o.mission = detail::number_in<double>(value);
+                !(o.mission >= 0 && o.mission < 1e15)) {
                 throw wrong_usage{word + " is '" + value + "'; it must be a number of hours"};
             }
         } else if (word == "--help") {
@@ -394,8 +399,7 @@ outcome run(options const& o, std::ostream& out)
     auto first = tool::input::open(o.files.front(), o.encoding);
     if (!o.objective.empty() && !tool::is_xml(first)) {
         auto const head = tool::head_of(first, tool::row_bytes_max);
-        if (!tool::looks_like_model(head) ||
-            tool::detail::find_titles(head, o.question.columns)) {
+        if (!tool::looks_like_model(head) || tool::detail::find_titles(head, o.question.columns)) {
             return judge_period(o, std::move(first), out);
         }
     }
@@ -418,9 +422,12 @@ int main(int argc, char** argv)
     try {
         auto const o = read_options(argc, argv);
         auto const output = o.given.value("--output");
-        auto const is_output = [&](std::string const& file) { return tool::same_file(file, output); };
+        auto const is_output = [&](std::string const& file) {
+            return tool::same_file(file, output);
+        };
         if (std::ranges::any_of(o.files, is_output) ||
-            std::ranges::any_of(o.question.maintenance, is_output, &std::pair<std::string, std::string>::first)) {
+            std::ranges::any_of(o.question.maintenance, is_output,
+                                &std::pair<std::string, std::string>::first)) {
             throw wrong_usage{"--output '" + output + "' is the file that is read"};
         }
         // A file keeps its old content if a step fails.

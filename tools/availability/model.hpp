@@ -123,12 +123,14 @@ private:
         }
         if (f.is == formula::kind::name) {
             auto const own = event_of(f.name);
-            return cause_of(f).empty() ? own : tree_.any_of(std::vector{own, event_of(cause_of(f))});
+            return cause_of(f).empty() ? own
+                                       : tree_.any_of(std::vector{own, event_of(cause_of(f))});
         }
         // A cause of all parts stands beside their gate, which then needs no decision diagram.
         auto const by_cause = [this](formula const& part) { return cause_of(part); };
-        bool const has_cause = f.is != formula::kind::negation && !cause_of(f.parts.front()).empty() &&
-                               std::ranges::adjacent_find(f.parts, std::not_equal_to(), by_cause) == f.parts.end();
+        bool const has_cause =
+            f.is != formula::kind::negation && !cause_of(f.parts.front()).empty() &&
+            std::ranges::adjacent_find(f.parts, std::not_equal_to(), by_cause) == f.parts.end();
         std::vector<node> parts;
         for (auto const& part : f.parts) {
             parts.push_back(has_cause ? event_of(part.name) : node_of(part));
@@ -234,7 +236,8 @@ private:
             double failures = 0;
             for (std::size_t e = 0; e != in_member.size(); ++e) {
                 auto const& event = built.events()[e];
-                if (in_member[e].birnbaum == 0 || in_group[whole.event(event.name)].given > 1 - 1e-12) {
+                if (in_member[e].birnbaum == 0 ||
+                    in_group[whole.event(event.name)].given > 1 - 1e-12) {
                     continue;
                 }
                 if (std::isnan(event.failures)) {

@@ -217,10 +217,14 @@ private:
     void add_equal_parts(component_line const& said, component c)
     {
         double const count = said.parts.value_or(0), common = said.common.value_or(0);
-        said.require(common == 0 || count >= 2, "has a common cause, so it needs a count of at least 2");
-        said.require(count >= 1 && count <= 1000 && count == std::floor(count), "needs a whole count from 1 to 1000");
-        said.require(!c.learnt, "has both a count and data; give each part its own line, or use an mtbf");
-        said.require(model_.components.size() <= 200'000, "is too many; a model with counts may have 200 000 components");
+        said.require(common == 0 || count >= 2,
+                     "has a common cause, so it needs a count of at least 2");
+        said.require(count >= 1 && count <= 1000 && count == std::floor(count),
+                     "needs a whole count from 1 to 1000");
+        said.require(!c.learnt,
+                     "has both a count and data; give each part its own line, or use an mtbf");
+        said.require(model_.components.size() <= 200'000,
+                     "is too many; a model with counts may have 200 000 components");
         if (common > 0) {
             auto& cause = model_.components.emplace_back(c.scaled(common));
             c = c.scaled(1 - common);
@@ -238,7 +242,8 @@ private:
         using namespace availability;
         auto [name, line, mtbf, mttr, up, down, u, failures, repairs, parts, common] = said;
         bool const data = failures || repairs || up || down;
-        said.require(!u || !(mtbf || data), "has both an unavailability and times; only an mttr may stand beside it");
+        said.require(!u || !(mtbf || data),
+                     "has both an unavailability and times; only an mttr may stand beside it");
         said.require(!mttr || mttr->count() > 0, "has an mttr of 0");
         tool::component c{name, chance(u.value_or(0)), {}, {}, name};
         if (u && mttr) {
@@ -248,14 +253,17 @@ private:
         if (u) {
             return c;
         }
-        said.require(!data || (failures && repairs && up && down), "needs all of failures, repairs, up and down, or none of them");
+        said.require(!data || (failures && repairs && up && down),
+                     "needs all of failures, repairs, up and down, or none of them");
         if (data && !mtbf) {
-            said.require(*failures > 0 && *repairs > 0 && up->count() > 0 && down->count() > 0,
-                         "has seen no failure or no repair, so it needs an mtbf and mttr as a plan");
+            said.require(
+                *failures > 0 && *repairs > 0 && up->count() > 0 && down->count() > 0,
+                "has seen no failure or no repair, so it needs an mtbf and mttr as a plan");
             mtbf = *up / *failures;
             mttr = mttr.value_or(*down / *repairs);
         }
-        said.require(mtbf.has_value(), "needs an mtbf, an availability, an unavailability, or data");
+        said.require(mtbf.has_value(),
+                     "needs an mtbf, an availability, an unavailability, or data");
         said.require(mtbf->count() > 0, "has an mtbf of 0");
         said.require(mttr || !data, "needs an mttr beside its mtbf");
         auto const rate_of = [&said](duration mean) {

@@ -161,8 +161,8 @@ private:
             c_.text(x + d.width / 2, top + 11, shortened(d.label, 40), "middle", 11, line_colour,
                     "font-style='italic'");
             for (auto const& [side, inward] : {std::pair{x, bracket_room}, {x + d.width, -bracket_room}}) {
-                c_.raw("<path class='group' d='M", side + inward, " ", top, " H", side, " V", bottom, " h", inward,
-                       "' fill='none' stroke='#9aa5b1'/>");
+                c_.raw("<path class='group' d='M", side + inward, " ", top, " H", side, " V",
+                       bottom, " h", inward, "' fill='none' stroke='#9aa5b1'/>");
                 c_.line(side, y, side + inward, y);
             }
             auto inside = d;
@@ -222,8 +222,8 @@ private:
         c_.line(x, y, left, y);
         c_.line(right, y, x + d.width, y);
         if (d.is == node_kind::at_least) {
-        c_.raw("<ellipse cx='", right + 29, "' cy='", y, "' rx='23' ry='15' fill='", gate_colour,
-                   "' stroke='", line_colour, "'/>");
+            c_.raw("<ellipse cx='", right + 29, "' cy='", y, "' rx='23' ry='15' fill='",
+                   gate_colour, "' stroke='", line_colour, "'/>");
             c_.text(right + 29, y + 4,
                     std::to_string(d.threshold) + " of " + std::to_string(d.parts.size()), "middle",
                     11);
@@ -277,11 +277,16 @@ private:
     static std::string sign(drawn const& d)
     {
         switch (d.is) {
-        case node_kind::all_of: return "AND";
-        case node_kind::any_of: return "OR";
-        case node_kind::negation: return "NOT";
-        case node_kind::odd: return "ODD";
-        default: return "≥ " + std::to_string(d.threshold) + " of " + std::to_string(d.parts.size());
+        case node_kind::all_of:
+            return "AND";
+        case node_kind::any_of:
+            return "OR";
+        case node_kind::negation:
+            return "NOT";
+        case node_kind::odd:
+            return "ODD";
+        default:
+            return "≥ " + std::to_string(d.threshold) + " of " + std::to_string(d.parts.size());
         }
     }
     void place(drawn const& d, double x, double y)
@@ -305,7 +310,8 @@ private:
             top += 6;
         }
         gate(d, middle, top);
-        double const below = top + (d.is == node_kind::all_of ? 28 : 23); // the middle of its bottom
+        double const below =
+            top + (d.is == node_kind::all_of ? 28 : 23); // the middle of its bottom
         double const rail = y + level - 14;
         c_.line(middle, below, middle, rail);
         double at = x + (d.width - room_for(d.parts, &drawn::width, gap)) / 2;
@@ -337,8 +343,8 @@ private:
 } // namespace detail
 
 /// What must work, as blocks; what must happen, as a fault tree.
-inline void draw_structure(availability::fault_tree const& tree, bool works, std::string const& title,
-                           std::ostream& out)
+inline void draw_structure(availability::fault_tree const& tree, bool works,
+                           std::string const& title, std::ostream& out)
 {
     detail::drawing const all(tree, works);
     auto root = all.of(tree.top());

@@ -44,7 +44,8 @@ public:
             if (last_->down != s.down && obstacle.empty())
                 obstacle = "the lines " + std::to_string(last_->line) + " and " +
                            std::to_string(s.line) +
-                           " have different results for one time; choose one service with --only";
+                           " have different results for one time; if they are of two services, "
+                           "name each in a column, and choose with --only";
             return;
         }
         if (last_) {
