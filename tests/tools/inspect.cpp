@@ -59,6 +59,7 @@ void look()
             expect(command + " >/dev/full", 3);
     expect("verify nowhere", 3);
     expect("dump", 64);
+    check(expect("dump -h", 0).says("--from N"), "-h prints the usage after a command too", {});
     r = expect("dump clean --mode sideways", 64);
     check(r.says("strict, tail, point_in_time or salvage"), "a wrong mode is explained", r);
 }

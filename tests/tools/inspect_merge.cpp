@@ -154,8 +154,8 @@ void lost_lock(fs::path const& samples)
     fs::remove(root / "state/log/wal-lock");
     fs::copy(samples / "reopened/second", root / "other_log");
     check(expect("merge state other_log", 3).says("another log"), "the segments name the log", {});
-    fs::create_directory(root / "empty");
-    check(expect("merge state empty", 3).says("Mount its disk"), "a disk may be missing", {});
+    fs::create_directory(root / "no_disk");
+    check(expect("merge state no_disk", 3).says("Mount its disk"), "a disk may be missing", {});
     check_merge("without a lock file");
 }
 

@@ -72,11 +72,6 @@ inline std::string json_line(json::value const& value)
     });
 }
 
-inline std::string json_text(std::string_view text)
-{
-    return json_line(json::string_view(text));
-}
-
 } // namespace tool::detail
 
 #endif

@@ -5,25 +5,22 @@
 #define PERDURE_TOOLS_CTL_ARGUMENTS_HPP
 
 #include "../common/command_line.hpp"
+#include "../common/plain_text.hpp"
 #include "../inspect/url.hpp"
 #include <perdure/replicated/ballot.hpp>
 #include <perdure/world/detail/host_port.hpp>
 
 #include <algorithm>
-#include <charconv>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <cstdlib>
 #include <iterator>
-#include <map>
 #include <optional>
 #include <sstream>
 #include <stdexcept>
 #include <string>
 #include <string_view>
-#include <system_error>
-#include <utility>
 #include <vector>
 
 // The command line of perdure-ctl, and its exit codes.
@@ -130,12 +127,9 @@ inline void require(bool holds, std::string const& otherwise)
 template <class Number = std::uint32_t>
 Number positive_number(std::string const& name, std::string const& text)
 {
-    Number n = 0;
-    auto const* const end = text.data() + text.size();
-    auto const [after, ec] = std::from_chars(text.data(), end, n);
-    require(ec == std::errc() && after == end && n != 0, name + " is '" + text +
-                                                             "', but must be a number from 1 to " +
-                                                             std::to_string(~Number{0}));
+    auto const n = ::tool::detail::number_in<Number>(text).value_or(0);
+    require(n != 0, name + " is '" + text + "', but must be a number from 1 to " +
+                        std::to_string(~Number{0}));
     return n;
 }
 
@@ -147,52 +141,19 @@ inline std::string checked_address(std::string const& name, std::string const& t
     return text;
 }
 
-/// The words of a command line, sorted by their kind.
-struct sorted_words {
-    explicit sorted_words(std::vector<std::string> const& words)
-    try {
-        std::vector<std::string> with_value;
-        with_value.reserve(values.size());
-        for (auto const& option : values)
-            with_value.push_back(option.first);
-        ::tool::command_line const given(words,
-                                         {"--json", "--watch", "--wait", "--observer", "--voter",
-                                          "--continue-backup", "--admit-missing-role"},
-                                         with_value);
-        operands = given.operands;
-        for (auto const& [name, value] : given.options)
-            if (value.empty())
-                flags.push_back(name);
-            else
-                values[name] = value;
-    } catch (std::invalid_argument const& e) {
-        require(false, e.what());
-    }
-    static std::string variable(char const* name)
-    {
-        auto const* const value = std::getenv(name);
-        return value != nullptr ? value : "";
-    }
-    bool has(std::string_view flag) const { return std::ranges::count(flags, flag) != 0; }
-
-    std::vector<std::string> operands, flags;
-    std::map<std::string, std::string> values{
-        {"--at", variable("PERDURE_CTL_AT")},
-        {"--group", variable("PERDURE_CTL_GROUP")},
-        {"--secret", variable("PERDURE_SECRET_FILE")},
-        {"--certificate", variable("PERDURE_CTL_CERTIFICATE")},
-        {"--key", variable("PERDURE_CTL_KEY")},
-        {"--authorities", variable("PERDURE_CTL_AUTHORITIES")},
-        {"--timeout", ""},
-        {"--time", ""},
-        {"--position", ""},
-        {"--history", ""},
-        {"--type", ""},
-        {"--log-keys", ""}};
-};
+inline ::tool::command_line command_line_of(std::vector<std::string> const& words)
+try {
+    return {words,
+            {"--json", "--watch", "--wait", "--observer", "--voter", "--continue-backup",
+             "--admit-missing-role"},
+            {"--at", "--group", "--secret", "--certificate", "--key", "--authorities", "--timeout",
+             "--time", "--position", "--history", "--type", "--log-keys"}};
+} catch (::tool::wrong_usage const& e) {
+    throw failure(exit_code::wrong_usage, e.what() + std::string("; see perdure-ctl --help"));
+}
 
 /// Reads the command, its operands and its flags.
-inline void parse_command(sorted_words const& given, arguments& a)
+inline void parse_command(::tool::command_line const& given, arguments& a)
 {
     auto const& words = given.operands;
     require(!words.empty(), "name a command, such as status");
@@ -200,8 +161,8 @@ inline void parse_command(sorted_words const& given, arguments& a)
     a.command = first == 2 ? words[0] + ' ' + words[1] : words[0];
     auto const* const form = std::ranges::find(commands, a.command, &command_form::name);
     require(form != std::end(commands), "there is no command '" + a.command + "'");
-    for (auto const& flag : given.flags)
-        require(form->flags.find(' ' + flag + ' ') != std::string_view::npos ||
+    for (auto const& [flag, value] : given.options)
+        require(!value.empty() || form->flags.find(' ' + flag + ' ') != std::string_view::npos ||
                     flag == "--admit-missing-role",
                 a.command + " has no option " + flag);
     auto const count = words.size() - first;
@@ -235,42 +196,45 @@ inline void parse_command(sorted_words const& given, arguments& a)
 /// @throws failure
 inline arguments parse(std::vector<std::string> const& words)
 {
-    sorted_words const given(words);
+    auto const given = command_line_of(words);
+    auto const value_or_variable = [&given](char const* option, char const* name) {
+        auto const* const variable = std::getenv(name);
+        return given.value(option, variable != nullptr ? variable : "");
+    };
     arguments a;
     parse_command(given, a);
-    a.time = given.values.at("--time");
-    a.log_keys = given.values.at("--log-keys");
-    a.type = given.values.at("--type");
+    a.time = given.value("--time");
+    a.log_keys = given.value("--log-keys");
+    a.type = given.value("--type");
     for (std::string const name : {"--time", "--position", "--history", "--type", "--log-keys"})
-        require(given.values.at(name).empty() ||
+        require(!given.has(name) ||
                     (a.reads_backup() && (a.command != "times" || name == "--log-keys")),
                 "only restore and verify have " + name);
-    if (auto const& text = given.values.at("--position"); !text.empty())
+    if (auto const& text = given.value("--position"); !text.empty())
         a.position = positive_number<std::uint64_t>("--position", text);
-    if (auto const& text = given.values.at("--history"); !text.empty())
+    if (auto const& text = given.value("--history"); !text.empty())
         a.history = positive_number("--history", text);
     if (a.reads_backup())
         return a;
-    std::istringstream list(given.values.at("--at"));
+    std::istringstream list(value_or_variable("--at", "PERDURE_CTL_AT"));
     for (std::string address; std::getline(list, address, ',');)
         a.at.push_back(checked_address("an address in --at", address));
     require(!a.at.empty(), "name a member with --at or PERDURE_CTL_AT, such as --at 10.0.0.1:7001");
-    a.group = given.values.at("--group");
+    a.group = value_or_variable("--group", "PERDURE_CTL_GROUP");
     require(a.group.size() <= 255, "--group has more than 255 bytes");
-    a.certificate = given.values.at("--certificate");
-    a.key = given.values.at("--key");
-    a.authorities = given.values.at("--authorities");
+    a.certificate = value_or_variable("--certificate", "PERDURE_CTL_CERTIFICATE");
+    a.key = value_or_variable("--key", "PERDURE_CTL_KEY");
+    a.authorities = value_or_variable("--authorities", "PERDURE_CTL_AUTHORITIES");
     require(a.key.empty() == a.certificate.empty() && a.key.empty() == a.authorities.empty(),
             "TLS needs all of --certificate, --key and --authorities");
-    a.secret = given.values.at("--secret");
+    a.secret = value_or_variable("--secret", "PERDURE_SECRET_FILE");
     require(a.secret.empty() || a.key.empty(),
             "give either a secret (--secret, PERDURE_SECRET_FILE) or certificates, not both");
     a.admits_missing_role = given.has("--admit-missing-role");
     bool const is_slow = a.wait || a.command == "member add" || a.command == "member update" ||
                          a.command == "snapshot" || a.command == "backup";
-    a.timeout = std::chrono::seconds(is_slow ? 300 : 30);
-    if (auto const& timeout = given.values.at("--timeout"); !timeout.empty())
-        a.timeout = std::chrono::seconds(positive_number("--timeout", timeout));
+    a.timeout = std::chrono::seconds(
+        positive_number("--timeout", given.value("--timeout", is_slow ? "300" : "30")));
     return a;
 }
 

@@ -28,8 +28,7 @@ using perdure::member_role;
 /// The outcome of a command that prints no status.
 std::string result_json(exit_code code, std::string const& text)
 {
-    return R"({"exit_code":)" + std::to_string(static_cast<int>(code)) + R"(,"message":)" +
-           json_text(text) + "}\n";
+    return json_line({{"exit_code", static_cast<int>(code)}, {"message", text}}) + '\n';
 }
 
 exit_code succeed(arguments const& a, std::string const& text)
@@ -208,10 +207,7 @@ private:
 
     std::string hand_over()
     {
-        session_.look();
-        auto const& group = session_.group();
-        if (group.leader == 0)
-            throw failure(exit_code::no, no_leader(group));
+        auto const& group = led_group();
         auto to = arguments_.id;
         if (to == 0) {
             auto const fit = std::ranges::find_if(group.members, [&](auto const& m) {
@@ -262,10 +258,7 @@ private:
     /// A follower is asked first, because a member's commands may pause during its snapshot.
     std::string backup()
     {
-        session_.look();
-        auto const& group = session_.group();
-        if (group.leader == 0)
-            throw failure(exit_code::no, no_leader(group));
+        auto const& group = led_group();
         // If most voters differ from the reporting member, they are right. Each member refuses
         // if it differs from a majority itself.
         std::size_t voters = 0, differing = 0;
@@ -370,6 +363,13 @@ private:
                 throw;
             return f.what();
         }
+    }
+    perdure::replicated_status const& led_group()
+    {
+        session_.look();
+        if (session_.group().leader == 0)
+            throw failure(exit_code::no, no_leader(session_.group()));
+        return session_.group();
     }
     /// @throws failure if the group lacks it.
     perdure::member_status member(member_id id) const

@@ -18,13 +18,12 @@
 #include <optional>
 #include <string>
 #include <string_view>
-#include <type_traits>
 #include <vector>
 
 // What `status` and `health` print, for people and as JSON.
 namespace ctl {
 
-using ::tool::detail::json_text;
+using ::tool::detail::json_line;
 
 /// Members choose parts of the text, so it must not control the terminal.
 inline std::string printable(std::string_view text)
@@ -81,13 +80,19 @@ public:
     /// The identity is a string, because many readers of JSON round numbers of 64 bits.
     std::string json(bool with_members) const
     {
-        auto out = R"({"health":)" + json_text(health_word()) + field("leader", group_.leader) +
-                   field("identity", std::to_string(group_.identity)) +
-                   field("chosen", group_.chosen) + list("problems", problems_, json_text) +
-                   list("notes", notes_, json_text);
-        if (with_members)
-            out += list("members", group_.members, [this](auto const& m) { return json_of(m); });
-        return out + "}\n";
+        boost::json::object out{
+            {"health", health_word()},
+            {"leader", group_.leader},
+            {"identity", std::to_string(group_.identity)},
+            {"chosen", group_.chosen},
+            {"problems", boost::json::array(problems_.begin(), problems_.end())},
+            {"notes", boost::json::array(notes_.begin(), notes_.end())}};
+        if (with_members) {
+            auto& members = out["members"].emplace_array();
+            for (auto const& m : group_.members)
+                members.emplace_back(json_of(m));
+        }
+        return json_line(out) + '\n';
     }
 
 private:
@@ -260,52 +265,40 @@ private:
         return out;
     }
 
-    std::string json_of(perdure::member_status const& m) const
+    boost::json::object json_of(perdure::member_status const& m) const
     {
-        auto out = R"({"id":)" + std::to_string(m.id) + field("address", m.address) +
-                   field("role", to_string(m.role)) + field("reachable", m.reachable) +
-                   field("caught_up", m.caught_up) + field("lag", m.lag) +
-                   field("can_stop", m.can_stop) + field("differs", m.differs) +
-                   field("older", m.older);
-        if (auto const& r = session_.at(m.id).report)
-            out += field("applied", r->status.applied) + field("snapshot", r->snapshot) +
-                   field("disk_full", r->status.no_space) + field("perdure", release_of(*r)) +
-                   field("apply_version", r->apply_version) +
-                   field("certificate_expires", r->certificate_expires) +
-                   list("problems", r->status.problems, problem_json) +
-                   list("unproved_peers", unproved_peers(*r), peer_json) + R"(,"needed_keys":[)" +
-                   key_ids(*r) + ']';
-        return out + '}';
-    }
-    static std::string peer_json(perdure::peer_link_status const& p)
-    {
-        return R"({"id":)" + std::to_string(p.peer) + field("address", p.address) +
-               field("connected", p.connected) + '}';
-    }
-    static std::string problem_json(perdure::health_problem const& p)
-    {
-        return R"({"kind":)" + json_text(to_string(p.kind)) + field("member", p.member) +
-               field("seconds", p.lasted / 1s) + field("text", p.text) + field("remedy", p.remedy) +
-               '}';
-    }
-    /// A field that follows another one.
-    template <class Value>
-    static std::string field(char const* name, Value const& value)
-    {
-        auto const key = ',' + json_text(name) + ':';
-        if constexpr (std::is_same_v<Value, bool>)
-            return key + (value ? "true" : "false");
-        else if constexpr (std::is_integral_v<Value>)
-            return key + std::to_string(value);
-        else
-            return key + json_text(value);
-    }
-    static std::string list(char const* name, auto const& items, auto to_json)
-    {
-        std::string out;
-        for (auto const& item : items)
-            out += (out.empty() ? "" : ",") + to_json(item);
-        return ',' + json_text(name) + ":[" + out + ']';
+        boost::json::object out{{"id", m.id},
+                                {"address", m.address},
+                                {"role", std::string(to_string(m.role))},
+                                {"reachable", m.reachable},
+                                {"caught_up", m.caught_up},
+                                {"lag", m.lag},
+                                {"can_stop", m.can_stop},
+                                {"differs", m.differs},
+                                {"older", m.older}};
+        auto const& r = session_.at(m.id).report;
+        if (!r)
+            return out;
+        boost::json::array problems, peers;
+        for (auto const& p : r->status.problems)
+            problems.push_back({{"kind", std::string(to_string(p.kind))},
+                                {"member", p.member},
+                                {"seconds", p.lasted / 1s},
+                                {"text", p.text},
+                                {"remedy", p.remedy}});
+        for (auto const& p : unproved_peers(*r))
+            peers.push_back({{"id", p.peer}, {"address", p.address}, {"connected", p.connected}});
+        out.insert(
+            {{"applied", r->status.applied},
+             {"snapshot", r->snapshot},
+             {"disk_full", r->status.no_space},
+             {"perdure", release_of(*r)},
+             {"apply_version", r->apply_version},
+             {"certificate_expires", r->certificate_expires},
+             {"problems", problems},
+             {"unproved_peers", peers},
+             {"needed_keys", boost::json::array(r->needed_keys.begin(), r->needed_keys.end())}});
+        return out;
     }
 
     session const& session_;

@@ -10,18 +10,14 @@
 #include <perdure/wal/detail/format/layout.hpp>
 #include <perdure/wal/recovery_report.hpp>
 
+#include <boost/algorithm/string/trim.hpp>
+
 #include <algorithm>
-#include <charconv>
-#include <cstddef>
 #include <cstdint>
-#include <iterator>
 #include <map>
 #include <optional>
-#include <stdexcept>
 #include <string>
 #include <string_view>
-#include <system_error>
-#include <utility>
 #include <vector>
 
 // What the tool is told on its command line.
@@ -60,9 +56,7 @@ Exit codes: 0 clean, 1 a torn tail that opening drops, or files that differ, 2 c
 use, or this tool cannot read it (encrypted, or of a newer version), 64 wrong usage.
 )";
 
-struct bad_usage {
-    std::string what;
-};
+using bad_usage = tool::wrong_usage;
 
 /// An option, and the commands that have it.
 struct option {
@@ -121,80 +115,49 @@ struct arguments {
         return i == numbers.end() ? otherwise : i->second;
     }
 
-    void take(option const& o, std::string value)
+    /// Returns false if the option does not take this value.
+    bool take(std::string_view name, std::string const& value)
     {
-        // Other programs write blanks around numbers, and files have line breaks.
-        constexpr std::string_view blanks = " \t\r\n";
-        value.erase(0, std::min(value.find_first_not_of(blanks), value.size()));
-        value.erase(value.find_last_not_of(blanks) + 1);
-
-        using perdure::recovery_mode;
-        using perdure::wal_format::checksum_kind;
-        auto const one_of = [&](auto const& all) {
-            for (auto const& [name, meaning] : all)
-                if (name == value)
-                    return meaning;
-            throw wrong(o, value);
-        };
-        if (o.name == "--json")
-            json = true;
-        else if (o.name == "--hex")
-            hex = true;
-        else if (o.name == "--follow")
-            follow = true;
-        else if (o.name == "--apply")
-            apply = true;
-        else if (o.name == "--mode")
-            mode = one_of(std::map<std::string, recovery_mode>{
-                {"strict", recovery_mode::strict},
-                {"tail", recovery_mode::tail},
-                {"point_in_time", recovery_mode::point_in_time},
-                {"salvage", recovery_mode::salvage}});
-        else if (o.name == "--checksum")
-            checksum = one_of(std::map<std::string, checksum_kind>{
-                {"crc32c", checksum_kind::crc32c}, {"xxh3", checksum_kind::xxh3}});
-        else if (o.name == "--time")
-            time = read_asked_time(value);
-        else if (o.name == "--from" && command == "repair")
-            from = value;
-        else if (o.name == "--shared-log")
-            shared_log = value;
-        else if (o.name == "--log-keys")
-            log_keys = value;
-        else {
-            auto const* const end = value.data() + value.size();
-            auto const [after, failure] = std::from_chars(value.data(), end, numbers[o.name]);
-            if (failure != std::errc{} || after != end)
-                throw wrong(o, value);
+        using enum perdure::recovery_mode;
+        using enum perdure::wal_format::checksum_kind;
+        if (name == "--mode") {
+            std::map<std::string, perdure::recovery_mode> const all{
+                {"strict", strict},
+                {"tail", tail},
+                {"point_in_time", point_in_time},
+                {"salvage", salvage}};
+            mode = all.contains(value) ? std::optional(all.at(value)) : std::nullopt;
+            return mode.has_value();
         }
-        // An empty one is a variable of a script that was not set.
-        if ((o.name == "--time" && !time) || (!o.value.empty() && value.empty()))
-            throw wrong(o, value);
-    }
-
-private:
-    static bad_usage wrong(option const& o, std::string const& value)
-    {
-        return {std::string(o.name) + " is '" + value + "'; it takes " + std::string(o.value)};
+        if (name == "--checksum") {
+            checksum = value == "xxh3" ? xxh3 : crc32c;
+            return value == "xxh3" || value == "crc32c";
+        }
+        if (name == "--time")
+            return (time = read_asked_time(value)).has_value();
+        if (name == "--from" && command == "repair")
+            from = value;
+        else if (name == "--shared-log")
+            shared_log = value;
+        else if (name == "--log-keys")
+            log_keys = value;
+        else if (auto const n = tool::detail::number_in<std::uint64_t>(value))
+            numbers[name] = *n;
+        else
+            return false;
+        return !value.empty(); // A script's variable may be unset.
     }
 };
 
-inline tool::command_line command_line_of(std::vector<std::string> const& words)
-try {
+inline arguments parse(std::vector<std::string> const& words)
+{
     std::vector<std::string> switches, with_value;
     for (auto const& o : options)
         if (std::ranges::count(with_value, o.name) == 0)
             (o.value.empty() ? switches : with_value).emplace_back(o.name);
-    return {words, switches, with_value};
-} catch (std::invalid_argument const& e) {
-    throw bad_usage{e.what()};
-}
-
-inline arguments parse(std::vector<std::string> const& words)
-{
+    tool::command_line const given(words, switches, with_value);
     arguments a;
-    auto const [operands, given] = command_line_of(words);
-    for (auto const& w : operands) {
+    for (auto const& w : given.operands) {
         if (w.empty())
             throw bad_usage{"an argument is empty"};
         if (has_credentials(w))
@@ -203,7 +166,7 @@ inline arguments parse(std::vector<std::string> const& words)
     }
     if (!is_for(all_commands, a.command))
         throw bad_usage{"there is no command '" + a.command + "'"};
-    for (auto const& [name, value] : given) {
+    for (auto const& [name, value] : given.options) {
         std::string others;
         option const* found = nullptr;
         for (auto const& o : options)
@@ -213,8 +176,14 @@ inline arguments parse(std::vector<std::string> const& words)
             }
         if (found == nullptr)
             throw bad_usage{a.command + " has no option " + name + "; it has " + others};
-        a.take(*found, value);
+        // Other programs write blanks around numbers, and files have line breaks.
+        if (!found->value.empty() && !a.take(found->name, boost::trim_copy(value)))
+            throw bad_usage{name + " is '" + value + "'; it takes " + std::string(found->value)};
     }
+    a.json = given.has("--json");
+    a.hex = given.has("--hex");
+    a.follow = given.has("--follow");
+    a.apply = given.has("--apply");
     if (a.paths.size() == 2 && a.command != "compare" && looks_like_url(a.paths[1]))
         throw bad_usage{url_refusal(a.paths[1])};
     if ((a.numbers.contains("--history") || !a.log_keys.empty()) &&

@@ -95,27 +95,26 @@ perdure::error_code restore_from_s3(arguments const& a, std::uint64_t last, outp
     for (auto const& name : done.damaged)
         losses.push_back(name + " is damaged and was left out");
     if (ec == perdure::errc::no_snapshot)
-        std::cerr
-            << "perdure-inspect: 'perdure-ctl times' lists what the backup can restore; to go "
-               "back before an earlier restore, name that history with --history\n";
+        say("'perdure-ctl times' lists what the backup can restore; to go "
+            "back before an earlier restore, name that history with --history");
     if (!ec && done.records.last < last &&
         ends_before(from, to.packing, done.history, done.records.last + 1)) {
         if (auto const loss = lost_end(from, to.packing, done, url); !loss.empty())
             losses.push_back(loss);
         if (a.time && done.unix_ms < to.unix_ms)
-            std::cerr << "perdure-inspect: " << ends_before_time << '\n';
+            say(ends_before_time);
         else if (a.numbers.contains("--position"))
-            std::cerr << "perdure-inspect: the backup ends at " << done.records.last << '\n';
+            say("the backup ends at ", done.records.last);
     }
     for (auto const& name : done.unreadable)
-        std::cerr << "perdure-inspect: " << name << " could not be read\n";
+        say(name, " could not be read");
     if (!ec && done.next_is_undated)
-        std::cerr << "perdure-inspect: the next records have no exact time, and may be older than "
-                     "--time; use --position to get them\n";
+        say("the next records have no exact time, and may be older than "
+            "--time; use --position to get them");
     if (!ec && done.first_late != 0)
-        std::cerr << "perdure-inspect: record " << done.first_late
-                  << " is restored although its time is after --time, because a clock went back; "
-                     "use --position to leave it out\n";
+        say("record ", done.first_late,
+            " is restored although its time is after --time, because a clock went back; "
+            "use --position to leave it out");
     if (!ec)
         out.item("copy", {{"from", "s3://" + bucket + '/' + found.front()},
                           {"records", done.records.last + 1 - done.records.first},

@@ -4,18 +4,18 @@
 #ifndef PERDURE_TOOLS_INSPECT_LOG_KEYS_HPP
 #define PERDURE_TOOLS_INSPECT_LOG_KEYS_HPP
 
+#include "../common/plain_text.hpp"
 #include <perdure/bytes/codec.hpp>
 #include <perdure/wal/aes_gcm.hpp>
 
+#include <boost/algorithm/hex.hpp>
+
 #include <algorithm>
-#include <charconv>
-#include <cstddef>
 #include <cstdint>
 #include <fstream>
 #include <memory>
 #include <sstream>
 #include <string>
-#include <system_error>
 
 namespace inspect {
 
@@ -35,8 +35,7 @@ perdure::aes_gcm_encryption::key read_key(std::string const& path, auto require)
     require(text.size() == 2 * key.size() &&
                 text.find_first_not_of("0123456789abcdefABCDEF") == std::string::npos,
             path + " must be a readable file with a key of 32 bytes or 64 hexadecimal digits");
-    for (std::size_t i = 0; i != key.size(); ++i)
-        key[i] = static_cast<std::byte>(std::stoul(text.substr(2 * i, 2), nullptr, 16));
+    boost::algorithm::unhex(text, reinterpret_cast<unsigned char*>(key.data()));
     return key;
 }
 
@@ -47,15 +46,13 @@ std::shared_ptr<perdure::aes_gcm_encryption> read_log_keys(std::string const& va
     std::istringstream list(value);
     for (std::string item; std::getline(list, item, ',');) {
         auto const sign = item.find('=');
-        std::uint32_t id = 0;
-        auto const* const end = item.data() + (std::min)(sign, item.size());
-        auto const [after, ec] = std::from_chars(item.data(), end, id);
-        require(sign != std::string::npos && ec == std::errc() && after == end,
+        auto const id = tool::detail::number_in<std::uint32_t>(item.substr(0, sign));
+        require(sign != std::string::npos && id,
                 "--log-keys has '" + item + "', but takes ID=FILE");
         if (auto const key = read_key(item.substr(sign + 1), require); keys)
-            keys->add(id, key);
+            keys->add(*id, key);
         else
-            keys = std::make_shared<perdure::aes_gcm_encryption>(id, key);
+            keys = std::make_shared<perdure::aes_gcm_encryption>(*id, key);
     }
     return keys;
 }

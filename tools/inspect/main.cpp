@@ -19,6 +19,7 @@
 #include <perdure/wal/detail/read/log_tail.hpp>
 #include <perdure/wal/detail/recover/second_directory.hpp>
 
+#include <boost/algorithm/hex.hpp>
 #include <boost/asio/io_context.hpp>
 
 #include <algorithm>
@@ -42,6 +43,17 @@ using perdure::recovery_outcome;
 
 enum exit_code { clean = 0, torn_tail = 1, corruption = 2, input_output = 3, wrong_usage = 64 };
 
+/// Ends the command.
+struct failure {
+    int code;
+};
+
+[[noreturn]] void fail(int code, auto const&... message)
+{
+    say(message...);
+    throw failure{code};
+}
+
 class inspector {
 public:
     explicit inspector(arguments a) : args_(std::move(a)), out_(args_.json) {}
@@ -62,24 +74,21 @@ public:
         for (auto& path : args_.paths)
             if (!from_s3 || &path != &args_.paths[0])
                 path = named_path(path);
-        error_code ec;
         if (from_s3) {
             if (c != "restore")
                 throw bad_usage{c + " works on directories; restore makes one of a backup in S3"};
             if (args_.mode)
                 throw bad_usage{"--mode is for logs on disk, not for a backup in S3"};
             std::vector<std::string> losses;
-            ec = restore_from_s3(args_, last_wanted(), out_, losses);
+            auto const ec = restore_from_s3(args_, last_wanted(), out_, losses);
             for (auto const& loss : losses)
-                std::cerr << "perdure-inspect: " << loss << '\n';
+                say(loss);
             return ec ? failed(args_.paths[0], ec) : losses.empty() ? clean : corruption;
         }
-        if (!find(args_.paths[0], at_))
-            return input_output;
+        at_ = find(args_.paths[0]);
         if (c == "merge")
             return merge();
-        if (!is_merged(args_.shared_log ? args_.shared_log : at_.log))
-            return input_output;
+        require_merged(args_.shared_log ? args_.shared_log : at_.log);
         if (args_.shared_log &&
             (!at_.binding || shared_log_id(log_directory(*args_.shared_log)) != at_.binding->log))
             throw bad_usage{args_.paths[0] + " is no member of a shared log in " +
@@ -95,11 +104,8 @@ public:
                             " is a shared log, which its program repairs. Copy each member with "
                             "'backup DIR OUT --shared-log " +
                             *at_.log + "'"};
-        if (!at_.log && !at_.snapshots) {
-            std::cerr << "perdure-inspect: there is neither a log nor a snapshot in "
-                      << args_.paths[0] << '\n';
-            return input_output;
-        }
+        if (!at_.log && !at_.snapshots)
+            fail(input_output, "there is neither a log nor a snapshot in ", args_.paths[0]);
         if (c == "verify")
             return verify();
         if (c == "stat")
@@ -120,33 +126,26 @@ public:
             return repair();
         if (c == "cut")
             return cut();
-        if (c == "alone")
-            return alone();
-        throw std::logic_error("the command " + c + " is not built in");
+        return alone();
     }
 
 private:
     // Finds the parts of a directory, or says why this tool cannot read all of them.
-    bool find(std::string const& directory, places& found)
+    static places find(std::string const& directory)
     {
         error_code ec;
-        found = find_places(directory, ec);
+        auto found = find_places(directory, ec);
         if (ec)
-            failed(directory, ec);
-        else if (is_unfinished(directory))
-            std::cerr << "perdure-inspect: " << directory
-                      << " is an unfinished copy; make it again\n";
-        else
-            return true;
-        return false;
+            fail(input_output, directory, ": ", ec.message());
+        if (is_unfinished(directory))
+            fail(input_output, directory, " is an unfinished copy; make it again");
+        return found;
     }
 
-    bool is_merged(std::optional<std::string> const& log)
+    static void require_merged(std::optional<std::string> const& log)
     {
-        if (files fs; !log || !perdure::detail::is_unmerged(fs, *log, packing()))
-            return true;
-        std::cerr << "perdure-inspect: " << *log << ": " << perdure::detail::merge_advice << '\n';
-        return false;
+        if (files fs; log && perdure::detail::is_unmerged(fs, *log, packing()))
+            fail(input_output, *log, ": ", perdure::detail::merge_advice);
     }
 
     int merge()
@@ -166,11 +165,9 @@ private:
         std::ifstream files[2];
         for (int i : {0, 1}) {
             files[i].open(args_.paths[i]);
-            if (!files[i] || files[i].peek() < '0' || files[i].peek() > '9') {
-                std::cerr << "perdure-inspect: " << args_.paths[i]
-                          << " is no file that perdure::rehearse has written\n";
-                return input_output;
-            }
+            if (!files[i] || files[i].peek() < '0' || files[i].peek() > '9')
+                fail(input_output, args_.paths[i],
+                     " is no file that perdure::rehearse has written");
         }
         std::string a, b;
         auto const next = [&](std::ifstream& file, std::string& line) {
@@ -217,10 +214,15 @@ private:
         return std::min<position>(args_.number("--position", all), all);
     }
 
-    int failed(std::string const& where, error_code const& ec)
+    static int failed(std::string const& where, error_code const& ec)
     {
-        std::cerr << "perdure-inspect: " << where << ": " << ec.message() << '\n';
+        say(where, ": ", ec.message());
         return code_of(ec);
+    }
+    static void check(error_code const& ec, std::string const& where)
+    {
+        if (ec)
+            throw failure{failed(where, ec)};
     }
     // That this tool has no key or is too old says nothing against what is stored.
     static int code_of(error_code const& ec)
@@ -255,10 +257,10 @@ private:
     {
         if (wanted <= log.last || !at_.lacks_end(log))
             return clean;
-        std::cerr << "perdure-inspect: the manifest says that record " << at_.identity->end.durable
-                  << " was durable, but " << *at_.log << " ends at " << log.last
-                  << "; restore a backup, or give up the lost commands with 'cut --position "
-                  << log.last << "'\n";
+        say("the manifest says that record ", at_.identity->end.durable, " was durable, but ",
+            *at_.log, " ends at ", log.last,
+            "; restore a backup, or give up the lost commands with 'cut --position ", log.last,
+            "'");
         return corruption;
     }
 
@@ -276,10 +278,10 @@ private:
         auto const gap = std::ranges::lower_bound(gaps, next, {}, &position_range::last);
         if (no_store || gap == gaps.end())
             return clean;
-        std::cerr << "perdure-inspect: neither the log nor a snapshot has the commands "
-                  << to_string(*gap) << ", and a durable state skips none; use another copy, or "
-                  << "give up all later commands too with 'restore " << at_.state->root()
-                  << " OUT --mode salvage --position " << std::max(gap->first, next) - 1 << "'\n";
+        say("neither the log nor a snapshot has the commands ", to_string(*gap),
+            ", and a durable state skips none; use another copy, or ",
+            "give up all later commands too with 'restore ", at_.state->root(),
+            " OUT --mode salvage --position ", std::max(gap->first, next) - 1, "'");
         return corruption;
     }
 
@@ -336,13 +338,12 @@ private:
         for (auto const& s : all)
             if (auto const of = s.info.log_id;
                 !s.error && of != perdure::hash128() && (of.high != id.high || of.low != id.low)) {
-                std::cerr << "perdure-inspect: " << s.name << " belongs to another log\n";
+                say(s.name, " belongs to another log");
                 return corruption;
             }
         if (stands_within(log, all) || (all.empty() && perdure::detail::reaches_end(1, log)))
             return clean;
-        std::cerr << "perdure-inspect: no intact snapshot stands within the log, which begins at "
-                  << log.first << '\n';
+        say("no intact snapshot stands within the log, which begins at ", log.first);
         return corruption;
     }
 
@@ -377,10 +378,9 @@ private:
             at_.identity->of == manifest::kind::alone && !log.error && log.front > 1;
         if (at_.log && (at_.snapshots || !needs_snapshot))
             return clean;
-        std::cerr << "perdure-inspect: the state needs "
-                  << (at_.log ? at_.state->snapshots() : at_.state->log())
-                  << ", which is missing; mount it. If the program keeps it elsewhere, verify each "
-                     "part by itself\n";
+        say("the state needs ", (at_.log ? at_.state->snapshots() : at_.state->log()),
+            ", which is missing; mount it. If the program keeps it elsewhere, verify each "
+            "part by itself");
         return input_output;
     }
 
@@ -475,11 +475,12 @@ private:
         bool printable = !args_.hex;
         for (char const c : text)
             printable = printable && static_cast<unsigned char>(c) >= 0x20 && c != 0x7f;
-        out_.row("record",
-                 {{"position", p},
-                  {"written_ms", ms},
-                  {"size", text.size()},
-                  {printable ? "text" : "hex", printable ? std::string(text) : hex(text)}});
+        out_.row("record", {{"position", p},
+                            {"written_ms", ms},
+                            {"size", text.size()},
+                            {printable ? "text" : "hex",
+                             printable ? std::string(text)
+                                       : boost::algorithm::hex_lower(std::string(text))}});
     }
 
     int dump()
@@ -600,27 +601,27 @@ private:
                                 ", which holds its source; give the copy another name"};
             std::filesystem::remove_all(target.root());
         }
-        if (!ec)
-            target.begin(ec);
-        if (ec) {
+        try {
+            if (!ec)
+                target.begin(ec);
+            check(ec, args_.paths[1]);
+            return fill(target, range, with_snapshots, is_state);
+        } catch (failure const&) {
             target.discard();
-            return failed(args_.paths[1], ec);
+            throw;
         }
+    }
+    int fill(draft& target, copy_range const& range, bool with_snapshots, bool is_state)
+    {
+        error_code ec;
         std::optional<snapshot_copy> snapshots;
         if (with_snapshots && at_.snapshots)
             snapshots.emplace(*at_.snapshots, target.snapshots());
-        copied_log c;
-        if (int const broken = copy_parts(range, at_.log ? target.log() : "", c, snapshots);
-            broken != clean) {
-            target.discard();
-            return broken;
-        }
+        auto const c = copy_parts(range, at_.log ? target.log() : "", snapshots);
         // Only a later record proves that a copy has all records up to a time.
         int result = check_end(c.source, args_.time ? range.last + 1 : range.last);
-        if (result != clean && (mode() == recovery_mode::tail || mode() == recovery_mode::strict)) {
-            target.discard();
-            return result;
-        }
+        if (result != clean && (mode() == recovery_mode::tail || mode() == recovery_mode::strict))
+            throw failure{result};
         if (is_state)
             copy_identity(*at_.state, state_directory(target.root()), c.source.log,
                           c.positions.last + 1, ec);
@@ -628,17 +629,14 @@ private:
             note_lost_tail(at_, mode(), range.last, target.root(), ec);
         if (!ec && is_state && at_.log)
             copy_damaged_tail_note(*at_.state, state_directory(target.root()), ec);
-        if (ec) {
-            target.discard();
-            return failed(args_.paths[0], ec);
-        }
+        check(ec, args_.paths[0]);
         if (at_.log) {
             out_.item("copy", {{"records", c.records},
                                {"first", c.positions.first},
                                {"last", c.positions.last},
                                {"written_ms", c.last_written_ms}});
             if (range.last != copy_range().last && c.positions.last < range.last)
-                std::cerr << "perdure-inspect: the log ends at " << c.positions.last << '\n';
+                say("the log ends at ", c.positions.last);
             result = worse(result, code_of(c.source));
         }
         int verified = clean;
@@ -647,16 +645,12 @@ private:
             snapshots->finish(c.entries && range.last != copy_range().last ? c.entries->next
                                                                            : range.last + 1,
                               extent, ec);
-            if (ec) {
-                target.discard();
-                return failed(snapshots->where(), ec);
-            }
+            check(ec, snapshots->where());
             for (auto const& s : snapshots->copied())
                 if (at_.identity && s.info.codec_version == perdure::detail::checkpoint_version) {
-                    target.discard();
-                    std::cerr << "perdure-inspect: the copy would lack the state's database; use "
-                                 "perdure-ctl backup or a continuous backup\n";
-                    return failed(args_.paths[0], perdure::errc::wrong_type);
+                    say("the copy would lack the state's database; use "
+                        "perdure-ctl backup or a continuous backup");
+                    check(perdure::errc::wrong_type, args_.paths[0]);
                 }
             out_.item("snapshots", {{"copied", snapshots->copied().size()},
                                     {"left_out", snapshots->left_out()}});
@@ -666,11 +660,10 @@ private:
                 verified = check_together(extent, c.source.log, snapshots->copied());
         }
         // The copy is judged as it stands on disk, before it gets its name.
-        arguments check;
-        check.command = "verify";
-        check.json = args_.json;
-        check.paths = {target.root()};
-        inspector judge(check);
+        auto same = args_;
+        same.mode.reset();
+        same.paths = {target.root()};
+        inspector judge(same);
         if (at_.log)
             judge.at_.log = target.log();
         if (snapshots)
@@ -679,8 +672,7 @@ private:
         if (verified == clean)
             verified = judge.verify();
         if (verified != clean) {
-            std::cerr << "perdure-inspect: the copy cannot be trusted and stays in "
-                      << target.root() << '\n';
+            say("the copy cannot be trusted and stays in ", target.root());
             return worse(verified, result);
         }
         // The copy is true to its source, but cannot open if the source could not.
@@ -696,45 +688,39 @@ private:
     }
     // Snapshots first: the log then reaches back to them, unless it was trimmed meanwhile. In that case there are newer
     // snapshots, which may stand within the log as it was copied; else copying begins again.
-    int copy_parts(copy_range const& range, std::string const& to_log, copied_log& c,
-                   std::optional<snapshot_copy>& snapshots)
+    copied_log copy_parts(copy_range const& range, std::string const& to_log,
+                          std::optional<snapshot_copy>& snapshots)
     {
         error_code ec;
         for (int attempt = 1;; ++attempt) {
-            if (snapshots)
+            if (snapshots) {
                 snapshots->add(range.last + 1, ec);
-            if (ec)
-                return failed(snapshots->where(), ec);
+                check(ec, snapshots->where());
+            }
             if (to_log.empty())
-                return clean;
-            c = at_.binding
+                return {};
+            auto c =
+                at_.binding
                     ? copy_stream(at_, std::filesystem::path(to_log).parent_path().string(), mode())
                     : copy_log(at_, to_log, range, mode());
-            if (c.error) {
+            if (c.error)
                 print("log", c.source);
-                return failed(*at_.log, c.error);
-            }
+            check(c.error, *at_.log);
             // A snapshot may stand right before the first record.
             auto const front = c.source.front;
-            if (front > 1 && range.last + (snapshots ? 1 : 0) < front) {
-                std::cerr << "perdure-inspect: " << *at_.log << " begins at record " << front
-                          << ", and so has nothing up to " << range.last << '\n';
-                return wrong_usage;
-            }
+            if (front > 1 && range.last + (snapshots ? 1 : 0) < front)
+                fail(wrong_usage, *at_.log, " begins at record ", front,
+                     ", and so has nothing up to ", range.last);
             auto const extent = extent_of(c.positions, c.entries);
             if (!snapshots || snapshots->within(extent))
-                return clean;
+                return c;
             auto const seen = snapshots->add(extent.next, ec);
-            if (ec)
-                return failed(snapshots->where(), ec);
+            check(ec, snapshots->where());
             // Without a newer one it was not a trim, and check_together judges.
             if (seen == 0 || snapshots->within(extent))
-                return clean;
-            if (attempt == attempts_max) {
-                std::cerr << "perdure-inspect: " << *at_.log
-                          << " is trimmed faster than it can be copied\n";
-                return input_output;
-            }
+                return c;
+            if (attempt == attempts_max)
+                fail(input_output, *at_.log, " is trimmed faster than it can be copied");
         }
     }
 
@@ -770,9 +756,10 @@ private:
 
     // -- what changes a log
 
-    // Copies all files of the log to a new directory beside it.
-    bool copy_aside(std::string& to)
+    // Copies all files of the log to a new directory beside it, and returns that.
+    std::string copy_aside()
     {
+        std::string to;
         files fs;
         error_code ec;
         for (int n = 1; to.empty() || std::filesystem::exists(to); ++n)
@@ -784,20 +771,17 @@ private:
                     copy_file(*at_.log + '/' + entry.name, to + '/' + entry.name, ec);
         if (!ec)
             fs.sync_directory(to, ec);
-        if (ec)
-            failed(to, ec);
-        return !ec;
+        check(ec, to);
+        return to;
     }
 
-    // Run it before a repair or a cut. Returns false after an error.
-    bool note_tail(recovery_mode mode, position last = perdure::wal_format::position_limit)
+    // Run it before a repair or a cut.
+    void note_tail(recovery_mode mode, position last = perdure::wal_format::position_limit)
     {
-        error_code ec;
-        if (at_.state)
+        if (error_code ec; at_.state) {
             note_lost_tail(at_, mode, last, at_.state->root(), ec);
-        if (ec)
-            failed(at_.state->root(), ec);
-        return !ec;
+            check(ec, at_.state->root());
+        }
     }
 
     // The state gets another history than the one that its backups have.
@@ -838,8 +822,7 @@ private:
         error_code ec;
         auto const report = log.open(ec);
         out_.item("opened", {{"report", to_string(report)}});
-        if (ec)
-            return failed(*at_.log, ec);
+        check(ec, *at_.log);
         forget_backups();
         int result = f ? f(log, io) : int{clean};
         log.async_close([&](error_code e) { ec = e; });
@@ -847,8 +830,8 @@ private:
         io.run();
         return ec ? failed(*at_.log, ec) : result;
     }
-    // Whether nobody has it open.
-    bool is_free()
+    // Fails if somebody has the log open.
+    void require_free()
     {
         files fs;
         error_code ec;
@@ -860,8 +843,7 @@ private:
             perdure::detail::directory_lock::take(fs, *at_.log, perdure::detail::directory_use::log,
                                                   ec);
         if (ec == perdure::errc::locked)
-            failed(*at_.log, ec);
-        return ec != perdure::errc::locked;
+            check(ec, *at_.log);
     }
 
     // Runs one repair, and passes the records that `mine` lacks to `keep`, unless that is empty.
@@ -914,9 +896,8 @@ private:
     int mend()
     {
         error_code ec;
-        places other;
-        if (!find(named_path(*args_.from), other) || !is_merged(other.log))
-            return input_output;
+        auto const other = find(named_path(*args_.from));
+        require_merged(other.log);
         if (!other.log)
             return failed(*args_.from, perdure::errc::segment_missing);
         bool const lacks_end = at_.identity && at_.lacks_end(salvaged());
@@ -932,16 +913,11 @@ private:
         o.directory = *other.log;
         perdure::closed_log_copy<files> theirs(files(), o, random());
         auto const before = mine.open(ec);
-        if (ec)
-            return failed(*at_.log, ec);
+        check(ec, *at_.log);
         auto const there = theirs.open(ec);
-        if (ec)
-            return failed(*other.log, ec);
-        if (mine.id() != theirs.id()) {
-            std::cerr << "perdure-inspect: " << *other.log << " is another log, no copy of "
-                      << *at_.log << '\n';
-            return input_output;
-        }
+        check(ec, *other.log);
+        if (mine.id() != theirs.id())
+            fail(input_output, *other.log, " is another log, no copy of ", *at_.log);
         out_.item("log", {{"report", to_string(before)}});
         out_.item("other", {{"report", to_string(there)}});
         if (lacks_end)
@@ -957,8 +933,7 @@ private:
         // Without --apply, a comparison counts the lost records twice.
         if (!ec && found.undecided == 0 && found.items != 0)
             found = fetch(mine, theirs, args_.apply || before.lost.empty(), keep, ec);
-        if (ec)
-            return failed(*at_.log, ec);
+        check(ec, *at_.log);
         auto const done = [&](std::string const& what, int code) {
             out_.item("repair", {{"done", what},
                                  {"fetched", found.items},
@@ -971,9 +946,8 @@ private:
         bool const damaged = before.outcome == recovery_outcome::damaged || lacks_end;
         if (error_code none;
             found.undecided != 0 && !files().list(*at_.log + "/found", none).empty())
-            std::cerr << "perdure-inspect: " << *at_.log
-                      << "/found has records from an earlier repair; delete it if that used a "
-                         "wrong copy\n";
+            say(*at_.log, "/found has records from an earlier repair; delete it if that used a "
+                          "wrong copy");
         if (found.undecided != 0)
             return done("nothing: both have other records at the same positions", corruption);
         if (!damaged && found.items == given_up)
@@ -989,13 +963,11 @@ private:
                         "from a third "
                         "copy too, or give up the rest with --mode salvage",
                         corruption);
-        std::string copy;
-        if (!copy_aside(copy) || !note_tail(recovery_mode::salvage))
-            return input_output;
+        auto const copy = copy_aside();
+        note_tail(recovery_mode::salvage);
         auto const after = mine.finish(ec);
         out_.item("opened", {{"report", to_string(after)}});
-        if (ec)
-            return failed(*at_.log, ec);
+        check(ec, *at_.log);
         return done(std::string(is_whole ? "what was lost is there again"
                                          : "the records that both have lost are given up") +
                         "; the files as they were are in " + copy,
@@ -1032,9 +1004,9 @@ private:
             out_.item("repair", {{"done", "nothing: --apply does it, and copies the log first"}});
             return code_of(before);
         }
-        std::string copy;
-        if (!is_free() || !copy_aside(copy) || !note_tail(mode))
-            return input_output;
+        require_free();
+        auto const copy = copy_aside();
+        note_tail(mode);
         auto const result = change(mode, {});
         out_.item("repair",
                   {{"done", "opened in mode " + std::string(to_string(mode))}, {"copy", copy}});
@@ -1105,9 +1077,9 @@ private:
                               {"would_drop", dropped}});
             return clean;
         }
-        std::string copy;
-        if (!is_free() || !copy_aside(copy) || !note_tail(mode(), last))
-            return input_output;
+        require_free();
+        auto const copy = copy_aside();
+        note_tail(mode(), last);
         return change(mode(), [&](perdure::wal& log, boost::asio::io_context& io) {
             error_code ec;
             log.async_truncate(last, [&](error_code e) { ec = e; });
@@ -1156,21 +1128,15 @@ private:
     {
         error_code ec;
         auto member = read_member(ec);
-        if (ec)
-            return failed(args_.paths[0], ec);
-        if (!member.has_state()) {
-            std::cerr << "perdure-inspect: " << args_.paths[0]
-                      << " has no snapshot that can be read, and its log begins behind entry "
-                      << member.log().base() << '\n';
-            return input_output;
-        }
+        check(ec, args_.paths[0]);
+        if (!member.has_state())
+            fail(input_output, args_.paths[0],
+                 " has no snapshot that can be read, and its log begins behind entry ",
+                 member.log().base());
         auto const members = member.members();
         auto const* const self = member.self(members);
-        if (!self) {
-            std::cerr << "perdure-inspect: " << args_.paths[0]
-                      << " is not the directory of a group's member\n";
-            return input_output;
-        }
+        if (!self)
+            fail(input_output, args_.paths[0], " is not the directory of a group's member");
         std::string all;
         for (auto const& m : members.members)
             all += (all.empty() ? "" : ", ") + std::to_string(m.id);
@@ -1198,19 +1164,18 @@ private:
                   "accepted_from, and then the one that has most"}});
             return lacks_end ? corruption : clean;
         }
-        std::string copy;
-        if (!is_free() || !copy_aside(copy))
-            return input_output;
+        require_free();
+        auto const copy = copy_aside();
         auto const records = member.go_on_alone(std::random_device()() |
                                                 std::uint64_t(std::random_device()()) << 32);
         return change(recovery_mode::salvage, [&](perdure::wal& log, boost::asio::io_context&) {
             std::vector<std::span<std::byte const>> const group(records.begin(), records.end());
-            error_code failure;
-            log.append_group(std::span(group), perdure::durability::disk, failure);
-            if (!failure)
-                give_up_end(before.log, before.last, failure);
-            if (failure)
-                return failed(*at_.log, failure);
+            error_code unwritten;
+            log.append_group(std::span(group), perdure::durability::disk, unwritten);
+            if (!unwritten)
+                give_up_end(before.log, before.last, unwritten);
+            if (unwritten)
+                return failed(*at_.log, unwritten);
             out_.item("alone", {{"done", "it goes on alone. Start it, empty the directories of "
                                          "the others, and add them"},
                                 {"copy", copy}});
@@ -1228,7 +1193,8 @@ private:
 int main(int argc, char** argv)
 {
     std::vector<std::string> const words(argv + 1, argv + argc);
-    if (words.empty() || words[0] == "-h" || std::ranges::count(words, "--help") != 0) {
+    if (words.empty() || std::ranges::count(words, "-h") != 0 ||
+        std::ranges::count(words, "--help") != 0) {
         std::cout << usage;
         return words.empty() ? int{wrong_usage} : 0;
     }
@@ -1236,11 +1202,13 @@ int main(int argc, char** argv)
         int const result = inspector(parse(words)).run();
         output::flush();
         return result;
+    } catch (failure const& f) {
+        return f.code;
     } catch (bad_usage const& e) {
-        std::cerr << "perdure-inspect: " << e.what << "; --help tells more\n";
+        say(e.what(), "; --help tells more");
         return wrong_usage;
     } catch (std::exception const& e) {
-        std::cerr << "perdure-inspect: " << e.what() << '\n';
+        say(e.what());
         return input_output;
     }
 }

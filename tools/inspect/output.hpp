@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <iomanip>
 #include <iostream>
+#include <optional>
 #include <stdexcept>
 #include <string>
 #include <string_view>
@@ -22,18 +23,18 @@ namespace inspect {
 struct field {
     std::string name;
     std::string text;
-    bool number = false;
+    std::optional<std::uint64_t> number{};
 
     field(std::string n, std::string_view t) : name(std::move(n)), text(t) {}
     field(std::string n, char const* t) : name(std::move(n)), text(t) {}
     field(std::string n, std::unsigned_integral auto v)
-        : name(std::move(n)), text(std::to_string(v)), number(true)
+        : name(std::move(n)), text(std::to_string(v)), number(v)
     {
     }
 };
 
 /// Each byte becomes the character of its number, because JSON has no bytes.
-inline std::string json_text(std::string_view bytes)
+inline std::string as_utf8(std::string_view bytes)
 {
     std::string utf8;
     for (char const c : bytes)
@@ -41,18 +42,13 @@ inline std::string json_text(std::string_view bytes)
             utf8 += c;
         else
             utf8 += {static_cast<char>(0xc0 | u >> 6), static_cast<char>(u & 0xbf)};
-    return tool::detail::json_text(utf8);
+    return utf8;
 }
 
-inline std::string hex(std::string_view bytes)
+/// A remark on standard error.
+void say(auto const&... parts)
 {
-    static constexpr char digits[] = "0123456789abcdef";
-    std::string out;
-    for (char const c : bytes) {
-        out += digits[static_cast<unsigned char>(c) >> 4];
-        out += digits[static_cast<unsigned char>(c) & 15];
-    }
-    return out;
+    ((std::cerr << "perdure-inspect: ") << ... << parts) << '\n';
 }
 
 /** What the tool says: JSON, one object a line, or columns for people.
@@ -99,10 +95,11 @@ public:
 private:
     static void line(std::string const& kind, std::vector<field> const& fields)
     {
-        std::cout << "{\"kind\":" << json_text(kind);
+        boost::json::object all{{"kind", kind}};
         for (auto const& f : fields)
-            std::cout << ',' << json_text(f.name) << ':' << (f.number ? f.text : json_text(f.text));
-        std::cout << "}\n";
+            all[f.name] =
+                f.number ? boost::json::value(*f.number) : boost::json::value(as_utf8(f.text));
+        std::cout << tool::detail::json_line(all) << '\n';
     }
 
     bool json_;

@@ -30,7 +30,6 @@
 
 namespace asio = boost::asio;
 using namespace std::chrono_literals;
-using tool::detail::json_text;
 
 namespace {
 
@@ -54,23 +53,16 @@ struct arguments {
 arguments parse(int argc, char** argv)
 {
     tool::command_line const given({argv + 1, argv + argc}, {"--json", "--once"}, {"--interval"});
-    arguments a{given.operands};
-    for (auto const& [word, value] : given.options) {
-        if (word == "--help") {
-            std::cout << usage;
-            std::exit(0);
-        } else if (word == "--json") {
-            a.json = true;
-        } else if (word == "--once") {
-            a.once = true;
-        } else {
-            if (value.size() > 8 || value.find_first_not_of("0123456789") != value.npos ||
-                std::stol(value) < 10)
-                throw std::invalid_argument("--interval is '" + value +
-                                            "'; milliseconds, at least 10");
-            a.interval = std::chrono::milliseconds(std::stol(value));
-        }
+    if (given.has("--help")) {
+        std::cout << usage;
+        std::exit(0);
     }
+    auto const interval = given.value("--interval", "1000");
+    int const ms = tool::detail::number_in<int>(interval).value_or(0);
+    if (ms < 10 || ms >= 100'000'000)
+        throw std::invalid_argument("--interval is '" + interval + "'; milliseconds, at least 10");
+    arguments a{given.operands, std::chrono::milliseconds(ms), given.has("--json"),
+                given.has("--once")};
     if (a.targets.empty())
         throw std::invalid_argument("whom shall I watch? Name a TARGET, such as localhost:5432");
     return a;
@@ -96,9 +88,11 @@ void tell(arguments const& a, std::string const& target, std::string const& what
           std::string const& why)
 {
     if (a.json)
-        std::cout << "{\"time\":" << json_text(clock_text()) << ",\"target\":" << json_text(target)
-                  << ",\"status\":" << json_text(what) << ",\"because\":" << json_text(why)
-                  << "}\n";
+        std::cout << tool::detail::json_line({{"time", clock_text()},
+                                              {"target", target},
+                                              {"status", what},
+                                              {"because", why}})
+                  << '\n';
     else
         std::cout << clock_text() << "  " << target << "  " << what << ": " << why << '\n';
     std::cout.flush();
