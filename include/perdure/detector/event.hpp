@@ -10,7 +10,9 @@
 #include <chrono>
 #include <cstdint>
 #include <iomanip>
+#include <optional>
 #include <ostream>
+#include <vector>
 
 namespace perdure {
 
@@ -130,6 +132,16 @@ struct peer_event {
     peer_evidence evidence{}; ///< What the decision rests on.
     /// Earlier events of this peer that nobody fetched in time and that this one replaces.
     std::uint64_t skipped = 0;
+    /// The node that reports the event. Only `heartbeats` knows it.
+    std::optional<node_id> observer{};
+    /// Only if is_own(): the peers that this node has heard, and that are not down.
+    std::vector<node_id> heard{};
+
+    /** Whether this is a node's one event about itself: `up`, when its `startup_grace` is over.
+     *
+     *  Only a `heartbeats` that joins reports it. Seeds know no dead nodes, so no other event would show that one is missing.
+     */
+    bool is_own() const { return observer == node; }
 
     friend bool operator==(peer_event const&, peer_event const&) = default;
 };
