@@ -1,16 +1,19 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-// Draws joins, leaves, restarts, pauses, partitions and new descriptions, with and without observers.
-// Once the faults end, every node's events must add up to the same view, and that view must stay.
+// Draws joins, leaves, restarts, pauses, deployments, partitions, one-way links and new descriptions,
+// with and without observers. While the faults last, dead nodes must go down and stay down. Once the
+// faults end, every node's events must add up to the same view, and that view must stay.
 
 #include "membership/simulated_fleet.hpp"
 #include "support/catch.hpp"
 #include "support/seeds.hpp"
 
 #include <chrono>
+#include <cstddef>
 #include <cstdint>
 #include <iterator>
+#include <map>
 #include <set>
 #include <sstream>
 #include <string>
@@ -30,7 +33,19 @@ public:
             common.join.forget_after = 20s;
         if (has_observers && random().chance(0.3))
             common.tolerated_pause = 300ms;
-        last_ = 2 + random().below(has_observers ? 14 : 4);
+        // In a small fleet, nearly every node is a neighbour on some ring, which hides missed news.
+        last_ = 2 + random().below(!has_observers ? 4 : random().chance(0.05) ? 40 : 14);
+        on_event = [this, removes = has_observers && random().chance(0.2)](node_id viewer,
+                                                                           peer_event const& e) {
+            if (e.change == peer_change::down && removes &&
+                (*this)[viewer].status(e.node) == peer_status::down)
+                (*this)[viewer].remove_peer(e.node);
+            // Without observers, a node that thaws believes the heartbeats that have waited for it.
+            if (common.observers &&
+                (e.change == peer_change::up || e.change == peer_change::restarted) &&
+                is_long_dead(e.node) && !thawed_lately(viewer))
+                ghosts << milliseconds() << " ms: " << viewer << " reports " << e << '\n';
+        };
     }
 
     void disturb()
@@ -40,9 +55,11 @@ public:
             step();
             machines.run_for(random().between(0ms, random().chance(0.2) ? 12s : 1s));
         }
+        if (random().chance(0.3))
+            let_faults_last();
         machines.heal();
-        for (auto const id : frozen_)
-            machines.thaw(name(id));
+        while (!frozen_.empty())
+            thaw(*frozen_.begin());
         if (!running.contains(1)) // Nodes that have forgotten each other need their seed.
             start(1);
     }
@@ -60,6 +77,7 @@ public:
     }
 
     std::ostringstream story;
+    std::ostringstream ghosts; ///< Dead nodes that stayed up, or came back.
 
 private:
     // A node without observers judges alone, and heavy loss makes it wrong.
@@ -73,26 +91,53 @@ private:
     }
     simulation::random_stream& random() { return machines.random(); }
 
+    std::int64_t milliseconds() { return machines.now().count() / 1'000'000; }
+    bool is_long_dead(node_id id)
+    {
+        return !running.contains(id) && machines.now() - died_at_.at(id) > 6s;
+    }
+    // Its program may only now get an event from before the pause.
+    bool thawed_lately(node_id id)
+    {
+        return thawed_at_.contains(id) && machines.now() - thawed_at_[id] < 10ms;
+    }
+    void thaw(node_id id)
+    {
+        frozen_.erase(id);
+        thawed_at_[id] = machines.now();
+        machines.thaw(name(id));
+    }
+
+    void let_faults_last()
+    {
+        machines.run_for(10s);
+        for (auto const viewer : running)
+            for (auto const& [id, text] : (*this)[viewer].view)
+                if (!frozen_.contains(viewer) && !running.contains(id))
+                    ghosts << viewer << " keeps " << id << " up while the faults last\n";
+    }
+
     void step()
     {
         auto const id = 1 + random().below(last_ + 1);
-        story << machines.now().count() / 1'000'000 << " ms: node " << id;
-        if (frozen_.erase(id) != 0) {
+        story << milliseconds() << " ms: node " << id;
+        if (frozen_.contains(id)) {
             story << " thaws\n";
-            return machines.thaw(name(id));
+            return thaw(id);
         }
         if (!running.contains(id)) {
             story << " starts\n";
             last_ = std::max(last_, id);
             return start(id);
         }
-        fault(id, random().below(9));
+        died_at_[id] = machines.now(); // It counts only if the node is then no longer running.
+        fault(id, random().below(11));
     }
     void fault(node_id id, std::uint64_t kind)
     {
-        constexpr char const* words[] = {"is killed", "crashes",     "leaves",
-                                         "restarts",  "freezes",     "changes its data",
-                                         "is split",  "loses links", "heals all links"};
+        constexpr char const* words[] = {
+            "is killed", "crashes", "leaves", "restarts", "freezes", "changes its data", "is split",
+            "loses links", "misses a deployment", "dies beside a one-way link", "heals all links"};
         story << ' ' << words[kind] << '\n';
         switch (kind) {
         case 0:
@@ -117,8 +162,48 @@ private:
                 if (other != id)
                     machines.block(name(is_deaf ? other : id), name(is_deaf ? id : other));
             return;
+        case 8:
+            return deploy_without(id);
+        case 9:
+            random().chance(0.5) ? kill(id) : crash(id);
+            return block_one_way();
         default:
             return machines.heal();
+        }
+    }
+    // Nodes with new ids replace others, whose addresses vanish with them.
+    void deploy_without(node_id paused)
+    {
+        frozen_.insert(paused);
+        machines.freeze(name(paused));
+        machines.run_for(random().between(0ms, 2s));
+        for (auto const id : some_with(paused)) {
+            if (id == 1 || frozen_.contains(id))
+                continue;
+            story << "  " << last_ + 1 << " replaces " << id << '\n';
+            if (random().chance(0.9))
+                (*this)[id].leave();
+            machines.run_for(1ms);
+            crash(id);
+            died_at_[id] = machines.now();
+            machines.run_for(random().between(0ms, 200ms));
+            start(++last_);
+        }
+        machines.run_for(random().between(0ms, 8s));
+        thaw(paused);
+    }
+    void block_one_way()
+    {
+        auto const any = [this] {
+            auto const place = random().below(running.size());
+            return *std::next(running.begin(), static_cast<std::ptrdiff_t>(place));
+        };
+        if (running.empty())
+            return;
+        auto const from = any();
+        if (auto const to = any(); from != to) {
+            story << "  " << from << " cannot send to " << to << '\n';
+            machines.block(name(from), name(to));
         }
     }
     std::set<node_id> some_with(node_id id)
@@ -132,6 +217,7 @@ private:
     }
 
     std::set<node_id> frozen_;
+    std::map<node_id, std::chrono::nanoseconds> died_at_, thawed_at_;
     node_id last_ = 0;
     int texts_ = 0;
 };
@@ -150,6 +236,8 @@ TEST_CASE("fleet: all views agree once the faults end", "[detector][sim]")
         f.machines.run_for(10s);
         INFO(f.views());
         REQUIRE(f.until_agreed(0s));
+        INFO(f.ghosts.str());
+        REQUIRE(f.ghosts.str().empty());
 
         std::ostringstream changes;
         f.on_event = [&](node_id viewer, peer_event const& e) {
