@@ -3,11 +3,12 @@
 
 // Nodes with observers in the simulator, in fleets that one machine cannot run as processes.
 //
-//   benchmark_observers [--smoke | NODES...]
+//   benchmark_observers [--smoke | [--mass-failures] NODES...]
 
 #include "membership/simulated_fleet.hpp"
 
 #include <chrono>
+#include <cstddef>
 #include <cstdio>
 #include <cstdlib>
 #include <exception>
@@ -32,8 +33,10 @@ double seconds(std::optional<std::chrono::nanoseconds> time)
 
 // Counts the healthy nodes that another healthy node reports as down.
 struct trial : simulated_fleet {
-    trial(node_id count, double loss) : simulated_fleet(true, 1, faults(loss))
+    trial(node_id count, double loss, bool watches_closed_ports = false)
+        : simulated_fleet(true, 1, faults(loss))
     {
+        common.watches_closed_ports = watches_closed_ports;
         if (!form(count))
             throw std::runtime_error("the fleet did not form");
         on_event = [this](node_id viewer, perdure::peer_event const& e) {
@@ -75,7 +78,7 @@ void measure(node_id count)
     auto const by_loss = lossy->falsely_down.size();
     lossy.reset();
 
-    trial f(count, 0.01);
+    trial f(count, 0.01, true);
     auto const quiet = f.measure(10s);
     f.kill(count);
     auto const killed = seconds(f.until_agreed(1min));
@@ -106,6 +109,29 @@ void measure(node_id count)
     std::fflush(stdout);
 }
 
+// One fleet loses a node, and then a half and nine tenths of its size. New nodes fill it up between.
+void measure_mass_failures(node_id count)
+{
+    trial f(count, 0.01);
+    std::printf("| %llu |", static_cast<unsigned long long>(count));
+    node_id last = count;
+    for (auto const gone : {node_id{1}, count / 2, count * 9 / 10}) {
+        for (; f.running.size() != count; f.machines.run_for(4ms))
+            f.start(++last);
+        seconds(f.until_agreed(1min));
+        f.machines.run_for(2s);
+        f.falsely_down.clear();
+        while (f.running.size() != count - gone) // Node 1 stays, as the seed.
+            if (auto const id = 2 + f.machines.random().below(last); f.running.contains(id))
+                f.crash(id);
+        std::printf(" %.2f s |", seconds(f.until_agreed(1min)));
+        if (!f.falsely_down.empty())
+            throw std::runtime_error("a live node was reported as down");
+    }
+    std::printf("\n");
+    std::fflush(stdout);
+}
+
 } // namespace
 
 int main(int argc, char** argv)
@@ -113,10 +139,18 @@ try {
     std::vector<std::string> sizes(argv + 1, argv + argc);
     if (sizes.empty())
         sizes = {"25", "250"};
+    if (sizes[0] == "--mass-failures") {
+        std::puts(
+            "| nodes | all agree after one goes silent | half | nine tenths |\n|---|---|---|---|");
+        for (std::size_t i = 1; i != sizes.size(); ++i)
+            measure_mass_failures(std::stoull(sizes[i]));
+        return 0;
+    }
     if (sizes[0] == "--smoke")
         sizes = {"12"};
     std::puts(
-        "| nodes | datagrams/s for each | bytes/s for each | all know of a kill | of a silent "
+        "| nodes | datagrams/s for each | bytes/s for each | all know of a kill, with "
+        "`watches_closed_ports` | of a silent "
         "machine | false downs: 10 % loss, bad links, partition | agreed after the partition |");
     std::puts("|---|---|---|---|---|---|---|");
     for (auto const& size : sizes)

@@ -113,6 +113,7 @@ int main(int argc, char** argv)
     node::options_type o{.node = id, .interval = interval, .listen = "127.0.0.1:0"};
     o.monitor.admit_unknown = role == "observer";
     o.observers = role == "observed";
+    o.watches_closed_ports = o.observers; // Without it, a kill takes as long as a freeze.
     o.join.enabled = role == "member";
     if (seed != 0)
         o.join.seeds = {"127.0.0.1:" + std::to_string(seed)};

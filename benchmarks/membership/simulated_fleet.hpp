@@ -198,6 +198,7 @@ public:
 
     node::options_type common;
     std::function<void(node_id viewer, perdure::peer_event const&)> on_event;
+    std::function<void(perdure::peer_event const&)> on_own_event;
     std::set<node_id> running;
     std::map<node_id, std::string> data;
 
@@ -207,6 +208,11 @@ private:
         p.async_wait_event([this, id, &p](perdure::error_code ec, perdure::peer_event const& e) {
             if (ec)
                 return;
+            if (e.is_own()) {
+                if (on_own_event)
+                    on_own_event(e);
+                return follow(id, p);
+            }
             if (e.change == perdure::peer_change::down)
                 p.view.erase(e.node);
             else if (e.change != perdure::peer_change::suspect)

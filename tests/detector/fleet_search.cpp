@@ -55,7 +55,7 @@ public:
             step();
             machines.run_for(random().between(0ms, random().chance(0.2) ? 12s : 1s));
         }
-        if (random().chance(0.3))
+        if (random().chance(0.2))
             let_faults_last();
         machines.heal();
         while (!frozen_.empty())
@@ -135,9 +135,17 @@ private:
     }
     void fault(node_id id, std::uint64_t kind)
     {
-        constexpr char const* words[] = {
-            "is killed", "crashes", "leaves", "restarts", "freezes", "changes its data", "is split",
-            "loses links", "misses a deployment", "dies beside a one-way link", "heals all links"};
+        constexpr char const* words[] = {"is killed",
+                                         "crashes",
+                                         "leaves",
+                                         "restarts",
+                                         "freezes",
+                                         "changes its data",
+                                         "is split",
+                                         "loses links",
+                                         "misses a deployment",
+                                         "dies beside a one-way link",
+                                         "heals all links"};
         story << ' ' << words[kind] << '\n';
         switch (kind) {
         case 0:
@@ -166,7 +174,10 @@ private:
             return deploy_without(id);
         case 9:
             random().chance(0.5) ? kill(id) : crash(id);
-            return block_one_way();
+            block_one_way();
+            if (random().chance(0.5))
+                let_faults_last();
+            return;
         default:
             return machines.heal();
         }

@@ -47,6 +47,7 @@ perdure_members{state="unknown"} 1
 perdure_members{state="up"} 1
 perdure_members{state="suspect"} 0
 perdure_members{state="down"} 1
+perdure_members{state="left"} 0
 # HELP perdure_member_flaps_total Peers that came back after they were suspect or down.
 # TYPE perdure_member_flaps_total counter
 perdure_member_flaps_total 1

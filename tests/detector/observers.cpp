@@ -84,6 +84,87 @@ TEST_CASE("observers: a shorter pause is never down, and a longer one is down fo
     }
 }
 
+TEST_CASE("observers: a closed port is no worse than a pause, by default", "[detector][sim]")
+{
+    observed f;
+    f.common.watches_closed_ports = GENERATE(false, true);
+    REQUIRE(f.form(5));
+    f[2].close(); // A firewall that rejects packets looks the same.
+    f.machines.run_for(490ms);
+    f[2].open();
+    f.machines.run_for(1s);
+    CHECK(f.downs.contains(2) == f.common.watches_closed_ports);
+    CHECK(f.until_agreed(0s));
+}
+
+TEST_CASE("observers: half of a fleet is down within twice the time for one node",
+          "[detector][sim]")
+{
+    for (auto const seed : searched_seeds(10)) {
+        INFO("replay: PERDURE_SEED=" << seed << " tests/run.sh detector/observers");
+        observed f(seed, 0.01);
+        REQUIRE(f.form(61));
+        std::set<node_id> dead{61};
+        f.crash(61);
+        auto const for_one = f.until_agreed(2s).value();
+        while (dead.size() != 31)
+            if (auto const id = 1 + f.machines.random().below(60); dead.insert(id).second)
+                f.crash(id);
+        CHECK(f.until_agreed(2 * for_one));
+        CHECK(f.downs == dead);
+    }
+}
+
+TEST_CASE("observers: a dead node goes down even if no witness can be asked", "[detector][sim]")
+{
+    observed f;
+    node_id const count = GENERATE(3U, 4U);
+    REQUIRE(f.form(count));
+    for (node_id id = 1; id != count; ++id) // Three survivors can only send in a circle.
+        if (id == 1 || count == 4)
+            f.machines.block(f.name(id), f.name(id % (count - 1) + 1));
+    f.machines.run_for(5s);
+    f.crash(count);
+    f.machines.run_for(5s);
+    for (auto const id : f.running)
+        CHECK(f[id].status(count) == peer_status::down);
+    f.take_log();
+    f.machines.run_for(5s);
+    CHECK(f.take_log().empty());
+}
+
+TEST_CASE("observers: a node that missed a leave brings no removed node back", "[detector][sim]")
+{
+    observed f;
+    REQUIRE(f.form(30));
+    f.running.erase(30);
+    f.split({2});
+    f.machines.block("30", "2");
+    f.leave(30);
+    f.machines.run_for(20ms);
+    for (auto const id : f.running)
+        CHECK((id == 2 || f[id].remove_peer(30)));
+    f.take_log();
+    f.machines.heal();
+    f.machines.run_for(2s);
+    CHECK(f.until_agreed(0s));
+    CHECK(f.take_log().empty());
+    CHECK(f[2].evidence(30)->cause == peer_cause::left);
+    CHECK_FALSE(f[1].status(30));
+    CHECK(f[1].peers_count() == 28);
+
+    SECTION("it may start again")
+    {
+        f.start(30);
+        CHECK(f.until_agreed(2s));
+    }
+    SECTION("it may be listed")
+    {
+        CHECK(f[1].add_peer(heartbeat_peer{30}));
+        CHECK(f[1].status(30) == peer_status::down);
+    }
+}
+
 TEST_CASE("observers: the events of a silence and of a restart", "[detector][sim]")
 {
     observed f;
@@ -194,6 +275,10 @@ TEST_CASE("observers: listed peers are seeds, and are never forgotten", "[detect
     f[1].set_estimator_options({});
     f[1].hear(3);
     CHECK(f[1].status(3) == peer_status::down);
+    CHECK(f[1].problems() ==
+          std::vector<std::string>{
+              "hear() has no effect with `observers`; remove the call",
+              "set_estimator_options() has no effect with `observers`; remove the call"});
 }
 
 TEST_CASE("observers: of two processes with one id, the earlier reports the problem",
@@ -282,4 +367,25 @@ TEST_CASE("observers: a bad tolerated_pause is named", "[detector][asio]")
               .problems()
               .at(0)
               .starts_with("`tolerated_pause` needs `observers`"));
+}
+
+TEST_CASE("observers: each protocol reports the options that it ignores", "[detector][asio]")
+{
+    using options = heartbeats::options_type;
+    auto [o, with_observers, without] = GENERATE(table<options, std::string, std::string>(
+        {{{.monitor = {.startup_grace = 1s}}, "", ""},
+         {{.monitor = {.down_after = 5s}}, "`monitor.down_after`", ""},
+         {{.monitor = {.pulse = 5s}}, "`monitor.pulse`", ""},
+         {{.monitor = {.stall_patience = 5}}, "`monitor.stall_patience`", ""},
+         {{.monitor = {.earlier_boot_after = 5s}}, "`monitor.earlier_boot_after`", ""},
+         {{.estimator = {.threshold = 9}}, "`estimator`", ""},
+         {{.join = {.forget_after = 5s}}, "", "`join`"}}));
+    o.node = 1;
+    o.listen = "127.0.0.1:0";
+    o.observers = GENERATE(false, true);
+    asio::io_context io;
+    std::string named;
+    for (auto const& problem : heartbeats(io, o).problems())
+        named += problem.substr(0, problem.find(' '));
+    CHECK(named == (o.observers ? with_observers : without));
 }

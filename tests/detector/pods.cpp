@@ -9,6 +9,7 @@
 #include <perdure/bytes/codec.hpp>
 #include <perdure/bytes/crc32c.hpp>
 #include <perdure/detector/detail/heartbeat_codec.hpp>
+#include <perdure/detector/metrics.hpp>
 
 #include <algorithm>
 #include <array>
@@ -84,6 +85,46 @@ TEST_CASE("pods: a description comes with the first event, and each change with 
     REQUIRE(f.until_agreed(200ms));
     CHECK(f[1].description(3) == longest);
     CHECK(f[1].description(9) == node_description());
+}
+
+TEST_CASE("pods: events and metrics show names, and a leave is no failure", "[detector][sim]")
+{
+    pods f;
+    for (auto const* name : {"", "orders-2", "orders\n3"}) {
+        f.common.description.name = name;
+        f.start(f.running.size() + 1);
+    }
+    REQUIRE(f.until_agreed(5s));
+    f.events.clear();
+    f.leave(2);
+    f.crash(3);
+    REQUIRE(f.until_agreed(5s));
+    std::ostringstream out;
+    for (auto const& e : f.events)
+        out << e << '\n';
+    write_metrics(out, static_cast<pods::node const&>(f[1]));
+    for (auto const* text :
+         {"node orders-2 down (was up): said that it leaves", "node orders?3 down",
+          "perdure_members{state=\"down\"} 1\n", "perdure_members{state=\"left\"} 1\n",
+          "perdure_detector_suspicion{peer=\"2\",peer_name=\"orders-2\"}"})
+        CHECK_THAT(out.str(), Catch::Contains(text));
+    CHECK(f[1].status(2) == peer_status::down);
+}
+
+TEST_CASE("pods: a node that joins reports itself once, after its startup grace", "[detector][sim]")
+{
+    pods f;
+    std::ostringstream out;
+    f.on_own_event = [&](peer_event const& e) {
+        if (e.node == 1)
+            out << f.machines.now() / 100ms << ' ' << e << '\n';
+    };
+    f.common.peers = {{9}};
+    f.common.monitor.startup_grace = 8250ms;
+    REQUIRE(f.form(3));
+    f.crash(3);
+    f.machines.run_for(20s);
+    CHECK(out.str() == "82 node 1 up: its startup grace is over, and it hears 1 peer\n");
 }
 
 TEST_CASE("pods: departed nodes cost little, and a first node without seeds is found among them",

@@ -42,7 +42,10 @@ asio::ip::udp::endpoint const here(asio::ip::address_v4::loopback(), 0);
 // What an observing process tells the test.
 struct report {
     unsigned short port = 0; // first of all, and then events
-    peer_event event{};
+    node_id node = 0;
+    peer_change change{};
+    time_point at{};
+    peer_evidence evidence{};
 };
 
 // In a process of its own: watches the nodes 1 and 2. Its loop hangs `hangs` times for 2 s.
@@ -61,12 +64,12 @@ struct report {
         if (::write(out, &r, sizeof r) != sizeof r)
             ::_exit(1);
     };
-    tell({watched.local_endpoint().port(), {}});
+    tell({watched.local_endpoint().port()});
     std::function<void()> const wait = [&] {
         watched.async_wait_event([&](error_code ec, peer_event const& e) {
             if (ec)
                 ::_exit(2);
-            tell({0, e});
+            tell({0, e.node, e.change, e.at, e.evidence});
             wait();
         });
     };
@@ -123,7 +126,7 @@ public:
     std::vector<peer_event> const& events()
     {
         for (report r; ::read(in_, &r, sizeof r) == sizeof r;)
-            events_.push_back(r.event);
+            events_.push_back({r.node, r.change, r.at, r.evidence});
         return events_;
     }
     bool said(node_id node, peer_change change)

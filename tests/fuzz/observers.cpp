@@ -42,27 +42,30 @@ struct observing_node {
     }
     void pass(std::chrono::milliseconds time)
     {
-        for (auto const end = now + time; core.next_deadline() <= end; check())
-            core.handle_timeout(now = std::max(now, core.next_deadline()));
+        for (auto const end = now + time; *core.next_deadline() <= end; check()) {
+            core.handle_timeout(now = std::max(now, *core.next_deadline()));
+            core.handle_drained(now);
+        }
     }
     void call(unsigned which)
     {
         if (which == 0)
-            core.handle_closed_port(somewhere, now);
+            core.handle_closed_port(somewhere, {}, now);
         else if (which == 1)
             core.leave();
         else if (which == 2)
             core.start(somewhere, now);
         else if (which == 3)
-            core.table().list(3, now);
+            core.list(3, false, now);
         else
-            core.table().remove(3);
+            core.remove_peer(3);
         check();
     }
 
     void check()
     {
-        for (auto& [to, m] : core.take_messages()) {
+        auto out = core.take_output();
+        for (auto& [to, m] : out.observer_messages) {
             m.slot = 0; // It travels only with progress.
             error_code ec;
             fuzz::require(to.is_valid() && !to.is_unspecified(), "a message goes to one host");
@@ -70,7 +73,7 @@ struct observing_node {
                 detail::decode_observer_message(encode_observer_message(m, {}, room), {}, ec) == m,
                 "a reply can be read");
         }
-        fuzz::require(core.table().peers_count() <= peers_max, "the limit holds");
+        fuzz::require(core.table().all().size() <= peers_max + 1, "the limit holds");
         fuzz::require(core.table().check_invariants() == 0, "the table is intact");
     }
 
@@ -87,7 +90,10 @@ PERDURE_FUZZER(std::uint8_t const* data, std::size_t size)
     observing_node n;
     for (byte_reader in(fuzz::bytes(data, size)); in.remaining() >= 3;) {
         unsigned const pause = in.u8();
-        n.pass(pause * 10ms);
+        if (pause == 255) // The node itself pauses.
+            n.now += 2550ms;
+        else
+            n.pass(pause * 10ms);
         std::size_t const wanted = in.u16();
         auto const content = in.bytes(std::min(wanted, in.remaining()));
         if (content.empty())

@@ -115,7 +115,7 @@ public:
     bool add_peer(node_id node, std::chrono::nanoseconds interval) { return engine_->add_peer(node, interval); }
 
     /// Stops watching a node, without an event; events not yet fetched may still come.
-    bool remove_peer(node_id node) { return engine_->remove_peer(node); }
+    bool remove_peer(node_id node) { return engine_->protocol->remove_peer(node); }
 
     /** Counts as a heartbeat of a node that sends none: it answered something else, such as a check of a prober.
      *  Without effect if the node is not watched.
@@ -128,31 +128,31 @@ public:
     /// Changes the model's parameters of all peers, and keeps their histories.
     void set_estimator_options(estimator_options const& options)
     {
-        if (!engine_->monitor->has_estimator()) // Observers use none.
-            return;
-        static_cast<detail::monitor_of<Estimator>&>(*engine_->monitor)
-            .set_estimator_options(options, engine_->now());
+        auto* const m = engine_->protocol->monitor();
+        if (!m)
+            return engine_->ignore_call("set_estimator_options");
+        static_cast<detail::monitor_of<Estimator>&>(*m).set_estimator_options(options, engine_->now());
         engine_->settle();
     }
 
     /// Nothing if the node is not watched.
-    std::optional<peer_status> status(node_id node) const { return engine_->monitor->status(node); }
+    std::optional<peer_status> status(node_id node) const { return engine_->view().status(node); }
 
     /// What is known of a peer now; nothing if it is not watched.
     std::optional<peer_evidence> evidence(node_id node) const
     {
-        return engine_->monitor->evidence(node, engine_->now());
+        return engine_->view().evidence(node, engine_->now());
     }
 
     /// Which are watched, in ascending order.
-    std::vector<node_id> peers() const { return engine_->monitor->peers(); }
+    std::vector<node_id> peers() const { return engine_->view().peers(); }
     /// How many peers are watched.
-    std::size_t peers_count() const { return engine_->monitor->peers_count(); }
+    std::size_t peers_count() const { return engine_->view().peers_count(); }
     /// What became of the heartbeats, since the detector was made.
-    monitor_counters counters() const { return engine_->monitor->counters(); }
+    monitor_counters counters() const { return engine_->view().counters(); }
     /// What became of the datagrams, since the detector was made.
     heartbeat_listener_counters listener_counters() const { return engine_->listener_counters(); }
-    /// The present mistakes in the use of this detector, each as a line for people: a wait before open().
+    /// The present mistakes in the use of this detector, each as a line for people: a wait before open(), or an ignored call.
     std::vector<std::string> problems() const { return engine_->problems(); }
 
     /** Waits for the next event. Of several waits each gets an event of its own, in their order.

@@ -12,6 +12,7 @@
 #include <iomanip>
 #include <optional>
 #include <ostream>
+#include <string>
 #include <vector>
 
 namespace perdure {
@@ -136,6 +137,8 @@ struct peer_event {
     std::optional<node_id> observer{};
     /// Only if is_own(): the peers that this node has heard, and that are not down.
     std::vector<node_id> heard{};
+    /// The peer's node_description::name, if it has one. Only `heartbeats` knows it.
+    std::string name{};
 
     /** Whether this is a node's one event about itself: `up`, when its `startup_grace` is over.
      *
@@ -146,7 +149,7 @@ struct peer_event {
     friend bool operator==(peer_event const&, peer_event const&) = default;
 };
 
-/// On one line, without a time.
+/// On one line, without a time. It shows the peer's name, or else its id.
 inline std::ostream& operator<<(std::ostream& out, peer_event const& e)
 {
     auto const milliseconds = [](std::chrono::nanoseconds d) {
@@ -156,11 +159,21 @@ inline std::ostream& operator<<(std::ostream& out, peer_event const& e)
     auto const flags = out.flags();
     auto const precision = out.precision();
     out << std::fixed << std::setprecision(1);
-    out << "node " << e.node << ' ' << to_string(e.change) << " (was " << to_string(v.before)
-        << "): ";
+    out << "node ";
+    if (e.name.empty())
+        out << e.node;
+    for (char const c : e.name) // A name comes from the network, and must not forge a line of a log.
+        out << (static_cast<unsigned char>(c) < ' ' || c == '\x7f' ? '?' : c);
+    out << ' ' << to_string(e.change);
+    if (!e.is_own())
+        out << " (was " << to_string(v.before) << ')';
+    out << ": ";
     switch (v.cause) {
     case peer_cause::heartbeat:
-        if (v.before == peer_status::up)
+        if (e.is_own())
+            out << "its startup grace is over, and it hears " << e.heard.size()
+                << (e.heard.size() == 1 ? " peer" : " peers");
+        else if (v.before == peer_status::up)
             out << "changed its description";
         else
             out << "heard after " << milliseconds(v.silence) << " ms";

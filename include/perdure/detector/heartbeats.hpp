@@ -96,16 +96,17 @@ struct basic_heartbeats_options {
     /** Gives each node a constant load, and the fleet one view. All nodes need the same value.
      *
      *  Four observers watch each node, a verdict needs witnesses, and it spreads to all nodes. Nodes
-     *  then always join, and listed peers are seeds. `estimator` and hear() have no effect, and the
-     *  timeouts of `monitor` apply only to listed peers that never appear. `heard`, `on_work` and work()
-     *  know only the nodes that this one observes.
+     *  then always join, and listed peers are seeds. `heard`, `on_work` and work() know only the nodes that
+     *  this one observes. `tolerated_pause` replaces `estimator`, hear() and the timeouts of `monitor` other
+     *  than `startup_grace`, so basic_heartbeats::problems() reports their use.
      */
     bool observers = false;
     /// With `observers`: a node that pauses for less is never down. A longer silence is noticed about one
     /// interval later. From 3 to 100 intervals. The default is memberlist's: 1 + 4 log10(nodes) intervals, and at least 5.
     std::optional<std::chrono::nanoseconds> tolerated_pause{};
-    /// On Linux, a killed peer is down after three intervals, if its machine reports its port as closed.
-    /// See monitor::handle_closed_port. Observers always use these reports.
+    /// On Linux, a killed peer is down after three intervals, or one and a half with `observers`, if its machine
+    /// reports its port as closed. A firewall that rejects packets for that long makes a live peer down too,
+    /// despite `tolerated_pause`. See monitor::handle_closed_port.
     bool watches_closed_ports = false;
     /** secret() or trusted_network(). A node that listens beyond loopback needs this or `keys`.
      *
@@ -183,8 +184,7 @@ public:
     /// An event `up` or `restarted` follows each change, so read it when you handle one.
     node_description description(node_id node) const
     {
-        return this->status(node) ? detail::decode_description(roster_->description(node))
-                                  : node_description();
+        return detail::decode_description(this->inside()->protocol->description(node));
     }
 
     /// Watches a node without sending to it. Use it for nodes that you report with hear().
@@ -198,7 +198,7 @@ public:
         auto const [at, name] = place_of(p);
         return roster_->add_peer(p.node, at, name);
     }
-    /// Stops sending to the node and watching it. With `join`, a node that still runs is soon learned again.
+    /// Stops sending to the node and watching it. With `join` or `observers`, a node that still runs is soon learned again.
     /// @returns false if it was not watched
     bool remove_peer(node_id node) { return roster_->remove_peer(node); }
 
@@ -208,10 +208,10 @@ public:
         return roster_->address(node);
     }
     /// How often a joining node was refused because of the `peers_max` of join_options or monitor_options.
-    std::uint64_t joins_refused() const { return roster_->joins_refused(); }
+    std::uint64_t joins_refused() const { return this->inside()->protocol->joins_refused(); }
     /** The present mistakes in this node's configuration and network, each as a line for people. None stops the node.
      *
-     *  They are: a wait before open(); a seed or host that does not resolve; a `node` left at 0, or missing from `peers`; an id that is listed
+     *  They are: a wait before open(); an option or a call that the protocol ignores; a seed or host that does not resolve; a `node` left at 0, or missing from `peers`; an id that is listed
      *  twice, or without a needed address; and peers or seeds that have all been silent for 15 s. These count for a minute: another process
      *  with this node's id, a refused join, and a node that differs in `observers`.
      */
@@ -229,7 +229,7 @@ public:
     /// or has other observers.
     std::optional<work_event> work(node_id node) const
     {
-        return this->status(node) == peer_status::up && roster_->observes(node)
+        return this->status(node) == peer_status::up && this->inside()->protocol->observes(node)
                    ? work_->monitor.status(node)
                    : std::nullopt;
     }
@@ -270,7 +270,7 @@ private:
         std::set<node_id> late; // The nodes that were last reported as lagging or hung.
         std::function<void(work_event const&)> on_work;
         std::function<void(heartbeat const&, time_point)> heard;
-        detail::any_monitor const* peers = nullptr; // Of that engine.
+        detail::peer_view const* peers = nullptr; // Of that engine.
     };
 
     template <class Source>
@@ -281,11 +281,10 @@ private:
               world_with_names(source),
               {this->inside(), sender_->engine_, for_sender(o), own_place(o).first, o.join,
                [work](node_id node) { work->forget(node); }, detail::list_mistakes(o), o.on_problem,
-               detail::only_sends(o), o.watches_closed_ports, o.observers, o.tolerated_pause,
-               [work](heartbeat const& h, time_point at) { work->hear(h, at); }})),
+               detail::only_sends(o), o.watches_closed_ports, o.observers, o.tolerated_pause})),
           work_(work)
     {
-        work_->peers = this->inside()->monitor.get();
+        work_->peers = &this->inside()->view();
         describe(o.description);
         for (auto const& p : o.peers)
             if (p.node != o.node)
@@ -373,8 +372,7 @@ private:
         d.listener.listen =
             listening_address(detail::erase_source_with_datagrams<World>(source), o);
         d.listener.cluster = o.cluster;
-        if (!o.observers) // Their roster passes on its own heartbeats.
-            d.listener.heard = [work](heartbeat const& h, time_point at) { work->hear(h, at); };
+        d.listener.heard = [work](heartbeat const& h, time_point at) { work->hear(h, at); };
         d.monitor = o.monitor;
         d.estimator = o.estimator;
         return d;

@@ -10,23 +10,33 @@
 #include <perdure/world/metrics.hpp>
 
 #include <algorithm>
+#include <cstddef>
 #include <cstdint>
+#include <map>
 #include <string>
+#include <string_view>
 
 namespace perdure {
 
-/// Adds a detector's metrics; see write_metrics. Each peer adds one line, so with many thousands of
-/// peers, write only the metrics that you need yourself.
-template <class Estimator, class World>
-void collect_metrics(metric_set& m, basic_detector<Estimator, World> const& d,
-                     std::string const& name)
+namespace detail {
+
+/// `name_of(node)` is a peer's name, which may be empty.
+template <class Detector, class NameOf>
+void collect_detector_metrics(metric_set& m, Detector const& d, std::string const& name,
+                              NameOf name_of)
 {
     auto const peers = d.peers();
-    for (auto const s :
-         {peer_status::unknown, peer_status::up, peer_status::suspect, peer_status::down})
-        m.gauge("perdure_members", "Watched peers by state.",
-                std::ranges::count_if(peers, [&](node_id node) { return d.status(node) == s; }),
-                {{"name", name}, {"state", to_string(s)}});
+    // A leave is no failure, so an alert on `down` stays quiet after a scale-in.
+    std::map<std::string_view, std::size_t> counts;
+    for (auto const node : peers) {
+        auto const status = *d.status(node);
+        bool const has_left =
+            status == peer_status::down && d.evidence(node)->cause == peer_cause::left;
+        ++counts[has_left ? "left" : to_string(status)];
+    }
+    for (char const* const state : {"unknown", "up", "suspect", "down", "left"})
+        m.gauge("perdure_members", "Watched peers by state.", counts[state],
+                {{"name", name}, {"state", state}});
 
     auto const c = d.counters();
     m.counter("perdure_member_flaps_total", "Peers that came back after they were suspect or down.",
@@ -34,7 +44,8 @@ void collect_metrics(metric_set& m, basic_detector<Estimator, World> const& d,
     for (auto const node : peers)
         m.gauge("perdure_detector_suspicion",
                 "How suspicious a peer's silence is, in the unit of the model.",
-                d.evidence(node)->level, {{"name", name}, {"peer", std::to_string(node)}});
+                d.evidence(node)->level,
+                {{"name", name}, {"peer", std::to_string(node)}, {"peer_name", name_of(node)}});
 
     auto const heartbeats = [&](char const* outcome, std::uint64_t count) {
         m.counter("perdure_detector_heartbeats_total",
@@ -59,12 +70,24 @@ void collect_metrics(metric_set& m, basic_detector<Estimator, World> const& d,
               c.stalled, {{"name", name}});
 }
 
-/// Adds the metrics of its detector, the number of its problems, and how many peers are idle, working, lagging or hung.
+} // namespace detail
+
+/// Adds a detector's metrics; see write_metrics. Each peer adds one line, so with many thousands of
+/// peers, write only the metrics that you need yourself.
+template <class Estimator, class World>
+void collect_metrics(metric_set& m, basic_detector<Estimator, World> const& d,
+                     std::string const& name)
+{
+    detail::collect_detector_metrics(m, d, name, [](node_id) { return std::string(); });
+}
+
+/// Adds the metrics of its detector with the peers' names, the number of its problems, and how many peers are idle, working, lagging or hung.
 template <class Estimator, class World>
 void collect_metrics(metric_set& m, basic_heartbeats<Estimator, World> const& nodes,
                      std::string const& name)
 {
-    m.add<basic_detector<Estimator, World>>(nodes, name);
+    detail::collect_detector_metrics(m, nodes, name,
+                                     [&](node_id node) { return nodes.description(node).name; });
     m.gauge("perdure_detector_problems", "Present mistakes in this node's configuration.",
             nodes.problems().size(), {{"name", name}});
     auto const peers = nodes.peers();

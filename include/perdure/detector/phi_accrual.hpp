@@ -33,6 +33,8 @@ struct phi_accrual_options {
      */
     std::chrono::nanoseconds acceptable_pause{std::chrono::milliseconds(100)};
     phi_tail tail = phi_tail::exact; ///< How the tail of the normal distribution is computed.
+
+    friend bool operator==(phi_accrual_options const&, phi_accrual_options const&) = default;
 };
 
 /** Suspects a peer when its silence has become improbable, judged by its own earlier intervals.

@@ -4,6 +4,7 @@
 #ifndef PERDURE_DETECTOR_DETAIL_ANY_MONITOR_HPP
 #define PERDURE_DETECTOR_DETAIL_ANY_MONITOR_HPP
 
+#include <perdure/detector/detail/peer_view.hpp>
 #include <perdure/detector/estimator.hpp>
 #include <perdure/detector/event.hpp>
 #include <perdure/detector/heartbeat.hpp>
@@ -26,9 +27,7 @@ namespace detail {
 
 /// A monitor with its estimator type erased, so that the detector is compiled once. The functions
 /// match those of monitor.
-struct any_monitor {
-    virtual ~any_monitor() = default;
-
+struct any_monitor : peer_view {
     virtual bool add_peer(node_id, time_point now, std::chrono::microseconds interval) = 0;
     virtual bool remove_peer(node_id) = 0;
 
@@ -42,21 +41,11 @@ struct any_monitor {
     virtual bool wants_drain() const = 0;
     virtual std::optional<peer_event> poll_event() = 0;
     virtual std::optional<time_point> next_deadline() const = 0;
-
-    virtual std::optional<peer_status> status(node_id) const = 0;
-    virtual std::optional<peer_evidence> evidence(node_id, time_point now) const = 0;
-    virtual std::vector<node_id> peers() const = 0;
-    virtual std::size_t peers_count() const = 0;
-    virtual monitor_counters counters() const = 0;
-    virtual monitor_options options() const = 0;
-    /// Whether this is a monitor_of.
-    virtual bool has_estimator() const { return false; }
 };
 
 /// Adds the function that depends on the estimator.
 template <class Estimator>
 struct monitor_of : any_monitor {
-    bool has_estimator() const final { return true; }
     virtual void set_estimator_options(typename Estimator::options_type const&, time_point now) = 0;
 };
 

@@ -8,6 +8,7 @@
 // Qt's macros are hidden until the end of this file.
 
 #include <perdure/detector/detail/any_monitor.hpp>
+#include <perdure/detector/detail/detector_protocol.hpp>
 #include <perdure/detector/event.hpp>
 #include <perdure/detector/heartbeat_options.hpp>
 #include <perdure/error.hpp>
@@ -21,7 +22,9 @@
 #include <chrono>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <set>
+#include <span>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -29,30 +32,27 @@
 
 namespace perdure::detail {
 
-struct join_message;
-struct observer_message;
+/// The part of basic_heartbeats that its detector calls.
+struct engine_client {
+    virtual ~engine_client() = default;
 
-/// Gets the valid messages of the cluster. The engine settles afterwards.
-struct message_receiver {
-    virtual ~message_receiver() = default;
-
-    /// The monitor has had the heartbeat already.
-    virtual void receive(heartbeat const&, std::string_view description) = 0;
-    virtual void receive(join_message const&, asio::ip::udp::endpoint const& source) = 0;
-    virtual void receive(observer_message const&, asio::ip::udp::endpoint const& source) = 0;
-    /// The monitor has had its input. Events are delivered next.
-    virtual void on_settling() = 0;
+    /// These see each valid message of the cluster before the protocol does.
+    virtual void notice(heartbeat const&) = 0;
+    virtual void notice(join_message const&, asio::ip::udp::endpoint const& source) = 0;
+    virtual void notice(observer_message const&, asio::ip::udp::endpoint const& source) = 0;
+    /// Sends the messages. It may call the program.
+    virtual void act(protocol_output&) = 0;
 };
 
 /* The engine behind the templates of basic_detector. The functions of the same names there document
  * these.
  *
- * It feeds the monitor. Call settle() after each command that you give to the monitor.
+ * It drives the protocol. Call settle() after each command that you give to the protocol.
  */
 class detector_engine : public call_target {
 public:
-    detector_engine(asio::any_io_executor executor, std::unique_ptr<any_monitor> m)
-        : monitor(std::move(m)), waiting(std::move(executor))
+    detector_engine(asio::any_io_executor executor, std::unique_ptr<detector_protocol> p)
+        : protocol(std::move(p)), waiting(std::move(executor))
     {
     }
     virtual ~detector_engine() = default;
@@ -69,20 +69,28 @@ public:
     virtual std::vector<std::string> problems() const = 0;
 
     virtual bool add_peer(node_id, std::chrono::nanoseconds interval) = 0;
-    virtual bool remove_peer(node_id) = 0;
     virtual void hear(node_id) = 0;
+    /// Reports as a problem that the protocol has no use for this function.
+    void ignore_call(char const* function) { ignored_calls.insert(function); }
 
     /// Reads the waiting datagrams, and then passes on a "port unreachable".
-    virtual void handle_closed_port(node_id) = 0;
+    virtual void handle_closed_port(node_address const&, std::span<node_id const> listed_there) = 0;
 
-    /// Drains the socket if the monitor asks for it, delivers events, and sets the timer.
+    /// Drains the socket if the protocol asks for it, acts on its output, delivers events, and sets the timer.
     virtual void settle() = 0;
+    /// Acts on the output even inside the hook `heard`, where settle() waits, because a close may follow.
+    virtual void flush() = 0;
     /// Passes events to the waiting handlers.
     virtual void deliver() = 0;
 
-    std::weak_ptr<message_receiver> receiver;
-    std::unique_ptr<any_monitor> monitor; ///< Only a roster replaces it, in its constructor.
-    std::set<node_id> redescribed;        ///< Their next event `up` is due even if they are up.
+    peer_view const& view() const { return protocol->view(); }
+
+    std::weak_ptr<engine_client> client;
+    std::unique_ptr<detector_protocol>
+        protocol; ///< A direct_core, unless a roster's constructor replaces it.
+    std::set<std::string> ignored_calls;
+    std::optional<node_id> own_node;        ///< A roster sets these two.
+    std::optional<time_point> own_event_at; ///< When the event about this node is due.
     waiter_queue<void(error_code, peer_event)> waiting;
 };
 

@@ -32,7 +32,8 @@ namespace perdure::detail {
  *      more, or after twice the wait;
  *   2. "port unreachable" replaces the wait only after a round without an answer, and only if as
  *      many witnesses got it too;
- *   3. a verdict without a witness is not spread;
+ *   3. a verdict without a witness is not spread. It comes after the wait if the fleet has no third
+ *      node, and otherwise after four times the wait, so every inquiry ends;
  *   4. at most errands_max errands exist, and inquiries_max inquiries besides those about subjects.
  */
 class inquiries {
@@ -42,17 +43,25 @@ public:
     {
     }
 
-    /// The caller sends the first probe. Returns false if the node has an inquiry already, or is not up.
+    /// Sends the first probe. Returns false if the node has an inquiry already, or is not up.
     bool begin(node_id node, time_point now)
     {
         auto const* const m = table_->find(node);
-        return m && m->is_up() &&
-               open_.try_emplace(node, inquiry{++numbers_, m->fact.version, now + interval_ / 2})
-                   .second;
+        if (!m || !m->is_up() || open_.contains(node))
+            return false;
+        open_[node] = {++numbers_, m->fact.version, now + interval_ / 2};
+        outbox_->probe(m->fact);
+        return true;
     }
     bool begin_if_room(node_id node, time_point now)
     {
         return open_.size() < inquiries_max && begin(node, now);
+    }
+    /// Whether the node has left a probe unanswered for a whole round.
+    bool is_overdue(node_id node) const
+    {
+        auto const found = open_.find(node);
+        return found != open_.end() && found->second.rounds != 0;
     }
     void clear()
     {
@@ -61,17 +70,16 @@ public:
     }
 
     /// A new message has come from this node.
-    void hear(fleet_member& sender, observer_kind kind)
+    void hear(node_id node, observer_kind kind)
     {
-        auto const node = sender.fact.node;
         if (std::find(recent_.begin(), recent_.end(), node) == recent_.end())
             recent_[heard_++ % recent_.size()] = node;
-        // A deaf node still sends probes and asks.
-        if (kind != observer_kind::heartbeat && kind != observer_kind::answer)
+        if (!proves_hearing(kind))
             return;
-        if (auto const ended = open_.extract(node))
-            sender.has_outlived_closed_port |=
-                ended.mapped().is_port_closed && ended.mapped().version == sender.fact.version;
+        auto* const m = table_->find(node);
+        if (auto const ended = open_.extract(node); ended && m)
+            m->has_outlived_closed_port |=
+                ended.mapped().is_port_closed && ended.mapped().version == m->fact.version;
         for (auto at = errands_.lower_bound({node, 0});
              at != errands_.end() && at->first.first == node; at = errands_.erase(at))
             testify(node, at->second, witness_finding::alive);
@@ -93,15 +101,18 @@ public:
 
     void handle_ask(observer_message const& ask, time_point now)
     {
-        auto const node = ask.facts[0].node;
-        auto const* const m = table_->find(node);
-        if (!m || !m->is_known)
+        auto const& asked = ask.facts[0];
+        auto const node = asked.node;
+        if (node == table_->self().node)
             return;
+        // After a deployment, no witness may ever have known the node. So the ask's fact suffices.
+        auto const* const m = table_->find(node);
+        auto const& f = m && m->is_known && m->fact.version >= asked.version ? m->fact : asked;
         errand const fresh{ask.at, ask.inquiry, now};
-        if (m->fact.state != fact_state::up)
+        if (f.state != fact_state::up)
             return testify(node, fresh,
-                           m->is_port_closed ? witness_finding::port_closed
-                                             : witness_finding::silent);
+                           f.state == fact_state::port_closed ? witness_finding::port_closed
+                                                              : witness_finding::silent);
         if (errands_.size() >= errands_max && !errands_.contains({node, ask.node}))
             return;
         auto& e = errands_.try_emplace({node, ask.node}, fresh).first->second;
@@ -111,7 +122,7 @@ public:
             ++e.unanswered;
             e.probed_at = now;
         }
-        outbox_->probe(*m);
+        outbox_->probe(f);
         testify(node, e,
                 e.unanswered >= witness_probes ? witness_finding::silent
                                                : witness_finding::undecided);
@@ -145,15 +156,12 @@ public:
         for (auto& [node, q] : open_) {
             if (q.next_round > now || !is_current(node, q))
                 continue;
+            // After a stall, the next round still leaves time for an answer.
             ++q.rounds;
             q.next_round = (std::max)(q.next_round + interval_ / 2, now + interval_ / 4);
-            outbox_->probe(*table_->find(node));
+            outbox_->probe(table_->find(node)->fact);
             ask_witnesses(node, q);
         }
-        // On the small side of a partition, that finds the silent nodes far sooner than the rings do.
-        for (auto const node : std::exchange(silent_witnesses_, {}))
-            if (begin_if_room(node, now))
-                outbox_->probe(*table_->find(node));
     }
 
     /// Ends the inquiries that are decided, and returns the verdicts that the fleet must learn.
@@ -168,11 +176,12 @@ public:
             if (!is_current(node, q))
                 return true;
             auto const state = judge(q);
-            if (state == fact_state::up)
+            // Links that work in only one direction can leave a node with peers, but no witness.
+            if (state == fact_state::up && q.rounds < 4 * wait_)
                 return false;
             auto& m = *table_->find(node);
-            if (table_->peers_up() == 1) {
-                table_->set_lost(m, true, state == fact_state::port_closed, now);
+            if (state == fact_state::up || table_->peers_up() == 1) {
+                table_->lose(m, state == fact_state::port_closed, now);
                 return true;
             }
             verdicts.push_back({node, m.fact.version, state, m.fact.at});
@@ -186,7 +195,8 @@ public:
     }
 
 private:
-    static constexpr std::size_t inquiries_max = 16, errands_max = 256;
+    static constexpr std::size_t inquiries_max = 64, errands_max = 256;
+    // With 10 % loss, a live node leaves so many probes of two witnesses unanswered once in 20 000 times.
     static constexpr int witness_probes = 3;
 
     struct witness {
@@ -236,12 +246,10 @@ private:
     {
         for (auto& w : q.witnesses) {
             auto const* m = w.node ? table_->find(*w.node) : nullptr;
-            if (m && w.unanswered >= 2) {
+            bool const is_silent = w.unanswered >= 2; // It may have failed together with the node.
+            if (is_silent)
                 std::replace(recent_.begin(), recent_.end(), w.node, std::optional<node_id>());
-                if (q.rounds > wait_) // Earlier, mere overload would cause more work.
-                    silent_witnesses_.push_back(*w.node);
-            }
-            if (!m || !m->is_up() || w.unanswered >= 2) {
+            if (!m || !m->is_up() || is_silent) {
                 w = {};
                 m = choose_witness(node, q);
             }
@@ -289,7 +297,6 @@ private:
     std::map<node_id, inquiry> open_;
     std::map<std::pair<node_id, node_id>, errand> errands_; // by subject and observer
     std::array<std::optional<node_id>, 8> recent_{};
-    std::vector<node_id> silent_witnesses_;
     std::int64_t wait_ = 0; // in rounds
     std::size_t heard_ = 0;
     std::uint32_t numbers_ = 0;

@@ -5,8 +5,11 @@
 #define PERDURE_DETECTOR_DETAIL_LIST_MISTAKES_HPP
 
 #include <perdure/detector/heartbeat.hpp>
+#include <perdure/detector/monitor_options.hpp>
+#include <perdure/detector/phi_accrual.hpp>
 
 #include <algorithm>
+#include <concepts>
 #include <cstddef>
 #include <map>
 #include <string>
@@ -29,16 +32,46 @@ bool only_sends(Options const& o)
            std::none_of(o.peers.begin(), o.peers.end(), is_own);
 }
 
+/// Describes the options that are set, although the chosen protocol does not read them.
+template <class Options>
+std::vector<std::string> list_ignored(Options const& o)
+{
+    std::vector<std::string> found;
+    if (!o.observers) {
+        if (o.tolerated_pause)
+            found.emplace_back(
+                "`tolerated_pause` needs `observers`; without them, set `estimator` and `monitor`");
+        decltype(o.join) const plain;
+        if (!joins_others(o) && (!o.join.announce.empty() || o.join.peers_max != plain.peers_max ||
+                                 o.join.forget_after != plain.forget_after))
+            found.emplace_back("`join` has no effect without `join.seeds` or `join.enabled`");
+        return found;
+    }
+    auto const report = [&](bool is_set, std::string const& option) {
+        if (is_set)
+            found.push_back('`' + option +
+                            "` is set, but with `observers` only `tolerated_pause` decides when "
+                            "a peer that was heard is down; remove it");
+    };
+    monitor_options const plain;
+    report(o.monitor.down_after != plain.down_after, "monitor.down_after");
+    report(o.monitor.pulse != plain.pulse, "monitor.pulse");
+    report(o.monitor.stall_patience != plain.stall_patience, "monitor.stall_patience");
+    report(o.monitor.earlier_boot_after != plain.earlier_boot_after, "monitor.earlier_boot_after");
+    if constexpr (std::same_as<decltype(o.estimator), phi_accrual_options>)
+        report(o.estimator != phi_accrual_options(), "estimator");
+    else
+        report(true, "Estimator");
+    return found;
+}
+
 /// Describes the likely mistakes in basic_heartbeats_options. They are not refused, because a
 /// program can work despite each: a node that only sends needs no known port, for example.
 template <class Options>
 std::vector<std::string> list_mistakes(Options const& o)
 {
-    std::vector<std::string> found;
+    auto found = list_ignored(o);
     bool const joins = joins_others(o);
-    if (o.tolerated_pause && !o.observers)
-        found.emplace_back(
-            "`tolerated_pause` needs `observers`; without them, set `estimator` and `monitor`");
     std::map<node_id, std::size_t> entries;
     for (auto const& p : o.peers) {
         auto const node = "node " + std::to_string(p.node);

@@ -7,6 +7,7 @@
 #include <perdure/detector/detail/event_queue.hpp>
 #include <perdure/detector/detail/join_message.hpp>
 #include <perdure/detector/detail/observer_message.hpp>
+#include <perdure/detector/detail/peer_view.hpp>
 #include <perdure/detector/detail/require.hpp>
 #include <perdure/detector/event.hpp>
 #include <perdure/detector/monitor_options.hpp>
@@ -38,10 +39,18 @@ struct fleet_member {
     bool is_listed = false;                    ///< It is never forgotten.
     /// This node could not reach it, but had no witness. That verdict stays here.
     bool is_lost = false;
+    /// It was up before this node paused, and nobody has confirmed that since.
+    bool is_doubted = false;
+    /// A tombstone, which the program does not see: it has removed the node, or never saw it up.
+    bool is_hidden = false;
     bool is_port_closed = false;
     bool has_outlived_closed_port = false; ///< So such reports about this boot are false.
 
     bool is_up() const { return is_known && fact.state == fact_state::up && !is_lost; }
+    /// Whether this node may tell others that the node is up.
+    bool is_vouched() const { return is_up() && !is_doubted; }
+    /// Whether this node may pass the fact on.
+    bool is_reliable() const { return is_known && !is_lost && !is_doubted; }
 };
 
 /* A node's view of the fleet: the newest fact about each node, the rings that they form, and the
@@ -50,16 +59,21 @@ struct fleet_member {
  * Nodes are kept by their key, a hash of the id, so a random key finds a random node. A node that is
  * found silent is only suspect for `hold`, in which its refutation can overtake the verdict.
  *
+ * The table keeps the fact that a node has gone even if the program has no use for it. Otherwise a
+ * late message, or a node that missed the news, would bring the node back.
+ *
  * Invariants (check_invariants):
- *   1. the digest and the count are those of the nodes that are up, including this one;
+ *   1. the count is that of the nodes that are up, and the digest that of those that are vouched for.
+ *      Both include this node;
  *   2. on each ring, the observer is the next other node that is up, and the subject the previous one;
  *   3. another node has the status `up` exactly if it is up;
- *   4. a node has a deadline exactly if its status is unknown or suspect.
+ *   4. a node has a deadline exactly if its status is unknown or suspect, and it is not hidden.
  */
-class member_table {
+class member_table final : public peer_view {
 public:
     struct settings {
         std::chrono::nanoseconds hold{};
+        std::chrono::nanoseconds startup_grace{};
         std::chrono::nanoseconds forget_after{};
         std::size_t peers_max = 0;
     };
@@ -111,14 +125,54 @@ public:
     }
     neighbours const& ring(std::size_t r) const { return rings_[r]; }
 
-    std::size_t peers_count() const { return members_.size() - 1; }
+    /// The subject that ring r would have without the nodes for which `is_skipped`; null if none. O(n).
+    template <class Skipped>
+    fleet_member const* subject_without(std::size_t r, Skipped is_skipped) const
+    {
+        neighbours n;
+        for (auto const& [key, m] : members_)
+            if (m.is_up() && &m != self_ && !is_skipped(m.fact.node))
+                offer(n, m, r);
+        return n.subject;
+    }
+
+    /// The record of a node that the program sees, or null.
+    fleet_member const* find_peer(node_id node) const
+    {
+        auto const* const m = find(node);
+        return m && !m->is_hidden ? m : nullptr;
+    }
+    std::optional<peer_status> status(node_id node) const override
+    {
+        auto const* const m = find_peer(node);
+        return m ? std::optional(m->status) : std::nullopt;
+    }
+    std::optional<peer_evidence> evidence(node_id node, time_point now) const override
+    {
+        auto const* const m = find_peer(node);
+        return m ? std::optional(evidence_of(*m, now)) : std::nullopt;
+    }
+    std::vector<node_id> peers() const override
+    {
+        std::vector<node_id> nodes;
+        for (auto const& [key, m] : members_)
+            if (&m != self_ && !m.is_hidden)
+                nodes.push_back(m.fact.node);
+        std::sort(nodes.begin(), nodes.end());
+        return nodes;
+    }
+    std::size_t peers_count() const override { return members_.size() - 1 - hidden_; }
+    monitor_counters counters() const override { return counters_; }
+    monitor_options options() const override { return options_; }
+
+    bool has_doubts() const { return doubted_ != 0; }
     std::size_t peers_up() const { return up_ - self_->is_up(); }
     std::uint32_t digest() const { return digest_; }
     std::vector<std::uint32_t> digests(std::size_t buckets) const
     {
         std::vector<std::uint32_t> all(buckets);
         for (auto const& [key, m] : members_)
-            if (m.is_up())
+            if (m.is_vouched())
                 all[bucket_of(key, buckets)] ^= hash_of(m.fact);
         return all;
     }
@@ -133,26 +187,36 @@ public:
     /// Watches a node before it is known, and keeps it for ever. Returns whether it is new.
     bool list(node_id node, time_point now)
     {
-        bool const is_new = !find(node);
-        if (is_new && (node == self().node || !add(node, now)))
+        auto* m = find(node);
+        bool const is_new = !m || m->is_hidden;
+        if (!m && node != self().node)
+            m = add(node, now);
+        if (!m)
             return false;
-        auto& m = *find(node);
-        m.is_listed = true;
-        if (is_new)
-            deadlines_.set(node, now + options_.startup_grace);
+        m->is_listed = true;
+        if (m->is_hidden) {
+            set_hidden(*m, false);
+            follow_fact(*m, now);
+        } else if (is_new) {
+            deadlines_.set(node, now + settings_.startup_grace);
+        }
         return is_new;
     }
+    /// The program no longer sees the node. Returns whether it did.
     bool remove(node_id node)
     {
         auto* const m = find(node);
-        if (!m)
+        if (!m || m->is_hidden)
             return false;
-        silent_ -= is_silent(m->status);
-        withdraw(*m);
-        m->is_lost = true;
-        repair_rings(*m);
+        if (m->fact.state == fact_state::up) {
+            erase(node);
+            return true;
+        }
+        silent_ -= is_silent(std::exchange(m->status, peer_status::unknown));
         deadlines_.erase(node);
-        members_.erase(key_of(node));
+        m->is_listed = false;
+        m->fact.description.clear();
+        set_hidden(*m, true);
         return true;
     }
 
@@ -160,49 +224,64 @@ public:
     bool merge(node_fact const& f, time_point now)
     {
         BOOST_ASSERT(f.node != self().node);
+        bool const is_up = f.state == fact_state::up;
         auto* m = find(f.node);
-        if (!m && f.state == fact_state::up)
+        if (!m && (is_up || !is_full())) { // A tombstone displaces nobody.
             m = add(f.node, now);
-        if (!m || (m->is_known &&
-                   std::pair(f.version, f.state) <= std::pair(m->fact.version, m->fact.state)))
+            if (m)
+                set_hidden(*m, !is_up);
+        }
+        if (!m || (m->is_known && !f.is_newer_than(m->fact)))
             return false;
 
         auto const previous_boot = m->fact.version.boot;
         bool const has_restarted = m->is_known && previous_boot != f.version.boot;
-        bool const is_up = f.state == fact_state::up;
+        bool const was_hidden = m->is_hidden;
+        set_hidden(*m, was_hidden && !is_up);
         if (is_up && m->fact.description != f.description)
             redescribed_.push_back(f.node);
         withdraw(*m);
         m->fact = {f.node, f.version, f.state, f.at, is_up ? f.description : m->fact.description};
         m->is_known = true;
-        m->is_lost = false;
+        m->is_lost = m->is_doubted = false;
         m->is_port_closed = f.state == fact_state::port_closed;
         m->has_outlived_closed_port &= !has_restarted;
         enter(*m);
         repair_rings(*m);
-        if (is_up && has_restarted)
+        if (is_up && has_restarted && !was_hidden)
             report(*m, peer_status::up, now, previous_boot);
-        else
+        else if (!m->is_hidden)
             follow_fact(*m, now);
         return true;
     }
 
-    /// Gives or takes back a verdict without witnesses. Precondition: the fact says that the node is up.
-    void set_lost(fleet_member& m, bool is_lost, bool is_port_closed, time_point now)
+    /// Gives a verdict without witnesses. Precondition: the node is up.
+    void lose(fleet_member& m, bool is_port_closed, time_point now)
     {
-        withdraw(m);
-        m.is_lost = is_lost;
-        m.is_port_closed = is_port_closed;
-        enter(m);
-        repair_rings(m);
-        follow_fact(m, now);
+        set_lost(m, true, is_port_closed, now);
     }
     void lose_all(time_point now)
     {
         rings_ = {}; // Otherwise each neighbour would cost a search.
         for (auto& [key, m] : members_)
             if (m.is_up() && &m != self_)
-                set_lost(m, true, false, now);
+                lose(m, false, now);
+    }
+    /// Stops vouching for all other nodes. They stay up for the program, and on the rings.
+    void doubt_all()
+    {
+        for (auto& [key, m] : members_)
+            if (m.is_up() && &m != self_) {
+                withdraw(m);
+                m.is_doubted = true;
+                enter(m);
+            }
+    }
+    /// Ends a doubt, or a verdict without witnesses.
+    void confirm(fleet_member& m, time_point now)
+    {
+        if (m.is_lost || m.is_doubted)
+            set_lost(m, false, false, now);
     }
 
     std::optional<time_point> next_deadline() const { return deadlines_.next(); }
@@ -218,41 +297,18 @@ public:
     }
     void forget_old(time_point now)
     {
-        for (auto next = members_.begin(); silent_ != 0 && next != members_.end();)
+        for (auto next = members_.begin(); silent_ + hidden_ != 0 && next != members_.end();)
             if (auto const& m = next++->second;
                 may_forget(m) && now - m.since >= settings_.forget_after)
-                forget(m.fact.node);
+                erase(m.fact.node);
     }
 
-    peer_evidence evidence(fleet_member const& m, time_point now) const
-    {
-        peer_evidence v{.before = m.status, .boot = m.fact.version.boot};
-        v.cause = !m.is_known                        ? peer_cause::never_heard
-                  : m.is_up()                        ? peer_cause::heartbeat
-                  : m.fact.state == fact_state::left ? peer_cause::left
-                                                     : peer_cause::silence;
-        v.limit = m.is_known ? tolerated_pause_ : options_.startup_grace;
-        if (m.status != peer_status::up)
-            v.silence = now - m.since;
-        if (v.cause == peer_cause::silence && !m.is_port_closed)
-            v.silence += v.limit - (m.status == peer_status::down ? 0 : 1) * settings_.hold;
-        v.level = m.is_up() ? 0 : 1;
-        v.threshold = 1;
-        v.peers_silent = silent_;
-        v.peers_watched = peers_count();
-        v.port_closed = m.is_port_closed;
-        v.by_observers = true;
-        return v;
-    }
     /// Only for the evidence.
     void set_tolerated_pause(std::chrono::nanoseconds pause) { tolerated_pause_ = pause; }
 
     std::optional<peer_event> poll_event() { return events_.poll(); }
-    std::vector<node_id> take_forgotten() { return std::exchange(forgotten_, {}); }
     std::vector<node_id> take_redescribed() { return std::exchange(redescribed_, {}); }
-    monitor_options const& options() const { return options_; }
-    monitor_counters& counters() { return counters_; }
-    monitor_counters const& counters() const { return counters_; }
+    monitor_counters& tally() { return counters_; }
     /// How often a node found no room.
     std::uint64_t refused() const { return refused_; }
 
@@ -273,7 +329,8 @@ public:
             if (m.is_up() != (m.status == peer_status::up))
                 return 3;
             if (deadlines_.contains(m.fact.node) !=
-                (m.status == peer_status::unknown || m.status == peer_status::suspect))
+                (!m.is_hidden &&
+                 (m.status == peer_status::unknown || m.status == peer_status::suspect)))
                 return 4;
         }
         return 0;
@@ -324,19 +381,36 @@ private:
     }
     static bool may_forget(fleet_member const& m)
     {
-        return m.status == peer_status::down && !m.is_listed;
+        return m.is_hidden || (m.status == peer_status::down && !m.is_listed);
     }
 
     // A node's fact changes only between these two.
     void withdraw(fleet_member const& m)
     {
         up_ -= m.is_up();
-        digest_ ^= m.is_up() ? hash_of(m.fact) : 0;
+        doubted_ -= m.is_doubted;
+        digest_ ^= m.is_vouched() ? hash_of(m.fact) : 0;
     }
     void enter(fleet_member const& m)
     {
         up_ += m.is_up();
-        digest_ ^= m.is_up() ? hash_of(m.fact) : 0;
+        doubted_ += m.is_doubted;
+        digest_ ^= m.is_vouched() ? hash_of(m.fact) : 0;
+    }
+    void set_hidden(fleet_member& m, bool is_hidden)
+    {
+        hidden_ -= std::exchange(m.is_hidden, is_hidden);
+        hidden_ += is_hidden;
+    }
+    void set_lost(fleet_member& m, bool is_lost, bool is_port_closed, time_point now)
+    {
+        withdraw(m);
+        m.is_lost = is_lost;
+        m.is_doubted = false;
+        m.is_port_closed = is_port_closed;
+        enter(m);
+        repair_rings(m);
+        follow_fact(m, now);
     }
 
     std::uint64_t distance(fleet_member const& m, std::size_t r) const
@@ -369,18 +443,21 @@ private:
                 rings_[r] = search_ring(r);
     }
 
+    bool is_full() const
+    {
+        return members_.size() > (std::min)(settings_.peers_max, options_.peers_max);
+    }
     // At the limit, the node that has been down for longest makes room.
     fleet_member* add(node_id node, time_point now)
     {
-        auto const limit = (std::min)(settings_.peers_max, options_.peers_max);
         fleet_member const* oldest = nullptr;
-        if (peers_count() >= limit && silent_ != 0)
+        if (is_full() && silent_ + hidden_ != 0)
             for (auto const& [key, m] : members_)
                 if (may_forget(m) && (!oldest || m.since < oldest->since))
                     oldest = &m;
         if (oldest)
-            forget(oldest->fact.node);
-        if (peers_count() >= limit) {
+            erase(oldest->fact.node);
+        if (is_full()) {
             ++refused_;
             return nullptr;
         }
@@ -389,12 +466,40 @@ private:
         m.since = now;
         return &m;
     }
-    void forget(node_id node)
+    void erase(node_id node)
     {
-        remove(node);
-        forgotten_.push_back(node);
+        auto& m = *find(node);
+        silent_ -= is_silent(m.status);
+        hidden_ -= m.is_hidden;
+        withdraw(m);
+        m.is_lost = true;
+        repair_rings(m);
+        deadlines_.erase(node);
+        members_.erase(key_of(node));
     }
 
+    peer_evidence evidence_of(fleet_member const& m, time_point now) const
+    {
+        peer_evidence v{.before = m.status, .boot = m.fact.version.boot};
+        v.cause = !m.is_known                        ? peer_cause::never_heard
+                  : m.is_up()                        ? peer_cause::heartbeat
+                  : m.fact.state == fact_state::left ? peer_cause::left
+                                                     : peer_cause::silence;
+        v.limit = m.is_known ? tolerated_pause_ : settings_.startup_grace;
+        if (m.status != peer_status::up)
+            v.silence = now - m.since;
+        if (v.cause == peer_cause::silence && !m.is_port_closed)
+            v.silence += v.limit - (m.status == peer_status::down ? 0 : 1) * settings_.hold;
+        v.level = m.is_up() ? 0 : 1;
+        v.threshold = 1;
+        v.peers_silent = silent_;
+        v.peers_watched = peers_count();
+        v.port_closed = m.is_port_closed;
+        v.by_observers = true;
+        return v;
+    }
+
+    // A closed port and a leave cannot be refuted, so they need no hold.
     void follow_fact(fleet_member& m, time_point now)
     {
         bool const is_certain = m.is_port_closed || m.fact.state == fact_state::left;
@@ -415,7 +520,7 @@ private:
         silent_ += is_silent(next);
         silent_ -= is_silent(before);
         counters_.flaps += is_silent(before) && next == peer_status::up && !previous_boot;
-        auto v = evidence(m, now);
+        auto v = evidence_of(m, now);
         m.status = next;
         m.since = now;
         if (next != peer_status::suspect)
@@ -431,7 +536,7 @@ private:
         events_.push({m.fact.node, change, now, v, 0});
         if (events_.size() > (std::max)(options_.events_max, 2 * members_.size()))
             counters_.events_skipped +=
-                events_.keep_latest([this](node_id node) { return find(node) != nullptr; });
+                events_.keep_latest([this](node_id node) { return find_peer(node) != nullptr; });
     }
 
     settings settings_;
@@ -441,11 +546,11 @@ private:
     fleet_member* self_;
     std::array<neighbours, observer_rings> rings_{};
     std::uint32_t digest_ = 0;
-    std::size_t up_ = 0, silent_ = 0;
+    std::size_t up_ = 0, silent_ = 0, doubted_ = 0, hidden_ = 0;
     deadline_set deadlines_;
     event_queue events_;
     monitor_counters counters_;
-    std::vector<node_id> forgotten_, redescribed_;
+    std::vector<node_id> redescribed_;
     std::uint64_t refused_ = 0;
 };
 

@@ -6,11 +6,14 @@
 
 #include <perdure/detail/invariant.hpp>
 #include <perdure/detector/detail/absent_nodes.hpp>
+#include <perdure/detector/detail/detector_protocol.hpp>
+#include <perdure/detector/detail/fact_exchange.hpp>
 #include <perdure/detector/detail/heartbeat_schedule.hpp>
 #include <perdure/detector/detail/inquiries.hpp>
 #include <perdure/detector/detail/member_table.hpp>
 #include <perdure/detector/detail/observer_message.hpp>
 #include <perdure/detector/detail/observer_outbox.hpp>
+#include <perdure/detector/detail/protocol_output.hpp>
 #include <perdure/time.hpp>
 
 #include <algorithm>
@@ -19,35 +22,45 @@
 #include <cmath>
 #include <cstddef>
 #include <cstdint>
-#include <map>
 #include <optional>
 #include <set>
+#include <span>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
 namespace perdure::detail {
 
-/* The core of a detector with constant load: docs/protocols/observers.md.
+/* The protocol with constant load: docs/protocols/observers.md.
  *
  * Four hash rings give each node four observers, as in Rapid (Suresh et al., 2018), and the node sends
  * each interval's heartbeat to the next of them. A missing heartbeat only begins an inquiry. Verdicts
- * and refutations follow SWIM (Das et al., 2002), but each node passes them on at once, to its
- * observers. Digests reveal what was lost, and a pull repairs it.
+ * and refutations follow SWIM (Das et al., 2002), but each node passes them on at once.
+ *
+ *   subject     a node that this one observes: its predecessor on a ring
+ *   slot        one interval of this node's heartbeats. A round is half an interval of an inquiry
+ *   inquiry     the probes by which an observer and its witnesses test a node (indirect probing)
+ *   fact        a node's state, address and description, with a version that only that node raises
+ *   verdict     the fact that a node is silent, or that its port is closed
+ *   refutation  a higher version, by which a live node ends a verdict
+ *   lost        down only here, because no witness could be asked
+ *   doubted     up here, but not confirmed since this node's own pause
+ *   news        facts that have just changed (gossip). A page has facts of any age (anti-entropy)
+ *   dispute     another node has an old verdict about a node that is up here, or the reverse
  *
  * Invariants:
- *   1. only this node changes its own fact, and each change raises its version or its state;
- *   2. a verdict that this node spreads has a witness;
- *   3. an old verdict, from a page or from a node that is down here, only begins an inquiry;
- *   4. waits are counted in rounds and slots, so this node's own stall convicts nobody.
+ *   1. a verdict that this node spreads has a witness;
+ *   2. waits are counted in rounds and slots, so this node's own stall convicts nobody;
+ *   3. a quiet node sends one datagram in an interval, whatever the size of the fleet.
  */
-class observer_core {
+class observer_core final : public detector_protocol {
 public:
     struct settings {
         cluster_id cluster = 0;
         node_id node = 0;
         boot_id boot = 0;
-        std::chrono::nanoseconds interval{};
+        std::chrono::microseconds interval{};
         std::optional<std::chrono::nanoseconds> tolerated_pause{};
         std::size_t peers_max = 0;
         std::chrono::nanoseconds forget_after{};
@@ -55,64 +68,46 @@ public:
 
     observer_core(settings const& s, monitor_options const& o)
         : settings_(s),
+          interval_(s.interval),
           table_({.node = s.node, .version = {s.boot, s.boot}},
-                 {s.interval, s.forget_after, s.peers_max}, o),
+                 {interval_, startup_grace_for(o, interval_), s.forget_after, s.peers_max}, o),
           outbox_(table_, s.cluster),
-          inquiries_(table_, outbox_, s.interval),
-          slots_(s.interval, {})
+          inquiries_(table_, outbox_, interval_),
+          facts_(table_, outbox_, inquiries_, interval_),
+          slots_(interval_, {})
     {
     }
 
-    bool is_started() const { return last_input_.has_value(); }
-    member_table& table() { return table_; }
     member_table const& table() const { return table_; }
-    observer_outbox::messages take_messages() { return outbox_.take(); }
-    /// When another process last had this node's id.
-    std::optional<time_point> twin_seen_at() const { return twin_seen_at_; }
-    bool observes(node_id node) const
-    {
-        return std::any_of(watches_.begin(), watches_.end(),
-                           [&](watch const& w) { return w.node == node; });
-    }
 
-    /// An address stays a seed until it has been removed as often as it was added.
-    void add_seed(node_address const& at, time_point now)
-    {
-        seeds_.push_back(at);
-        if (table_.peers_up() == 0)
-            next_call_ = (std::min)(next_call_, now);
-    }
-    void remove_seed(node_address const& at)
-    {
-        if (auto const found = std::find(seeds_.begin(), seeds_.end(), at); found != seeds_.end())
-            seeds_.erase(found);
-    }
+    // ---- The program's calls
 
-    /// Call it before the first input. After leave(), the node is back.
-    void start(node_address const& at, time_point now)
+    bool add_peer(node_id node, std::chrono::microseconds, time_point now) override
     {
-        if (last_input_)
-            advance(now);
-        last_input_ = now;
-        slots_.set_interval(settings_.interval, now);
-        next_call_ = next_news_ = now;
+        return table_.list(node, now);
+    }
+    bool remove_peer(node_id node) override { return table_.remove(node); }
+    bool hear(node_id, time_point) override { return false; } // One node's opinion does not count.
+    any_monitor* monitor() override { return nullptr; }
+
+    void start(node_address const& at, time_point now) override
+    {
+        advance(now);
+        is_running_ = true;
+        last_input_ = next_call_ = now;
+        slots_.set_interval(interval_, now);
         if (auto own = table_.self(); own.at != at || has_left()) {
             own.at = at;
             own.state = fact_state::up;
-            renew(own, own.version);
+            facts_.renew(own, own.version);
         }
     }
-    void describe(std::string description, time_point now)
+    void stop() override { is_running_ = is_draining_ = false; }
+    // The node then only follows the fleet. Its subjects hear of that too, in case a datagram is lost.
+    void leave() override
     {
-        if (auto own = table_.self(); own.description != description) {
-            own.description = std::move(description);
-            renew(own, own.version);
-            finish(now);
-        }
-    }
-    /// The node then only follows the fleet. Its subjects hear of that too, in case a datagram is lost.
-    void leave()
-    {
+        if (!is_running_)
+            return;
         auto own = table_.self();
         own.state = fact_state::left;
         table_.set_self(own);
@@ -122,55 +117,266 @@ public:
                 if (m)
                     outbox_.tell(m->fact.at, own);
     }
-
-    /// Returns whether the message was a sign of life.
-    bool handle_message(observer_message m, node_address const& source, time_point now)
+    void describe(std::string description, time_point now) override
     {
-        auto const at = m.at.seen_from(source);
-        if (!at || at->is_unspecified() || !at->is_valid() || m.node == settings_.node)
-            return false;
+        auto own = table_.self();
+        if (own.description == description)
+            return;
+        own.description = std::move(description);
+        facts_.renew(own, own.version);
+        if (is_running_) {
+            advance(now);
+            finish(now);
+        }
+    }
+    bool list(node_id node, bool, time_point now) override
+    {
+        return table_.list(node, now) || table_.status(node);
+    }
+    void add_seed(node_address const& at, time_point now) override
+    {
+        seeds_.push_back(at);
+        if (is_alone())
+            next_call_ = (std::min)(next_call_, now);
+    }
+    void remove_seed(node_address const& at) override
+    {
+        if (auto const found = std::find(seeds_.begin(), seeds_.end(), at); found != seeds_.end())
+            seeds_.erase(found);
+    }
+
+    // ---- Datagrams and time
+
+    void handle_heartbeats(std::span<heartbeat const>, std::span<std::string_view const>,
+                           time_point) override
+    {
+    }
+    void handle_message(join_message const&, node_address const&, time_point) override {}
+    void handle_message(observer_message const& message, node_address const& source,
+                        time_point now) override
+    {
+        auto const at = message.at.seen_from(source);
+        if (!is_running_ || !at || at->is_unspecified() || !at->is_valid() ||
+            message.node == settings_.node)
+            return;
         advance(now);
         if (now < listens_from_)
-            return false;
+            return;
+        auto m = message;
         m.at = *at;
         for (auto& f : m.facts)
             if (f.node == m.node)
                 f.at = *at;
         auto const own_version = table_.self().version;
-        bool const is_fresh = hear(m, now);
-        if (is_trusted(m)) // Others cannot be witnesses.
+        bool const is_fresh = hear_sender(m, now);
+        if (proves_hearing(m.kind) && facts_.is_trusted(m)) // Others cannot be witnesses.
             silent_slots_ = 0;
-        take_facts(m, is_fresh, now);
+        facts_.take_facts(m, is_fresh, now);
         reply(m, is_fresh, table_.self().version != own_version, now);
         finish(now);
-        return is_fresh;
     }
-
-    void handle_closed_port(node_address const& at, time_point now)
+    void handle_closed_port(node_address const& at, std::span<node_id const>,
+                            time_point now) override
     {
+        if (!is_running_)
+            return;
         advance(now);
         inquiries_.handle_closed_port(at);
         finish(now);
     }
+    void handle_overflow(time_point) override {} // Lost datagrams only cause probes.
 
-    time_point next_deadline() const
+    void handle_timeout(time_point now) override
     {
-        auto next = (std::min)(slots_.next_deadline(), next_call_);
+        if (!is_running_)
+            return;
+        if (auto const late = now - (std::max)(*next_deadline(), *last_input_);
+            late > table_.options().stall_tolerance) {
+            ++table_.tally().stalls;
+            table_.tally().stalled += late;
+        }
+        is_draining_ = next_verdict() <= now;
+        if (!is_draining_)
+            run_timers(now);
+    }
+    bool wants_drain() const override { return is_draining_; }
+    void handle_drained(time_point now) override
+    {
+        if (std::exchange(is_draining_, false))
+            run_timers(now);
+    }
+
+    // ---- Outputs and queries
+
+    protocol_output take_output() override
+    {
+        protocol_output out;
+        out.observer_messages = outbox_.take();
+        out.heard = std::exchange(heard_, {});
+        out.redescribed = table_.take_redescribed();
+        out.has_met_twin = facts_.take_twin();
+        // A verdict on the work of a node that others now observe would never change.
+        for (auto next = heard_subjects_.begin(); next != heard_subjects_.end();)
+            if (auto const node = *next++; !observes(node)) {
+                heard_subjects_.erase(node);
+                out.released.push_back(node);
+            }
+        return out;
+    }
+    std::optional<peer_event> poll_event() override { return table_.poll_event(); }
+    std::optional<time_point> next_deadline() const override
+    {
+        if (!is_running_)
+            return std::nullopt;
+        auto next = (std::min)(
+            {slots_.next_deadline(), next_call_, facts_.next_deadline(), next_verdict()});
         for (auto const& w : watches_)
             if (w.node)
                 next = (std::min)(next, w.due);
-        if (!unsent_.empty())
-            next = (std::min)(next, next_news_);
-        return (std::min)(
-            {next, inquiries_.next_deadline(), table_.next_deadline().value_or(next)});
+        return next;
     }
-    /// Whether handle_timeout() may report a node as down. Read the waiting messages before that.
-    bool has_verdicts(time_point now) const
+
+    peer_view const& view() const override { return table_; }
+    bool takes(heartbeat const&, time_point) const override { return false; }
+    bool observes(node_id node) const override
+    {
+        return std::any_of(watches_.begin(), watches_.end(),
+                           [&](watch const& w) { return w.node == node; });
+    }
+    std::string_view description(node_id node) const override
+    {
+        auto const* const m = table_.find_peer(node);
+        return m ? m->fact.description : std::string_view();
+    }
+    std::optional<node_address> learned_address(node_id node) const override
+    {
+        auto const* const m = table_.find_peer(node);
+        return m && m->is_known ? std::optional(m->fact.at) : std::nullopt;
+    }
+    bool is_alone() const override { return table_.peers_up() == 0; }
+    std::uint64_t joins_refused() const override { return table_.refused(); }
+
+private:
+    /// The subject on one ring, and when its heartbeat is late.
+    struct watch {
+        std::optional<node_id> node;
+        time_point due{};
+    };
+    static constexpr std::size_t doubts_in_slot = 16;
+
+    bool has_left() const { return table_.self().state == fact_state::left; }
+    // The time between two heartbeats for one ring.
+    std::chrono::nanoseconds period() const { return interval_ * static_cast<int>(observer_rings); }
+    // A late heartbeat costs only a probe, so the margin can be small.
+    std::chrono::nanoseconds patience() const { return period() + interval_ / 5; }
+    // The default is the shortest pause after which memberlist reports a node as down.
+    std::chrono::nanoseconds tolerated_pause() const
+    {
+        auto const nodes = static_cast<double>(table_.peers_up() + 1);
+        auto const thousandths =
+            1000 + static_cast<std::int64_t>(4000 * std::log10((std::max)(10.0, nodes)));
+        return settings_.tolerated_pause.value_or(interval_ * thousandths / 1000);
+    }
+    time_point next_verdict() const
     {
         return (std::min)(inquiries_.next_deadline(),
-                          table_.next_deadline().value_or((time_point::max)())) <= now;
+                          table_.next_deadline().value_or((time_point::max)()));
     }
-    void handle_timeout(time_point now)
+
+    // Begins each input. After a pause that the fleet does not tolerate, this node has been off the
+    // rings and has missed news. Any node may have gone, even one whose messages wait in the socket.
+    void advance(time_point now)
+    {
+        if (!last_input_)
+            return;
+        if (now - (std::max)(*last_input_, slots_.next_deadline()) > tolerated_pause()) {
+            table_.doubt_all();
+            inquiries_.clear();
+            listens_from_ = now + interval_ / 2;
+        }
+        last_input_ = now;
+    }
+    // Ends each input.
+    void finish(time_point now)
+    {
+        for (auto const& verdict : inquiries_.take_verdicts(tolerated_pause(), now))
+            facts_.learn(verdict, now);
+        follow_rings(now);
+        facts_.send_news(now);
+        PERDURE_COSTLY_ASSERT(table_.all().size() > 100 || table_.check_invariants() == 0);
+    }
+
+    // ---- Messages
+
+    // Returns whether the message is fresh: newer than all of its sender, so no replay. Also takes the
+    // sender's own fact, so that its first message counts.
+    bool hear_sender(observer_message const& m, time_point now)
+    {
+        for (auto const& f : m.facts)
+            if (f.node == m.node && !f.is_verdict())
+                facts_.learn(f, now);
+        auto* const sender = table_.find(m.node);
+        // A witness whose table is full must not call a node silent that has answered.
+        if (!sender && m.kind == observer_kind::answer)
+            inquiries_.hear(m.node, m.kind);
+        if (!sender || !sender->is_known || m.version < sender->fact.version ||
+            std::pair(m.version, m.sequence) <= sender->heard)
+            return false;
+        sender->heard = {m.version, m.sequence};
+        // The first receiver may have seen an address that only it can reach.
+        sender->fact.at = m.at;
+        // A deaf node would come up with each of its probes, and be lost again.
+        if (m.version == sender->fact.version && (sender->is_doubted || proves_hearing(m.kind)))
+            table_.confirm(*sender, now);
+        inquiries_.hear(m.node, m.kind);
+        return true;
+    }
+
+    void reply(observer_message const& m, bool is_fresh, bool has_refuted, time_point now)
+    {
+        using enum observer_kind;
+        auto const* const sender = table_.find(m.node);
+        bool const is_trusted = facts_.is_trusted(m);
+        bool const is_current = is_trusted && sender->fact.version == m.version;
+        // A probe fetches the sender's fact, and shows it a verdict. An answer causes no probe, so two
+        // nodes never keep each other busy.
+        if (m.kind == probe || has_refuted)
+            outbox_.introduce(answer, m.at, fact_exchange::record_for(sender, m.version));
+        else if (!is_current && (m.kind == observer_kind::heartbeat || m.kind == ask))
+            outbox_.introduce(probe, m.at, fact_exchange::record_for(sender, m.version));
+
+        if (m.kind == observer_kind::heartbeat)
+            take_heartbeat(m, is_fresh, now);
+        if (m.kind == ask && is_trusted && !has_left())
+            inquiries_.handle_ask(m, now);
+        if (m.kind == testimony && is_trusted && is_fresh)
+            inquiries_.handle_testimony(m);
+        if (is_fresh)
+            facts_.repair(m, now);
+    }
+    void take_heartbeat(observer_message const& m, bool is_fresh, time_point now)
+    {
+        auto const* const sender = table_.find(m.node);
+        auto& counters = table_.tally();
+        ++(is_fresh                                      ? counters.accepted
+           : !sender || !sender->is_known                ? counters.unknown_peer
+           : m.version.boot != sender->fact.version.boot ? counters.old_boot
+           : m.sequence == sender->heard.second          ? counters.duplicates
+                                                         : counters.late);
+        if (!is_fresh || !observes(m.node))
+            return;
+        if (auto& w = watches_[m.ring]; w.node == m.node)
+            w.due = now + patience();
+        heartbeat h{m.cluster, m.node, m.version.boot, m.sequence};
+        if (m.progress) // The rate of the work needs the sender's time.
+            h = {m.cluster, m.node, m.version.boot, m.slot, settings_.interval, false, m.progress};
+        heard_.push_back(h);
+        heard_subjects_.insert(m.node);
+    }
+
+    // ---- Timers
+
+    void run_timers(time_point now)
     {
         advance(now);
         follow_rings(now);
@@ -178,9 +384,8 @@ public:
             handle_slot(*slot, now);
         for (auto& w : watches_)
             if (w.node && w.due <= now) {
-                w.due = (std::max)(w.due + period(), now + settings_.interval);
-                if (inquiries_.begin(*w.node, now))
-                    outbox_.probe(*table_.find(*w.node));
+                w.due = (std::max)(w.due + period(), now + interval_);
+                inquiries_.begin(*w.node, now);
             }
         inquiries_.handle_timeout(now);
         table_.handle_timeout(now);
@@ -189,274 +394,6 @@ public:
         finish(now);
     }
 
-    /// The default is the shortest pause after which memberlist 0.5 reports a node as down.
-    std::chrono::nanoseconds tolerated_pause() const
-    {
-        auto const nodes = static_cast<double>(table_.peers_up() + 1);
-        auto const thousandths =
-            1000 + static_cast<std::int64_t>(4000 * std::log10((std::max)(10.0, nodes)));
-        return settings_.tolerated_pause.value_or(settings_.interval * thousandths / 1000);
-    }
-
-private:
-    struct watch {
-        std::optional<node_id> node;
-        time_point due{};
-    };
-    static constexpr std::size_t datagrams_in_burst = 8, disputes_in_slot = 16;
-
-    bool has_left() const { return table_.self().state == fact_state::left; }
-    std::chrono::nanoseconds period() const
-    {
-        return settings_.interval * static_cast<int>(observer_rings);
-    }
-    std::chrono::nanoseconds patience() const { return period() + settings_.interval / 5; }
-    // The verdicts of other senders may be old, or those of a process that another has replaced.
-    bool is_trusted(observer_message const& m) const
-    {
-        auto const* const sender = table_.find(m.node);
-        return sender && sender->is_up() && sender->fact.version.boot == m.version.boot;
-    }
-
-    // After a very long pause, the others may have forgotten nodes that are up here. Those must not return,
-    // not even by their messages that have waited in the socket.
-    void advance(time_point now)
-    {
-        if (now - *last_input_ > settings_.forget_after / 2 + period()) {
-            table_.lose_all(now);
-            listens_from_ = now + settings_.interval / 2;
-        }
-        last_input_ = now;
-    }
-    // Ends each input.
-    void finish(time_point now)
-    {
-        for (auto const& verdict : inquiries_.take_verdicts(tolerated_pause(), now))
-            learn(verdict, now);
-        follow_rings(now);
-        if (!unsent_.empty() && next_news_ <= now)
-            send_news(now);
-        PERDURE_COSTLY_ASSERT(table_.peers_count() > 100 || table_.check_invariants() == 0);
-    }
-
-    // ---- Facts
-
-    void renew(node_fact own, node_version const& above)
-    {
-        own.version.incarnation = (std::max)(own.version, above).incarnation + 1;
-        table_.set_self(std::move(own));
-        unsent_.insert(settings_.node);
-    }
-    // A live process with this id and a later start is not contradicted, or the two would never stop.
-    void take_own_fact(node_fact const& f, time_point now)
-    {
-        auto const& own = table_.self();
-        if (has_left() || std::pair(f.version, f.state) <= std::pair(own.version, own.state) ||
-            f.version.incarnation == UINT64_MAX)
-            return;
-        if (f.state == fact_state::up && f.version.boot != own.version.boot)
-            twin_seen_at_ = now;
-        else
-            renew(own, f.version);
-    }
-    void learn(node_fact const& f, time_point now)
-    {
-        bool is_neighbour = false;
-        for (std::size_t r = 0; r != observer_rings; ++r)
-            for (auto const* const m : {table_.ring(r).observer, table_.ring(r).subject})
-                is_neighbour |= m && m->fact.node == f.node;
-        if (!table_.merge(f, now))
-            return;
-        unsent_.insert(f.node);
-        if (is_neighbour && is_verdict(f)) // So that it can refute in time.
-            outbox_.probe(*table_.find(f.node));
-    }
-    static bool is_verdict(node_fact const& f)
-    {
-        return f.state == fact_state::silent || f.state == fact_state::port_closed;
-    }
-
-    // Also takes the sender's own fact, so that its first message counts.
-    bool hear(observer_message const& m, time_point now)
-    {
-        for (auto const& f : m.facts)
-            if (f.node == m.node && !is_verdict(f))
-                learn(f, now);
-        auto* const sender = table_.find(m.node);
-        if (!sender || !sender->is_known || m.version < sender->fact.version ||
-            std::pair(m.version, m.sequence) <= sender->heard)
-            return false;
-        sender->heard = {m.version, m.sequence};
-        // The first receiver may have seen an address that only it can reach.
-        sender->fact.at = m.at;
-        if (sender->is_lost && m.version == sender->fact.version)
-            table_.set_lost(*sender, false, false, now);
-        inquiries_.hear(*sender, m.kind);
-        return true;
-    }
-
-    void take_facts(observer_message const& m, bool is_fresh, time_point now)
-    {
-        bool const is_page = m.kind == observer_kind::page;
-        bool const is_current = m.kind == observer_kind::news && is_trusted(m);
-        for (auto const& f : m.facts) {
-            if (f.node == settings_.node) {
-                take_own_fact(f, now);
-                continue;
-            }
-            // A probe's second fact is about the node that had this address before.
-            if (f.node == m.node || m.kind == observer_kind::probe ||
-                m.kind == observer_kind::answer)
-                continue;
-            auto* const known = table_.find(f.node);
-            if (is_fresh && known && known->is_lost && f.state == fact_state::up &&
-                f.version == known->fact.version)
-                table_.set_lost(*known, false, false, now);
-            if (is_disputed(f) && !(is_verdict(f) && (is_current || has_left())))
-                disputes_[member_table::key_of(f.node)] = {f.node, f.version, f.state, f.at};
-            else if (is_page) // Passing it on would repeat the whole table for each new node.
-                table_.merge(f, now);
-            else
-                learn(f, now);
-        }
-    }
-    // One side has the node up. The other has a verdict that the node has not refuted, or has only
-    // an earlier boot, whose clock was ahead.
-    bool is_disputed(node_fact const& f) const
-    {
-        auto const* const m = table_.find(f.node);
-        if (!m || !m->is_known)
-            return false;
-        if (is_verdict(f))
-            return m->is_up() && f.version >= m->fact.version;
-        if (f.state != fact_state::up || m->is_up() || f.version > m->fact.version)
-            return false;
-        return f.version.boot != m->fact.version.boot ||
-               (f.version == m->fact.version && is_verdict(m->fact));
-    }
-    // The record for a process of this version. It must contradict another boot that is lost here.
-    static std::optional<node_fact> record_for(fleet_member const* m, node_version const& receiver)
-    {
-        if (!m || !m->is_known)
-            return std::nullopt;
-        bool const is_replaced = m->is_lost && receiver.boot != m->fact.version.boot;
-        return node_fact{m->fact.node, m->fact.version,
-                         is_replaced ? fact_state::silent : m->fact.state, m->fact.at};
-    }
-    // The node itself settles a dispute, by its refutation or by its silence.
-    void settle_disputes(time_point now)
-    {
-        auto next = disputes_.lower_bound(outbox_.random());
-        for (std::size_t sent = 0; sent != disputes_in_slot && !disputes_.empty();) {
-            if (next == disputes_.end())
-                next = disputes_.begin();
-            auto const f = next->second;
-            next = disputes_.erase(next);
-            if (!is_disputed(f))
-                continue;
-            auto const& m = *table_.find(f.node);
-            if (is_verdict(f))
-                outbox_.introduce(observer_kind::probe, m.fact.at, f);
-            else
-                outbox_.introduce(observer_kind::probe, f.at, record_for(&m, f.version));
-            if (m.is_up())
-                inquiries_.begin_if_room(f.node, now);
-            ++sent;
-        }
-    }
-
-    void send_news(time_point now)
-    {
-        std::vector<node_fact> facts;
-        for (std::size_t bytes = 0;
-             !unsent_.empty() && bytes < datagrams_in_burst * observer_message::fact_bytes_max;) {
-            auto const node = unsent_.extract(unsent_.begin()).value();
-            if (auto const* const m = table_.find(node); m ? !m->is_lost : node == settings_.node)
-                bytes += facts.emplace_back(m ? m->fact : table_.self()).size();
-        }
-        std::set<node_id> told;
-        for (std::size_t r = 0; r != observer_rings && !facts.empty(); ++r)
-            if (auto const* const m = table_.ring(r).observer;
-                m && told.insert(m->fact.node).second)
-                outbox_.tell(observer_kind::news, m->fact.at, facts);
-        next_news_ = now + settings_.interval / 10;
-    }
-
-    // ---- Replies and repair
-
-    void reply(observer_message const& m, bool is_fresh, bool has_refuted, time_point now)
-    {
-        using enum observer_kind;
-        auto const* const sender = table_.find(m.node);
-        bool const is_current = is_trusted(m) && sender->fact.version == m.version;
-        // An answer causes no probe, so two nodes never keep each other busy.
-        if (m.kind == probe || has_refuted)
-            outbox_.introduce(answer, m.at, record_for(sender, m.version));
-        else if (!is_current && (m.kind == observer_kind::heartbeat || m.kind == ask))
-            outbox_.introduce(probe, m.at, record_for(sender, m.version));
-
-        if (m.kind == observer_kind::heartbeat)
-            count_heartbeat(m, is_fresh, now);
-        if (m.kind == pull && is_fresh)
-            send_pages(m);
-        if (!is_trusted(m))
-            return;
-        if (m.kind == ask && !has_left())
-            inquiries_.handle_ask(m, now);
-        if (m.kind == testimony && is_fresh)
-            inquiries_.handle_testimony(m);
-        if (m.kind == page && is_fresh && m.cursor && m.node == pulls_from_)
-            request_pages(m, m.cursor, now);
-        // News and pages are part of a change that is still spreading.
-        if (m.kind < news && is_fresh && m.digest != table_.digest() && next_pull_ <= now)
-            request_pages(m, std::nullopt, now);
-    }
-    void count_heartbeat(observer_message const& m, bool is_fresh, time_point now)
-    {
-        auto const* const sender = table_.find(m.node);
-        auto& counters = table_.counters();
-        ++(is_fresh                                      ? counters.accepted
-           : !sender || !sender->is_known                ? counters.unknown_peer
-           : m.version.boot != sender->fact.version.boot ? counters.old_boot
-           : m.sequence == sender->heard.second          ? counters.duplicates
-                                                         : counters.late);
-        if (auto& w = watches_[m.ring]; is_fresh && w.node == m.node)
-            w.due = now + patience();
-    }
-
-    void request_pages(observer_message const& from, std::optional<std::uint64_t> cursor,
-                       time_point now)
-    {
-        auto& m = outbox_.send(observer_kind::pull, from.at);
-        m.cursor = cursor;
-        m.digests = table_.digests(
-            std::clamp<std::size_t>(table_.peers_up() / 4, 1, observer_message::buckets_max));
-        pulls_from_ = from.node;
-        next_pull_ = now + 2 * settings_.interval;
-    }
-    void send_pages(observer_message const& request)
-    {
-        auto const own = table_.digests(request.digests.size());
-        std::vector<node_fact> facts;
-        std::size_t bytes = 0;
-        auto next = table_.all().lower_bound(request.cursor.value_or(0));
-        for (; next != table_.all().end() &&
-               bytes < datagrams_in_burst * observer_message::fact_bytes_max;
-             ++next) {
-            auto const& [key, m] = *next;
-            auto const bucket = member_table::bucket_of(key, own.size());
-            if (m.is_known && !m.is_lost && own[bucket] != request.digests[bucket])
-                bytes += facts.emplace_back(m.fact).size();
-        }
-        if (facts.empty())
-            return;
-        auto& last = outbox_.tell(observer_kind::page, request.at, facts);
-        if (next != table_.all().end())
-            last.cursor = next->first;
-    }
-
-    // ---- Timers
-
     void follow_rings(time_point now)
     {
         for (std::size_t r = 0; r != observer_rings; ++r) {
@@ -464,10 +401,11 @@ private:
             auto& w = watches_[r];
             if (auto const node = subject ? std::optional(subject->fact.node) : std::nullopt;
                 node != w.node) {
-                // Nodes often fail together, so the next one is tested at once.
+                // Nodes often fail together, so the next one is tested at once. After other changes,
+                // the new subject gets an interval to learn of its new observer.
                 auto const* const before = w.node ? table_.find(*w.node) : nullptr;
-                bool const has_failed = before && is_verdict(before->fact);
-                w = {node, has_failed ? now : now + patience() + settings_.interval};
+                bool const has_failed = before && before->fact.is_verdict();
+                w = {node, has_failed ? now : now + patience() + interval_};
             }
         }
     }
@@ -476,24 +414,51 @@ private:
     {
         table_.set_tolerated_pause(tolerated_pause());
         // A node that hears nobody finds no witness. It stops its heartbeats, so the others convict it.
+        // It first waits out its subjects' pauses, and two of their heartbeats.
         auto const slots_max =
-            2 * static_cast<std::int64_t>(observer_rings) + tolerated_pause() / settings_.interval;
-        silent_slots_ = table_.peers_up() == 0 ? 0 : silent_slots_ + 1;
+            2 * static_cast<std::int64_t>(observer_rings) + tolerated_pause() / interval_;
+        silent_slots_ = is_alone() ? 0 : silent_slots_ + 1;
         if (silent_slots_ > slots_max) {
             table_.lose_all(now);
             follow_rings(now);
         }
-        if (table_.peers_up() == 0)
+        if (is_alone())
             return;
         if (has_left()) { // Nobody sends it news, but an answer has a digest.
-            outbox_.probe(*table_.next_up(outbox_.random()));
+            outbox_.probe(table_.next_up(outbox_.random())->fact);
         } else {
             auto const ring = static_cast<std::uint8_t>(slot % observer_rings);
             auto& m = outbox_.send(observer_kind::heartbeat, table_.ring(ring).observer->fact.at);
             m.ring = ring;
             m.slot = slot;
         }
-        settle_disputes(now);
+        stand_in(now);
+        facts_.settle_disputes(now);
+        test_doubted(now);
+    }
+
+    // A silent subject no longer watches its own subject, whose other observers may have failed too.
+    // So this node moves along the ring, one node in a slot, until one answers. Waiting for each
+    // verdict first would cost a tolerated pause for each dead node in a row.
+    void stand_in(time_point now)
+    {
+        auto const is_overdue = [this](node_id node) { return inquiries_.is_overdue(node); };
+        for (std::size_t r = 0; r != observer_rings; ++r)
+            if (watches_[r].node && is_overdue(*watches_[r].node))
+                if (auto const* const next = table_.subject_without(r, is_overdue))
+                    inquiries_.begin_if_room(next->fact.node, now);
+    }
+
+    // Doubted nodes are missing from the digest, so the first pull confirms those that the fleet still
+    // has. Only the others need an inquiry.
+    void test_doubted(time_point now)
+    {
+        if (!table_.has_doubts() || now < listens_from_ + interval_)
+            return;
+        std::size_t begun = 0;
+        for (auto const& [key, m] : table_.all())
+            if (m.is_doubted && begun != doubts_in_slot)
+                begun += inquiries_.begin_if_room(m.fact.node, now);
     }
 
     // A seed or a node that is down may belong to another part of the fleet, or may have restarted.
@@ -501,9 +466,8 @@ private:
     {
         next_call_ = now + std::chrono::milliseconds(500);
         table_.forget_old(now);
-        bool const is_alone = table_.peers_up() == 0;
-        if (is_alone || ++calls_ % 2 == 0)
-            call_seeds(is_alone ? 3 : 1);
+        if (is_alone() || ++calls_ % 2 == 0)
+            call_seeds(is_alone() ? 3 : 1);
 
         // The fleet shares this work, so each node that is down gets about two calls a second in all.
         auto const down = table_.peers_count() - table_.peers_up();
@@ -514,7 +478,7 @@ private:
             if (m.is_known && m.status == peer_status::down)
                 absent.add(m.fact.node, m.since, m.fact.state == fact_state::left);
         if (absent.size() != 0)
-            outbox_.probe(*table_.find(absent.choose(absent_turn_++)));
+            outbox_.probe(table_.find(absent.choose(absent_turn_++))->fact);
     }
     void call_seeds(std::size_t count)
     {
@@ -522,7 +486,7 @@ private:
         for (auto tries = (std::min)(tries_max, seeds_.size()); tries != 0 && count != 0; --tries) {
             auto const& seed = seeds_[static_cast<std::size_t>(seed_turn_++ % seeds_.size())];
             auto const is_there = [&](auto const& entry) {
-                return entry.second.is_up() && entry.second.fact.at == seed;
+                return entry.second.is_vouched() && entry.second.fact.at == seed;
             };
             if (std::none_of(table_.all().begin(), table_.all().end(), is_there)) {
                 outbox_.introduce(observer_kind::probe, seed, std::nullopt);
@@ -532,21 +496,23 @@ private:
     }
 
     settings settings_;
+    std::chrono::nanoseconds interval_;
     member_table table_;
     observer_outbox outbox_;
     inquiries inquiries_;
+    fact_exchange facts_;
     heartbeat_schedule slots_;
     std::array<watch, observer_rings> watches_{};
-    std::set<node_id> unsent_;                    // Their facts are news.
-    std::map<std::uint64_t, node_fact> disputes_; // by key
     std::vector<node_address> seeds_;
-    std::optional<node_id> pulls_from_;
-    std::optional<time_point> last_input_, twin_seen_at_;
-    time_point next_news_ = (time_point::min)(), next_pull_ = (time_point::min)(), next_call_{};
-    time_point listens_from_ = (time_point::min)();
+    std::vector<heartbeat> heard_;
+    std::set<node_id> heard_subjects_; // Their heartbeats were passed on.
+    std::optional<time_point> last_input_;
+    time_point next_call_{};
+    time_point listens_from_ = (time_point::min)(); // Earlier messages have waited out a pause.
     std::int64_t silent_slots_ = 0;
     // Each node begins at another place, so that they do not all call the same one.
     std::uint64_t calls_ = 0, seed_turn_ = outbox_.random() / 2, absent_turn_ = seed_turn_;
+    bool is_running_ = false, is_draining_ = false;
 };
 
 } // namespace perdure::detail

@@ -47,6 +47,15 @@ struct node_fact {
     node_address at{};
     std::string description{}; ///< Encoded. Messages have it only for a node that is up.
 
+    /// Whether it is the finding of observers, which the node can refute.
+    bool is_verdict() const
+    {
+        return state == fact_state::silent || state == fact_state::port_closed;
+    }
+    bool is_newer_than(node_fact const& other) const
+    {
+        return std::pair(version, state) > std::pair(other.version, other.state);
+    }
     /// In a message.
     std::size_t size() const { return 30 + (at.is_v4() ? 4U : 16U) + description.size(); }
 
@@ -61,8 +70,16 @@ enum class observer_kind : std::uint8_t {
     testimony, ///< The witness's reply.
     news,      ///< Facts that have just changed.
     pull,      ///< Asks for the facts of the buckets whose digests differ.
-    page,      ///< Some of these facts.
+    page,      ///< Some of these facts, or those that are newer than a message's.
 };
+
+/// Whether the kind shows that its sender also hears. A deaf node still sends probes, asks and news,
+/// but it gives no replies, and stops its heartbeats.
+constexpr bool proves_hearing(observer_kind kind)
+{
+    return kind == observer_kind::heartbeat || kind == observer_kind::answer ||
+           kind == observer_kind::testimony;
+}
 
 enum class witness_finding : std::uint8_t { undecided, alive, silent, port_closed };
 
@@ -81,7 +98,7 @@ struct observer_message {
     node_id node = 0;
     node_version version{};
     std::uint64_t sequence = 0; ///< Rises with each message of this boot.
-    std::uint32_t digest = 0;   ///< Of the nodes that are up for the sender.
+    std::uint32_t digest = 0;   ///< Of the nodes for which the sender vouches.
     node_address at{};
 
     std::uint8_t ring = 0;                   ///< heartbeat

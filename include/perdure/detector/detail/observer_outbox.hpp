@@ -40,6 +40,9 @@ public:
         return messages_.emplace_back(to, std::move(m)).second;
     }
 
+    /// Facts go out in bursts of about this size, so that they fit into the receiver's socket.
+    static constexpr std::size_t burst_bytes = 8 * observer_message::fact_bytes_max;
+
     /// Sends the facts in as many messages as they need, and returns the last. Precondition: there is a fact.
     observer_message& tell(observer_kind kind, node_address const& to,
                            std::span<node_fact const> facts)
@@ -70,9 +73,8 @@ public:
         if (record)
             m.facts.push_back(std::move(*record));
     }
-    void probe(fleet_member const& m)
+    void probe(node_fact const& f)
     {
-        auto const& f = m.fact;
         introduce(observer_kind::probe, f.at, node_fact{f.node, f.version, f.state, f.at});
     }
 

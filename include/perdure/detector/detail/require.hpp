@@ -7,6 +7,7 @@
 #include <perdure/detail/bad_value.hpp>
 #include <perdure/detector/monitor_options.hpp>
 
+#include <algorithm>
 #include <chrono>
 #include <cstddef>
 #include <cstdio>
@@ -48,6 +49,12 @@ inline void require_duration_or_zero(std::chrono::nanoseconds value, char const*
 inline void require_window(std::size_t value, char const* field)
 {
     require_option(value >= 1 && value <= 65536, field, value, "at least 1 and at most 65536");
+}
+
+/// The default grows with a long interval, as monitor_options says.
+inline std::chrono::nanoseconds startup_grace_for(monitor_options const& o, std::chrono::nanoseconds interval)
+{
+    return o.startup_grace == monitor_options().startup_grace ? (std::max)(o.startup_grace, interval * 9 / 2) : o.startup_grace;
 }
 
 inline monitor_options checked_options(monitor_options const& o)

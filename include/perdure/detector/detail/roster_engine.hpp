@@ -16,7 +16,6 @@
 #include <boost/asio/ip/udp.hpp>
 
 #include <chrono>
-#include <cstdint>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -71,17 +70,12 @@ public:
     virtual void open() = 0;
     virtual void close() = 0;
     virtual void leave() = 0;
-    /// Descriptions are encoded.
+    /// The description is encoded.
     virtual void describe(std::string description) = 0;
-    /// Precondition: the node is watched.
-    virtual std::string_view description(node_id) const = 0;
-    /// Whether the node's heartbeats come here.
-    virtual bool observes(node_id) const = 0;
     /// The peer is at `name`, unless its host is empty. Without `at` too, its address is learned.
     virtual bool add_peer(node_id, asio::ip::udp::endpoint const& at, host_port const& name) = 0;
     virtual bool remove_peer(node_id) = 0;
     virtual std::optional<asio::ip::udp::endpoint> address(node_id) const = 0;
-    virtual std::uint64_t joins_refused() const = 0;
     virtual std::vector<std::string> problems() const = 0;
 };
 
@@ -99,8 +93,6 @@ struct roster_parts {
     bool watches_closed_ports = false;
     bool has_observers = false;
     std::optional<std::chrono::nanoseconds> tolerated_pause;
-    /// Only for observers, because the detector itself passes on other heartbeats.
-    std::function<void(heartbeat const&, time_point)> heard;
 };
 
 /// Names need a World with its streams. @throws std::invalid_argument for bad join_options.
