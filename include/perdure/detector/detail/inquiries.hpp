@@ -69,20 +69,27 @@ public:
         errands_.clear();
     }
 
-    /// A new message has come from this node.
-    void hear(node_id node, observer_kind kind)
+    /// Precondition: the message is a sign of life of its sender.
+    void hear(observer_message const& message)
     {
+        auto const node = message.node;
         if (std::find(recent_.begin(), recent_.end(), node) == recent_.end())
             recent_[heard_++ % recent_.size()] = node;
-        if (!proves_hearing(kind))
+        if (!proves_hearing(message.kind))
             return;
         auto* const m = table_->find(node);
         if (auto const ended = open_.extract(node); ended && m)
             m->has_outlived_closed_port |=
                 ended.mapped().is_port_closed && ended.mapped().version == m->fact.version;
+        // A successor whose clock was set back proves nothing about the process that was asked for.
         for (auto at = errands_.lower_bound({node, 0});
-             at != errands_.end() && at->first.first == node; at = errands_.erase(at))
-            testify(node, at->second, witness_finding::alive);
+             at != errands_.end() && at->first.first == node;)
+            if (message.version < at->second.version) {
+                ++at;
+            } else {
+                testify(node, at->second, witness_finding::alive);
+                at = errands_.erase(at);
+            }
     }
 
     void handle_closed_port(node_address const& at)
@@ -108,7 +115,7 @@ public:
         // After a deployment, no witness may ever have known the node. So the ask's fact suffices.
         auto const* const m = table_->find(node);
         auto const& f = m && m->is_known && m->fact.version >= asked.version ? m->fact : asked;
-        errand const fresh{ask.at, ask.inquiry, now};
+        errand const fresh{ask.at, ask.inquiry, asked.version, now};
         if (f.state != fact_state::up)
             return testify(node, fresh,
                            f.state == fact_state::port_closed ? witness_finding::port_closed
@@ -216,6 +223,7 @@ private:
     struct errand {
         node_address observer;
         std::uint32_t inquiry = 0;
+        node_version version{};
         time_point probed_at{};
         int unanswered = 0; // probes
     };

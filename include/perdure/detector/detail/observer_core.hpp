@@ -318,7 +318,7 @@ private:
         auto* const sender = table_.find(m.node);
         // A witness whose table is full must not call a node silent that has answered.
         if (!sender && m.kind == observer_kind::answer)
-            inquiries_.hear(m.node, m.kind);
+            inquiries_.hear(m);
         if (!sender || !sender->is_known || m.version < sender->fact.version ||
             std::pair(m.version, m.sequence) <= sender->heard)
             return false;
@@ -328,7 +328,7 @@ private:
         // A deaf node would come up with each of its probes, and be lost again.
         if (m.version == sender->fact.version && (sender->is_doubted || proves_hearing(m.kind)))
             table_.confirm(*sender, now);
-        inquiries_.hear(m.node, m.kind);
+        inquiries_.hear(m);
         return true;
     }
 
