@@ -69,6 +69,7 @@ public:
         : compact_(other.compact_),
           buckets_(other.buckets_),
           points_count_(other.points_count_),
+          live_lines_(other.live_lines_),
           starts_(other.starts_.size()),
           lines_(other.lines_)
     {
@@ -81,6 +82,7 @@ public:
         compact_ = other.compact_;
         buckets_ = other.buckets_;
         points_count_ = other.points_count_;
+        live_lines_ = other.live_lines_;
         starts_ = std::move(other.starts_);
         lines_ = std::move(other.lines_);
         return *this;
@@ -208,6 +210,7 @@ public:
         for (std::size_t b = 0; b != t.buckets_; ++b)
             lines += lines_for(ends[b + 1] - ends[b]);
         t.starts_ = page_array<std::uint32_t>(t.buckets_ >> group_bits);
+        t.live_lines_ = lines;
         t.lines_ = line_arena(lines + t.slack(lines));
         // Backwards, so that what follows a group is known; what follows the last is the first.
         successors following;
@@ -269,6 +272,7 @@ private:
     struct rollback {
         page_array<std::uint32_t>& starts;
         std::vector<std::pair<std::size_t, std::uint32_t>> old;
+        std::size_t live_lines; // what the table will have if the change succeeds
         ~rollback()
         {
             for (; !old.empty(); old.pop_back())
@@ -449,10 +453,22 @@ private:
     bool try_change(bool adds, node_index node, std::vector<std::uint64_t> const& hashes,
                     Source const& source)
     {
-        rollback undo{starts_, {}};
+        rollback undo{starts_, {}, live_lines_};
         undo.old.reserve(hashes.size() * 2);
         for (std::size_t i = 0; i != hashes.size();) {
+            // A node's points lie far apart, so each group would be a cache miss.
+            auto const ahead = group_of(hashes[(std::min)(i + 2, hashes.size() - 1)]);
+            for (std::size_t b = 0; b != group_size; ++b)
+                prefetch_for_read(line_of((ahead << group_bits) + b));
             auto const g = group_of(hashes[i]);
+            auto const before = first_of(g);
+            bool const is_alone = i + 1 == hashes.size() || group_of(hashes[i + 1]) != g;
+            if (adds && is_alone && try_insert(g, entry_of({hashes[i], node}), undo)) {
+                if (first_of(g) != before && !mend_before(g, undo))
+                    return false;
+                ++i;
+                continue;
+            }
             auto& group = read_group(g);
             for (; i != hashes.size() && group_of(hashes[i]) == g; ++i) {
                 auto const e = entry_of({hashes[i], node});
@@ -474,26 +490,87 @@ private:
                 });
                 order_ties(g, group, source);
             }
-            if (!replace_group(g, group, undo))
+            if (!replace_group(g, group, undo) || (first_of(g) != before && !mend_before(g, undo)))
                 return false;
         }
         undo.old.clear();
+        live_lines_ = undo.live_lines;
         return true;
     }
 
-    /// Writes a group, and those before it whose sentinels it changes.
     bool replace_group(std::size_t g, std::vector<entry> const& group, rollback& undo)
     {
-        auto const* members = &group;
+        undo.old.push_back({g, starts_[g]});
+        undo.live_lines -= lines_of(g);
+        if (!put_group(g, group, first_after(g)))
+            return false;
+        undo.live_lines += lines_of(g);
+        return true;
+    }
+
+    /// Writes the groups before g again, as far as its first points change their sentinels.
+    bool mend_before(std::size_t g, rollback& undo)
+    {
         for (;;) {
+            g = g == 0 ? starts_.size() - 1 : g - 1;
             auto const before = first_of(g);
-            undo.old.push_back({g, starts_[g]});
-            if (!put_group(g, *members, first_of(g + 1 == starts_.size() ? 0 : g + 1)))
+            if (auto* const copy = copy_unlinked(g, undo))
+                fill_sentinels(copy, group_size, first_after(g));
+            else if (!replace_group(g, read_group(g), undo))
                 return false;
             if (first_of(g) == before)
                 return true;
-            g = g == 0 ? starts_.size() - 1 : g - 1;
-            members = &read_group(g);
+        }
+    }
+
+    /// Adds a point without unpacking its group. False, without effect, if that needs a link or a tie's order.
+    bool try_insert(std::size_t g, entry e, rollback& undo)
+    {
+        auto const b = static_cast<std::size_t>(e.at >> 32);
+        auto const key = static_cast<std::uint32_t>(e.at) ^ point_line::flip;
+        auto const& old = *line_of((g << group_bits) + b);
+        auto const slot = old.below(key);
+        if (old.keys[point_line::points_max - 1] != point_line::sentinel || old.keys[slot] == key)
+            return false;
+        auto* const copy = copy_unlinked(g, undo);
+        if (!copy)
+            return false;
+        for (std::size_t i = 1; i != point_line::slots; ++i) {
+            copy[b].keys[i] = old.keys[i - (i > slot)];
+            copy[b].nodes[i] = old.nodes[i - (i > slot)];
+        }
+        copy[b].keys[slot] = key;
+        copy[b].nodes[slot] = e.node;
+        fill_sentinels(copy, b, {copy[b].nodes[0], copy[b].nodes[1], copy[b].nodes[2]});
+        return true;
+    }
+
+    /// Lets a group's start point to a copy of it. Null, without effect, if it has links or there is no room.
+    point_line* copy_unlinked(std::size_t g, rollback& undo)
+    {
+        if (lines_of(g) != group_size)
+            return nullptr;
+        undo.old.push_back({g, starts_[g]});
+        auto* const copy = lines_.claim(group_size);
+        if (copy) {
+            std::copy_n(lines_.base() + starts_[g], group_size, copy);
+            starts_[g] = static_cast<std::uint32_t>(copy - lines_.base());
+        }
+        return copy;
+    }
+
+    /// Gives the sentinels of the first `count` lines the nodes that follow. Precondition: none has a link.
+    static void fill_sentinels(point_line* lines, std::size_t count, successors following) noexcept
+    {
+        while (count-- != 0) {
+            auto& line = lines[count];
+            auto const n = line.below(point_line::sentinel);
+            node_index all[point_line::slots * 2];
+            std::memcpy(all, line.nodes, sizeof line.nodes);
+            for (std::size_t i = 0; i != point_line::slots; ++i)
+                all[n + i] = following[(std::min)(i, following.size() - 1)];
+            std::memcpy(line.nodes, all, sizeof line.nodes);
+            following = {all[0], all[1], all[2]};
         }
     }
 
@@ -565,6 +642,10 @@ private:
         auto const& nodes = lines_.base()[starts_[g]].nodes;
         return {nodes[0], nodes[1], nodes[2]};
     }
+    successors first_after(std::size_t g) const noexcept
+    {
+        return first_of(g + 1 == starts_.size() ? 0 : g + 1);
+    }
 
     std::size_t lines_of(std::size_t g) const noexcept
     {
@@ -578,23 +659,28 @@ private:
     /// Copies the live groups into a new arena with room for n more lines.
     void compact(std::size_t n)
     {
-        std::size_t lines = n;
-        for (std::size_t g = 0; g != starts_.size(); ++g)
-            lines += lines_of(g);
-        line_arena fresh(lines + slack(lines));
+        line_arena fresh(live_lines_ + n + slack(live_lines_ + n));
+        auto* const out = fresh.claim(live_lines_);
+        std::size_t written = 0;
         for (std::size_t g = 0; g != starts_.size(); ++g) {
+            auto const* const ahead = lines_.base() + starts_[(std::min)(g + 8, starts_.size() - 1)];
+            for (std::size_t b = 0; b != group_size; ++b)
+                prefetch_for_read(ahead + b);
             auto const size = lines_of(g);
-            auto* const out = fresh.claim(size);
-            std::memcpy(static_cast<void*>(out), lines_.base() + starts_[g],
+            assert(written + size <= live_lines_);
+            std::memcpy(static_cast<void*>(out + written), lines_.base() + starts_[g],
                         size * sizeof(point_line));
-            starts_[g] = static_cast<std::uint32_t>(out - fresh.base()); // not asked for again
+            starts_[g] = static_cast<std::uint32_t>(written); // not asked for again
+            written += size;
         }
+        assert(written == live_lines_);
         lines_ = std::move(fresh);
     }
 
     bool compact_ = false;
     std::uint64_t buckets_ = 0;
     std::uint64_t points_count_ = 0;
+    std::size_t live_lines_ = 0; // those of the arena that starts_ leads to
     page_array<std::uint32_t> starts_;
     line_arena lines_;
     std::vector<entry> scratch_;
