@@ -81,6 +81,7 @@ nav:
       - Monitoring: docs/monitoring.md
       - perdure-ctl: docs/ctl.md
       - perdure-inspect: docs/inspect.md
+      - Live availability in detail: docs/availability/live.md
       - perdure-availability: docs/availability/tool.md
       - External services: docs/engines.md
   - Guarantees:

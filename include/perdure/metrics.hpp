@@ -5,6 +5,7 @@
 #define PERDURE_METRICS_HPP
 
 // write_metrics for all parts. Except for the detector, it only declares their classes: include the parts that you use as well.
+#include <perdure/availability/metrics.hpp>
 #include <perdure/backup/metrics.hpp>
 #include <perdure/detector/metrics.hpp>
 #include <perdure/durable/metrics.hpp>

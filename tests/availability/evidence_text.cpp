@@ -18,7 +18,7 @@ namespace {
 
 std::vector<named_history> const sample = {
     {"switch", {0, 0, 1800000s, 0s}},
-    {"store/a", {3, 2, duration(12345.678901234567), duration(1e-9)}},
+    {"store/a", {3, 2, duration(12345.678901234567), duration(1e-9)}, 60s, true},
     {"n\xc3\xb6"
      "de",
      {18446744073709551615U, 1, 0s, 0s}}};
@@ -47,6 +47,10 @@ TEST_CASE("evidence text: is written as documented and reads back the same",
     CHECK(write_evidence(one) == "perdure availability evidence 1\n"
                                  "unit switch 2 1 1800000 90\n"
                                  "end 15e3d4152686eb46\n");
+    std::vector<named_history> const away = {{"3", {0, 0, 600s, 0s}, 90s, true}};
+    CHECK(write_evidence(away) == sealed("perdure availability evidence 1\n"
+                                         "unit 3 0 0 600 0\n"
+                                         "left 90 1\n"));
     CHECK(read_evidence(write_evidence(sample)) == sample);
     CHECK(read_evidence(write_evidence({})).empty());
     random_numbers random(171);
@@ -99,6 +103,9 @@ TEST_CASE("evidence text: says what is wrong and where", "[availability][format]
           std::string::npos);
     CHECK(refused(sealed(title + "unit a 1 1 1 -1\n")).find("must be finite") != std::string::npos);
     CHECK(refused(sealed(title + "unit  1 1 1 1\n")).find("line 2: the name") != std::string::npos);
+    CHECK(refused(sealed(title + "left 1 0\n")).find("line 2: 'left' must") != std::string::npos);
+    for (auto const* const line : {"left -1 0\n", "left nan 0\n", "left 1 2\n", "left 1\n"})
+        CHECK(refused(sealed(title + "unit a 1 1 1 1\n" + line)).find("line 3") != std::string::npos);
     CHECK(refused(sealed(title + "unit\n")).empty()); // another kind of line
     CHECK(refused(sealed(title + "unit " + std::string(256, 'x') + " 1 1 1 1\n"))
               .find("256 characters") != std::string::npos);

@@ -2,10 +2,15 @@
 // SPDX-License-Identifier: BSL-1.0
 
 #include "availability/support.hpp"
+#include "support/depth.hpp"
 #include <perdure/availability/composition.hpp>
 #include <perdure/availability/live.hpp>
 
+#include <array>
 #include <cmath>
+#include <cstdio>
+#include <string>
+#include <vector>
 
 using namespace perdure::availability;
 using namespace std::chrono_literals;
@@ -26,6 +31,7 @@ auto at(std::chrono::steady_clock::duration t)
     return std::chrono::steady_clock::time_point(t);
 }
 auto const sure = confidence::two_sided(0.9);
+auto const all_needed = [](std::span<unavailability const> u) { return series(u); };
 
 } // namespace
 
@@ -41,13 +47,13 @@ TEST_CASE("live: begins with the plan and learns from events", "[availability]")
     CHECK(l.works_now());
     l.handle_down(2, at(100h));
     CHECK_FALSE(l.works_now());
-    l.handle_up(1, at(101h));
+    l.handle_up(1, at(100h + 15min));
     l.handle_up(2, at(103h));
     CHECK(l.works_now());
-    CHECK(l.seen(1, at(200h)) == evidence(1, 1, 199h, 1h));
-    // (0.5 + 1) failures in (360 + 199) h up and as many repairs in (1/12 + 1) h down.
+    CHECK(l.seen(1, at(200h)) == evidence(1, 1, 199h + 45min, 15min));
+    // Both fit the plan: (0.5 + 1) failures in (360 + 199.75) h, and as many repairs in (5 + 15) min.
     CHECK_THAT(l.posterior(1, at(200h)).value().value(),
-               WithinRel((1 / 12. + 1) / (1 / 12. + 1 + 360 + 199), 1e-13));
+               WithinRel((1 / 3.) / (1 / 3. + 360 + 199.75), 1e-13));
     live quiet(service, units, at(0s));
     CHECK(l.value(at(200h)) > quiet.value(at(200h)));
     // Time without failures speaks for it again.
@@ -155,6 +161,158 @@ TEST_CASE("live: comes to believe the truth", "[availability]")
     CHECK(r.believed.lower < truth);
     CHECK(r.believed.upper > truth);
     CHECK(r.believed.upper.value() / r.believed.lower.value() < 1.3);
+}
+
+TEST_CASE("live: a plan gives way to a crash loop, whatever its weight", "[availability]")
+{
+    for (double const weight : {0.5, 100.}) {
+        live l(all_needed, {{"a", {plan.plan, weight}}}, at(0s));
+        for (auto t = 0min; t != 24h; ++t) {
+            l.handle_down(0, at(t + 30s));
+            l.handle_up(0, at(t + 60s));
+        }
+        auto const r = l.report(at(24h), sure, {100, 1});
+        CHECK_THAT(r.value.value(), WithinRel(0.5, 1e-3));
+        CHECK(r.believed.lower < 0.5);
+        CHECK(r.believed.upper > 0.5);
+        CHECK(l.measured(at(24h), 24h) == measured_window{12h, 12h});
+    }
+}
+
+// PERDURE_THOROUGH=1 takes more runs, and prints the table of docs/availability/live.md.
+TEST_CASE("live: its 90 % interval covers the truth, however wrong the plan is", "[availability]")
+{
+    bool const is_thorough = thorough();
+    int const runs = by_depth(4000, 300, 300);
+    random_numbers random(191);
+    auto const exponential = [&](duration mean) { return -mean * std::log1p(-random.uniform()); };
+    auto const coverage = [&](duration up, duration down, double failures) {
+        using time_point = std::chrono::time_point<std::chrono::steady_clock, duration>;
+        time_point const begin{}, end = begin + failures * (up + down);
+        double const truth = down / (up + down);
+        int covered = 0;
+        for (int run = 0; run != runs; ++run) {
+            live l(all_needed, {{"a", plan}}, begin);
+            for (auto t = begin + exponential(up); t < end; t += exponential(up)) {
+                l.handle_down(0, t);
+                if (t += exponential(down); t < end)
+                    l.handle_up(0, t);
+            }
+            auto const p = l.posterior(0, end);
+            covered += p.quantile(0.05) < truth && p.quantile(0.95) > truth;
+        }
+        return 100. * covered / runs;
+    };
+    using factors = std::array<double, 2>; // of the plan's failure rate and repair rate
+    for (auto const [failing, repairing] :
+         std::vector<factors>{{1e-3, 1}, {1e-2, 1}, {0.1, 1}, {1, 1}, {10, 1}, {100, 1}, {1e3, 1},
+                              {1, 1e-3}, {1, 0.1}, {1, 10}, {1, 1e3}}) {
+        std::vector<double> row;
+        for (double const failures : {0.3, 1., 3., 10., 30.}) {
+            CAPTURE(failing, repairing, failures);
+            if (failures < 3 && !is_thorough)
+                continue;
+            row.push_back(coverage(duration(720h) / failing, duration(10min) / repairing, failures));
+            CHECK(row.back() >= (failures < 3 ? 0 : failures < 10 ? 74 : 83));
+            CHECK(row.back() <= (failures < 10 ? 100 : 96));
+        }
+        if (is_thorough)
+            std::printf("| %g | %g | %.0f | %.0f | %.0f | %.0f | %.0f |\n", failing, repairing,
+                        row[0], row[1], row[2], row[3], row[4]);
+    }
+}
+
+TEST_CASE("live: events at one instant leave its figures finite", "[availability]")
+{
+    live l(all_needed, {{"a", plan}}, at(0s));
+    for (int i = 0; i != 1000; ++i) {
+        l.handle_down(0, at(0s));
+        l.handle_up(0, at(0s));
+    }
+    for (auto const later : {0ns, 1ns})
+        CHECK_NOTHROW(l.report(at(later), sure, {4, 1}));
+}
+
+TEST_CASE("live: measures the share of a recent window", "[availability]")
+{
+    live l(service, units, at(0s));
+    CHECK(l.measured(at(0s)).value() == 0);
+    l.handle_down(1, at(10min)); // The other one serves.
+    l.handle_down(2, at(20min));
+    CHECK(l.measured(at(25min)) == measured_window{20min, 5min});
+    l.handle_up(1, at(26min));
+    CHECK(l.measured(at(1h)).value() == 0.1);
+    CHECK(l.measured(at(83min)) == measured_window{57min, 3min});
+    CHECK(l.measured(at(2h)) == measured_window{1h});
+    CHECK(l.measured(at(2h), 24h) == measured_window{114min, 6min});
+    CHECK_THROWS_AS(l.measured(at(2h), 0s), std::invalid_argument);
+
+    // It forgets the oldest changes, and reports the shorter window.
+    live flapping(all_needed, {{"a", plan}}, at(0s));
+    for (auto t = 0s; t != 20'000s; t += 2s) {
+        flapping.handle_down(0, at(t + 1s));
+        flapping.handle_up(0, at(t + 2s));
+    }
+    CHECK(flapping.measured(at(20'000s), 24h) == measured_window{9000s, 9000s});
+
+    // The model is not called before it has its units, nor with those of another time.
+    live late(service, {}, at(0s));
+    late.assign(units, at(1min));
+    CHECK(late.measured(at(3min)) == measured_window{2min});
+}
+
+TEST_CASE("live: a leave is no failure, and hides none", "[availability]")
+{
+    live l(service, units, at(0s));
+    l.handle_leave(1, at(10min));
+    CHECK(l.state(1) == unit_state::left);
+    l.handle_down(2, at(20min)); // Neither alone would stop the service.
+    l.handle_up(2, at(21min));
+    l.handle_leave(2, at(30min));
+    CHECK_FALSE(l.works_now());
+    l.handle_down(0, at(40min));
+    l.handle_up(0, at(42min));
+    l.handle_up(1, at(50min));
+    CHECK(l.measured(at(1h)) == measured_window{39min, 3min, 18min});
+    CHECK(l.seen(1, at(1h)) == evidence(0, 0, 20min, 0s));
+    CHECK(to_text(l.report(at(1h), sure, {4, 1})).find("away for 40.0 min") != std::string::npos);
+
+    // The next run hears neither of them, but knows which one had left.
+    live next(service, units, at(0s));
+    next.load(l.save(at(1h)));
+    next.handle_unheard(1, at(5s));
+    next.handle_unheard(2, at(5s));
+    auto const r = next.report(at(1min), sure, {4, 1});
+    CHECK(r.units[1].state == unit_state::down);
+    CHECK(r.units[1].left == 40min);
+    CHECK(r.units[2].state == unit_state::left);
+    CHECK(r.units[2].left == 31min);
+}
+
+TEST_CASE("live: a slow start costs its time, and leaves the plan alone", "[availability]")
+{
+    live l(all_needed, {{"a", plan}}, at(0s));
+    l.handle_unheard(0, at(5s));
+    CHECK_FALSE(l.is_up(0));
+    CHECK(l.value(at(240h)) > 0.3); // if it never comes
+    l.handle_up(0, at(20s));
+    CHECK(l.seen(0, at(1min)) == evidence(0, 0, 40s, 20s));
+    CHECK_THAT(l.value(at(1min)).value(), WithinRel(plan.plan.steady_state().value(), 0.1));
+}
+
+TEST_CASE("live: its own node is unobserved, until an outage of it is known", "[availability]")
+{
+    live first(all_needed, {{"1", plan}}, at(0s));
+    live l(all_needed, {{"1", plan}}, at(0s));
+    l.load(first.save(at(9000h))); // as a release wrote it that did not know its own node
+    l.set_observer(1);
+    CHECK(l.state(0) == unit_state::unobserved);
+    CHECK(l.works_now());
+    CHECK(l.value(at(1000h)) == first.value(at(0s)));
+    l.handle_down(0, at(1000h));
+    l.handle_up(0, at(1001h));
+    CHECK(l.state(0) == unit_state::up);
+    CHECK(l.seen(0, at(1001h)) == evidence(1, 1, 10'000h, 1h));
 }
 
 TEST_CASE("what_changed: names the part that moved", "[availability]")

@@ -73,12 +73,12 @@ TEST_CASE("model text: block diagrams and fault trees", "[availability]")
     CHECK(down("component caf\u00e9 probability 1.5 %\ntop = caf\u00e9") == 1.5 / 100);
     // Data are joined to the plan, which counts as half a failure.
     auto const learnt = tool::read_model(
-        "component x mtbf 100 h mttr 1 h failures 4 repairs 4 up 900 h down 8 h\nsystem = x");
-    CHECK_THAT(learnt.components[0].unit->failures().per_hour(), WithinRel(4.5 / 950, 1e-13));
+        "component x mtbf 100 h mttr 1 h failures 4 repairs 4 up 500 h down 5 h\nsystem = x");
+    CHECK_THAT(learnt.components[0].unit->failures().per_hour(), WithinRel(4.5 / 550, 1e-13));
     CHECK(learnt.components[0].learnt.has_value());
-    // A planned repair time counts without an mtbf too: (1 h + 50 h) / 1.5 = 34 h.
-    CHECK_THAT(down("component x mttr 100 h failures 1 repairs 1 up 100 h down 1 h\nsystem = x"),
-               WithinRel(34. / 134, 1e-13));
+    // A planned repair time counts without an mtbf too: (1 h + 2 h) / 1.5 = 2 h.
+    CHECK_THAT(down("component x mttr 4 h failures 1 repairs 1 up 100 h down 1 h\nsystem = x"),
+               WithinRel(2. / 102, 1e-13));
 }
 
 TEST_CASE("model text: errors say the line and what is wrong", "[availability]")

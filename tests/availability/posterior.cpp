@@ -33,6 +33,20 @@ TEST_CASE("rate_posterior: an assumption fades with the data", "[availability]")
     CHECK_THROWS_AS(rate_posterior(0, 0h, assumed, 0), std::invalid_argument);
 }
 
+TEST_CASE("rate_posterior: an assumption gives way to events that contradict it", "[availability]")
+{
+    for (double const weight : {0.5, 50.}) {
+        CHECK_THAT(rate_posterior(20, 1h, rate::per(1000h), weight).mean().per_hour(),
+                   WithinRel(20.5, 1e-6));
+        CHECK_THAT(rate_posterior(0, 100h, rate::per(1h), weight).mean().per_hour(),
+                   WithinRel(0.005, 1e-6));
+    }
+    // Another failure never lowers the rate.
+    for (double events = 0; events != 30; ++events)
+        CHECK(rate_posterior(events, 3h, rate::per(1h), 10).mean() <
+              rate_posterior(events + 1, 3h, rate::per(1h), 10).mean());
+}
+
 TEST_CASE("probability_posterior: Jeffreys' interval of a proportion", "[availability]")
 {
     probability_posterior const p(7, 50);

@@ -118,7 +118,7 @@ struct process {
         std::ostringstream out;
         perdure::write_metrics(out, events, total, lead, far, orders, shop, locks, returns, nightly,
                                a, b, money, shared, perdure::with_name("bank", bank), post, nodes,
-                               more...);
+                               perdure::availability::live_status{}, more...);
         return out.str();
     }
 };

@@ -6,6 +6,7 @@
 
 #include <perdure/availability/estimate.hpp>
 #include <perdure/availability/history.hpp>
+#include <perdure/availability/live_status.hpp>
 #include <perdure/availability/text.hpp>
 #include <perdure/availability/unavailability.hpp>
 #include <perdure/availability/what_if.hpp>
@@ -30,6 +31,8 @@ struct live_unit_report {
     estimate<unavailability> believed; ///< with the plan: its median and interval
     /// Of the whole's unavailability that goes if this part never fails.
     double share;
+    unit_state state = unit_state::up; ///< `up` in more detail
+    duration left{}; ///< how long it was away after clean leaves, in all runs; `seen` lacks that time
 };
 
 /// What is known of the whole.
@@ -39,6 +42,7 @@ struct live_report {
     /// One for each part, in the order in which they were given.
     std::vector<live_unit_report> units;
     std::vector<breaking_set> broken_by; ///< single points of failure and pairs
+    measured_window last_hour{};         ///< as live::measured() returns it
 };
 
 /// How one part moved between two reports.
@@ -84,6 +88,10 @@ inline std::vector<live_change> what_changed(live_report const& then, live_repor
 inline std::string to_text(live_report const& report)
 {
     std::string text = "availability " + to_text(report.believed) + "\n";
+    if (auto const& m = report.last_hour; m.total().count() > 0) {
+        text += "  measured in the last " + to_text(m.total()) + ": " + to_text(m.value()) +
+                (m.left.count() > 0 ? ", apart from " + to_text(m.left) + " after leaves\n" : "\n");
+    }
     std::size_t width = 4;
     for (auto const& u : report.units) {
         width = (std::max)(width, u.name.size());
@@ -93,10 +101,13 @@ inline std::string to_text(live_report const& report)
         std::snprintf(line, sizeof line,
                       "  %-*s %-5s %3.0f %s in %-9s %s, %2.0f %% of the whole's\n",
                       static_cast<int>(std::min<std::size_t>(width, 40)), u.name.c_str(),
-                      u.up ? "up" : "down", u.seen.failures,
+                      to_string(u.state), u.seen.failures,
                       u.seen.failures == 1 ? "failure" : "failures", to_text(u.seen.total()).c_str(),
                       to_text(u.believed).c_str(), 100 * u.share);
         text += line;
+        if (u.left.count() > 0) {
+            text += "    away for " + to_text(u.left) + " after leaves\n";
+        }
     }
     for (auto const& set : report.broken_by) {
         if (set.share < 0.01) {

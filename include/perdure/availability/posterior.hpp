@@ -12,6 +12,8 @@
 #include <boost/math/special_functions/beta.hpp>
 #include <boost/math/special_functions/gamma.hpp>
 
+#include <algorithm>
+#include <cmath>
 #include <cstdint>
 
 // What is believed of a rate, a probability or an unavailability after data, as a distribution: the
@@ -21,13 +23,47 @@ namespace perdure::availability {
 /** What was assumed before there were data, and how much that is worth.
  *
  *  `weight` counts like as many observed failures and repairs: with 1 the first real failure
- *  counts as much as the plan, with 0.1 the data take over at once.
+ *  counts as much as the plan, with 0.1 the data take over at once. That holds while the events fit
+ *  the plan. A rate that they contradict gives way, whatever its weight.
  */
 struct assumption {
     two_state plan; ///< the rates that were assumed; both more than 0
     /// Observed failures and repairs that the plan is worth; finite, more than 0.
     double weight = 0.5;
 };
+
+namespace detail {
+
+/// The parameters of a rate's gamma distribution.
+struct gamma_rate {
+    double events;
+    duration time;
+};
+
+/* Adds a planned rate to the data, as far as they agree with it.
+ *
+ * A gamma prior alone never gives way: a plan of one failure a month counts as 15 days without one,
+ * which outweigh a whole day of crashes. So the plan keeps its weight only while a likelihood-ratio
+ * test at 90 % accepts it. Beyond that, the weight falls with the square of the ratio, towards
+ * Jeffreys' prior. With the ratio itself, the first event would leave the plan several times the
+ * observed time. A test of `live` measures the coverage that results.
+ */
+inline gamma_rate with_plan(double events, duration time, rate planned, double weight)
+{
+    constexpr double chi_squared_90 = 2.7055;
+    constexpr double trust_min = 1e-12; // The time must stay above 0.
+    double trust = 1;
+    if (double const expected = planned.in(time); expected > 0) {
+        double const deviance =
+            2 * (expected - events + (events > 0 ? events * std::log(events / expected) : 0));
+        if (deviance > chi_squared_90)
+            trust = (std::max)(std::exp(chi_squared_90 - deviance), trust_min);
+    }
+    double const kept = (std::min)(weight, 0.5);
+    return {events + kept + trust * (weight - kept), time + trust * weight * planned.mean()};
+}
+
+} // namespace detail
 
 /** A rate after `events` in `time`: gamma distributed.
  *
@@ -39,10 +75,11 @@ struct assumption {
 class rate_posterior {
 public:
     /// @throws std::invalid_argument unless time is finite and more than 0
-    rate_posterior(double events, duration time) : rate_posterior(events, time, 0.5, duration{}) {}
-    /// An assumed rate counts as `weight` events in the time that they would take.
+    rate_posterior(double events, duration time) : rate_posterior(events, {events + 0.5, time}) {}
+    /// An assumed rate counts as `weight` events in the time that they would take, unless the events
+    /// contradict it.
     rate_posterior(double events, duration time, rate assumed, double weight)
-        : rate_posterior(events, time, weight, weight * assumed.mean())
+        : rate_posterior(events, detail::with_plan(events, time, assumed, weight))
     {
     }
 
@@ -59,12 +96,11 @@ public:
     }
 
 private:
-    rate_posterior(double events, duration time, double more_events, duration more_time)
-        : shape_(events + more_events), time_(time + more_time)
+    rate_posterior(double events, detail::gamma_rate all) : shape_(all.events), time_(all.time)
     {
         detail::require(events >= 0 && events < detail::infinity, "events", events,
                         "it must be finite and at least 0");
-        detail::require(shape_ > 0, "weight", more_events, "it must be more than 0");
+        detail::require(shape_ > 0, "weight", shape_ - events, "it must be more than 0");
         detail::require(time_.count() > 0 && time_.count() < detail::infinity, "time",
                         time_.count(), "seconds must be finite and more than 0");
     }
@@ -103,6 +139,7 @@ private:
  *  b / (1 - b) with b of a beta distribution.
  *
  *  The assumption is needed: without a single repair data say nothing of how long one takes.
+ *  Each of its two rates gives way if the events contradict it; see `assumption`.
  *
  *  @par Thread safety  Distinct objects: safe. Shared objects: unsafe.
  */
@@ -119,10 +156,12 @@ public:
                         plan.failures() > rate{} ? plan.repairs().per_second()
                                                  : plan.failures().per_second(),
                         "both must be more than 0");
-        failures_ = seen.failures + before.weight;
-        repairs_ = seen.repairs + before.weight;
-        up_ = seen.up + before.weight * plan.failures().mean();
-        down_ = seen.down + before.weight * plan.repairs().mean();
+        auto const up = detail::with_plan(seen.failures, seen.up, plan.failures(), before.weight);
+        auto const down = detail::with_plan(seen.repairs, seen.down, plan.repairs(), before.weight);
+        failures_ = up.events;
+        repairs_ = down.events;
+        up_ = up.time;
+        down_ = down.time;
     }
 
     /// Mean rate of failures while up.

@@ -22,6 +22,8 @@ namespace perdure::availability::detail {
 struct named_history {
     std::string name;
     history seen; ///< its events and times so far
+    duration left{};       ///< how long it was away after clean leaves
+    bool has_left = false; ///< whether it is still away
     friend bool operator==(named_history const&, named_history const&) = default;
 };
 
@@ -43,11 +45,11 @@ inline void check_evidence_name(std::string_view name)
     }
 }
 
-inline void check_evidence_times(std::string const& name, history const& seen)
+inline void check_evidence_times(named_history const& h)
 {
-    for (double const seconds : {seen.up.count(), seen.down.count()}) {
+    for (double const seconds : {h.seen.up.count(), h.seen.down.count(), h.left.count()}) {
         if (!(seconds >= 0 && seconds < infinity)) {
-            throw std::invalid_argument("the seconds up and down of unit '" + name +
+            throw std::invalid_argument("the seconds up and down of unit '" + h.name +
                                         "' must be finite and at least 0");
         }
     }
@@ -79,7 +81,7 @@ inline std::string write_evidence(std::span<named_history const> all)
     text += '\n';
     for (auto const& h : all) {
         detail::check_evidence_name(h.name);
-        detail::check_evidence_times(h.name, h.seen);
+        detail::check_evidence_times(h);
         text += "unit " + h.name + ' ';
         detail::append_number(text, h.seen.failures);
         text += ' ';
@@ -89,6 +91,11 @@ inline std::string write_evidence(std::span<named_history const> all)
         text += ' ';
         detail::append_number(text, h.seen.down.count());
         text += '\n';
+        if (h.left.count() > 0 || h.has_left) {
+            text += "left ";
+            detail::append_number(text, h.left.count());
+            text += h.has_left ? " 1\n" : " 0\n";
+        }
     }
     auto const check = detail::fnv1a(text);
     text += "end ";
@@ -137,6 +144,31 @@ inline std::vector<named_history> read_evidence(std::string_view text)
             }
             continue;
         }
+        auto const take = [&](auto& value, char const* what) {
+            if (!line.starts_with(' ')) {
+                refuse(number, std::string(what) + " are missing");
+            }
+            line.remove_prefix(1);
+            auto const [stop, error] =
+                std::from_chars(line.data(), line.data() + line.size(), value);
+            if (error != std::errc{}) {
+                refuse(number, std::string(what) + " are not a number in range");
+            }
+            line.remove_prefix(static_cast<std::size_t>(stop - line.data()));
+        };
+        if (line.starts_with("left ")) {
+            line.remove_prefix(4);
+            double seconds = 0;
+            unsigned has_left = 0;
+            take(seconds, "seconds away");
+            take(has_left, "present leaves");
+            if (all.empty() || !(seconds >= 0 && seconds < detail::infinity) || has_left > 1) {
+                refuse(number, "'left' must follow a unit, with finite seconds of at least 0, and 0 or 1");
+            }
+            all.back().left = duration(seconds);
+            all.back().has_left = has_left == 1;
+            continue;
+        }
         if (!line.starts_with("unit ")) {
             continue;
         }
@@ -150,18 +182,6 @@ inline std::vector<named_history> read_evidence(std::string_view text)
             refuse(number, e.what());
         }
         line.remove_prefix(space == std::string_view::npos ? line.size() : space);
-        auto const take = [&](auto& value, char const* what) {
-            if (!line.starts_with(' ')) {
-                refuse(number, std::string(what) + " are missing");
-            }
-            line.remove_prefix(1);
-            auto const [stop, error] =
-                std::from_chars(line.data(), line.data() + line.size(), value);
-            if (error != std::errc{}) {
-                refuse(number, std::string(what) + " are not a number in range");
-            }
-            line.remove_prefix(static_cast<std::size_t>(stop - line.data()));
-        };
         double up = 0;
         double down = 0;
         take(h.seen.failures, "failures");
