@@ -12,7 +12,7 @@
 // Throughput: keys that do not depend on one another. Dependent: each key depends on the lookup
 // before, so that it is the latency. Ours and the peer are measured in turns, medians of 21. At the
 // end, a summary lists the main ratios; those of zones are in the benchmark
-// of placement. `--part rings` (others, shares, changes, include) runs one section.
+// of placement. `--part rings` (others, shares, changes, joining, include) runs one section.
 
 #include "ring/changes.hpp"
 #include "ring/others.hpp"
@@ -49,6 +49,8 @@ int main(int argc, char** argv)
         bench_shares(s);
     if (wanted("changes"))
         bench_changes(s, n, totals);
+    if (wanted("joining"))
+        bench_joining(s, n);
     if (wanted("include"))
         bench_include(s, totals);
     if (!s.smoke)

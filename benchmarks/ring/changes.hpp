@@ -8,6 +8,9 @@
 
 #include "peers.hpp"
 #include "support.hpp"
+#include <perdure/detector/description.hpp>
+#include <perdure/detector/follow_event.hpp>
+#include <perdure/ring/fleet_ring.hpp>
 #include <perdure/ring/hash_ring.hpp>
 #include <perdure/ring/moved_ranges.hpp>
 #include <perdure/ring/published.hpp>
@@ -18,8 +21,44 @@
 #include <cstdlib>
 #include <filesystem>
 #include <fstream>
+#include <optional>
+#include <string>
+#include <vector>
 
 namespace ring_benchmark {
+
+/// Stands for a detector whose peers are all up, with weights from 1 to `weight_max`.
+struct running_pods {
+    std::optional<perdure::peer_status> status(perdure::node_id) const
+    {
+        return perdure::peer_status::up;
+    }
+    perdure::node_description description(perdure::node_id node) const
+    {
+        return {.data = "10.0." + std::to_string(node / 250) + '.' + std::to_string(node % 250) +
+                        ":8080 " + std::to_string(1 + node % weight_max)};
+    }
+
+    unsigned weight_max;
+};
+
+/// What a pod spends on its ring when it joins a fleet: one event for each other pod.
+inline void bench_joining(settings const& s, std::size_t n)
+{
+    for (running_pods const peers : {running_pods{1}, running_pods{3}}) {
+        auto const joining = median_of(s, [&] {
+            auto const begin = thread_ns();
+            perdure::fleet_ring ring;
+            for (perdure::node_id node = 0; node != n; ++node)
+                perdure::follow_event(ring, peers, {node, perdure::peer_change::up});
+            keep(ring.size());
+            return (thread_ns() - begin) / 1e6;
+        });
+        print_row("the fleet_ring of a pod that joins, weights up to " +
+                      std::to_string(peers.weight_max) + ", N = " + std::to_string(n),
+                  joining, "ms");
+    }
+}
 
 inline void bench_changes(settings const& s, std::size_t n, summary& totals)
 {

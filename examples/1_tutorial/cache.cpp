@@ -192,8 +192,7 @@ struct server {
             co_return;
         };
         auto const of_peers = [&]() -> asio::awaitable<void> {
-            m.add(peers).gauge("cache_all_up", "Estimated share of the time with all nodes up.",
-                               1 - all_up.value(steady_clock::now()).value());
+            m.add(peers).add(all_up.status(steady_clock::now()));
             co_return;
         };
         co_await asio::co_spawn(log.get_executor(), of_log(), use_awaitable);
@@ -395,16 +394,19 @@ bool demonstrate()
     summarize();
 
     auto const metrics = nodes.ask_until_served(1, "metrics");
-    auto const all_up = std::stod(metrics.substr(metrics.find(' ', metrics.rfind("cache_all_up"))));
+    auto const metric = [&](std::string const& name) {
+        return std::stod(metrics.substr(metrics.find(' ', metrics.rfind(name))));
+    };
+    auto const all_up = metric("perdure_availability_measured_ratio");
     say("Availability of writes: ", to_text(unavailability(1.0 * failed / writes)), " measured, ",
         to_text(unavailability(plan.plan)), " calculated.");
-    say("Time with all nodes up: ", to_text(unavailability(1 - all_up)), " estimated, ",
+    say("Time with all nodes up: ", to_text(unavailability(1 - all_up)), " measured by node 1, ",
         to_text(availability::series({plan.plan, plan.plan, plan.plan})), " planned.");
     for (auto const& [key, expected] : acknowledged)
         for (node_id node = 1; node <= 3; ++node)
             wrong += nodes.ask_until_served(node, "get " + key) != expected;
     say("Read ", acknowledged.size(), " keys through each node: ", wrong, " wrong answers in all.");
-    return wrong == 0;
+    return wrong == 0 && all_up > 0 && all_up < 1; // Node 1 must have seen an outage.
 }
 
 int main(int argc, char** argv)

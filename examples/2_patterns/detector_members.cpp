@@ -63,24 +63,19 @@ struct node {
     }
 
     //[ configure
-    void configure(std::set<node_id> const& next)
+    void configure(std::set<node_id> const& members)
     {
         id_ring owners;
         std::vector<availability::live_unit> units;
-        for (auto const id : next) {
-            peers.add_peer(perdure::heartbeat_peer{.node = id}); // The seeds supply its address.
+        for (auto const id : members) {
             owners.add(id);
-            units.push_back({std::to_string(id), plan, !ring.is_down(id)});
+            units.push_back({std::to_string(id), plan});
         }
         ring.assign(std::move(owners));
         all_up.assign(std::move(units), steady_clock::now());
-        for (auto const id : std::exchange(members, next))
-            if (!next.contains(id))
-                peers.remove_peer(id);
     }
     //]
 
-    std::set<node_id> members;
     perdure::heartbeats peers;
     perdure::failover_ring<id_ring> ring{id_ring()};
     availability::live<> all_up{

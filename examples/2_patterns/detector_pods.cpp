@@ -2,13 +2,14 @@
 // SPDX-License-Identifier: BSL-1.0
 
 /* One pod of an autoscaled service. The pods find each other by one DNS name, and keep a weighted ring of
- * their service addresses. On SIGTERM, a pod drains before it leaves.
+ * their service addresses, for work that any pod can do. On SIGTERM, a pod drains before it leaves.
  *
  *   detector_pods POD_NAME POD_IP DNS_NAME PORT WEIGHT
  */
 
+#include <perdure/detector/follow_event.hpp>
 #include <perdure/detector/heartbeats.hpp>
-#include <perdure/ring/hash_ring.hpp>
+#include <perdure/ring/fleet_ring.hpp>
 
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/signal_set.hpp>
@@ -18,7 +19,6 @@
 #include <csignal>
 #include <exception>
 #include <iostream>
-#include <sstream>
 #include <string>
 
 namespace {
@@ -27,22 +27,29 @@ namespace asio = boost::asio;
 
 struct settings {
     std::string name, ip, dns_name, port, weight;
+
+    std::string at(std::string const& number) const
+    {
+        return (ip.find(':') == std::string::npos ? ip : '[' + ip + ']') + ':' + number;
+    }
 };
 
 class pod {
 public:
     //[ pod
     pod(asio::io_context& io, settings const& s)
-        : self_{.name = s.name, .data = s.ip + ":8080 " + s.weight},
+        : self_{.name = s.name, .data = s.at("8080") + ' ' + s.weight},
           peers_(io, {.cluster = perdure::id_of("orders"),
                       .node = perdure::id_of(s.name),
-                      .listen = s.ip + ':' + s.port,
+                      .listen = s.at(s.port),
                       .join = {.seeds = {s.dns_name + ':' + s.port}},
                       .on_problem = [](std::string const& text) { std::cerr << text << '\n'; },
                       .description = self_,
                       .observers = true}),
           drained_(io)
     {
+        ring_.set(perdure::id_of(s.name), self_.data);
+        show();
         peers_.open();
         follow();
     }
@@ -54,7 +61,7 @@ public:
     {
         self_.data.clear();
         peers_.describe(self_);
-        rebuild_ring();
+        ring_.remove(perdure::id_of(self_.name));
         drained_.expires_after(std::chrono::seconds(1));
         drained_.async_wait([this](perdure::error_code) {
             peers_.leave();
@@ -67,36 +74,14 @@ private:
     //[ follow
     void follow()
     {
-        rebuild_ring();
-        peers_.async_wait_event([this](perdure::error_code ec, perdure::peer_event const&) {
+        peers_.async_wait_event([this](perdure::error_code ec, perdure::peer_event const& event) {
+            if (!ec && perdure::follow_event(ring_, peers_, event))
+                show();
             if (ec != asio::error::operation_aborted)
                 follow();
         });
     }
-
-    void rebuild_ring()
-    {
-        ring_ = perdure::hash_ring();
-        add(self_.data);
-        for (auto const node : peers_.peers())
-            if (peers_.status(node) != perdure::peer_status::down)
-                add(peers_.description(node).data);
-        show();
-    }
     //]
-
-    // A new pod may get the address of one that is not down yet. The greater weight counts, in any order.
-    void add(std::string const& data)
-    {
-        std::string address;
-        double weight = 0;
-        if (!(std::istringstream(data) >> address >> weight) || !(weight > 0 && weight <= 100))
-            return;
-        if (!ring_.contains(address))
-            ring_.add(address, weight);
-        else if (ring_.weight(ring_.index_of(address)) < weight)
-            ring_.set_weight(address, weight);
-    }
 
     // A service would send each request to ring_.node_for(key).
     void show() const
@@ -109,7 +94,7 @@ private:
 
     perdure::node_description self_;
     perdure::heartbeats peers_;
-    perdure::hash_ring ring_;
+    perdure::fleet_ring ring_;
     asio::steady_timer drained_;
 };
 

@@ -92,7 +92,24 @@ def scale(fleet: Fleet) -> None:
     fleet.expect_agreement("all have drained")
 
 
+def check_ipv6(program: str) -> None:
+    try:
+        with socket.socket(socket.AF_INET6, socket.SOCK_DGRAM) as free:
+            free.bind(("::1", 0))
+            port = str(free.getsockname()[1])
+    except OSError:
+        print("skipped: a pod with an IPv6 address, because this machine has none")
+        return
+    with subprocess.Popen([program, "orders-1", "::1", "localhost", port, "1"], stdout=subprocess.PIPE, text=True) as pod:
+        assert pod.stdout
+        ring = pod.stdout.readline()
+        pod.terminate()
+    if not ring.startswith("owners [::1]:8080 ") or pod.returncode != 0:
+        sys.exit(f"a pod with an IPv6 address printed {ring[:40]!r}, and ended with {pod.returncode}")
+
+
 def main() -> None:
+    check_ipv6(sys.argv[1])
     fleet = Fleet(sys.argv[1])
     try:
         scale(fleet)

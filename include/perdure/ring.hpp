@@ -10,6 +10,7 @@
 #include <perdure/ring/choose_k.hpp>
 #include <perdure/ring/dx_hash.hpp>
 #include <perdure/ring/failover_ring.hpp>
+#include <perdure/ring/fleet_ring.hpp>
 #include <perdure/ring/hash_ring.hpp>
 #include <perdure/ring/jump_hash.hpp>
 #include <perdure/ring/lookup.hpp>

@@ -5,13 +5,22 @@
 #include <perdure/availability/composition.hpp>
 #include <perdure/availability/live.hpp>
 #include <perdure/detector/follow_event.hpp>
+#include <perdure/detector/heartbeats.hpp>
 #include <perdure/ring/failover_ring.hpp>
+#include <perdure/ring/fleet_ring.hpp>
 #include <perdure/ring/hash_ring.hpp>
 #include <perdure/ring/jump_hash.hpp>
 #include <perdure/ring/published.hpp>
+#include <perdure/simulation.hpp>
+#include <perdure/world/metrics.hpp>
 
 #include <chrono>
+#include <map>
+#include <memory>
+#include <sstream>
 #include <stdexcept>
+#include <string>
+#include <vector>
 
 namespace {
 
@@ -97,6 +106,162 @@ TEST_CASE("follow_event: units are found by id, and keep their evidence when mem
     CHECK(follow_event(seen, {4, peer_change::up, begin + 6s}));
     CHECK(seen.seen(0, begin + 10s) == av::evidence(1, 1, 7s, 3s));
     CHECK(seen.seen(2, begin + 10s) == av::evidence(0, 1, 4s, 3s));
+}
+
+// The loop of the manual. The detector has only a seed, and the ring and the model have nodes 1 to 3.
+struct follower {
+    using detector = basic_heartbeats<phi_accrual, simulation::world>;
+
+    follower(simulation::world const& w, detector::options_type const& o)
+        : peers(w, o),
+          all_up([](auto parts) { return availability::series(parts); },
+                 {{"1", plan}, {"2", plan}, {"3", plan}, {"switch", plan}}, w.now())
+    {
+        services.set(o.node, o.description.data);
+        peers.open();
+        follow();
+    }
+    void follow()
+    {
+        peers.async_wait_event([this](error_code ec, peer_event const& event) {
+            if (ec)
+                return;
+            follow_event(ring, event);
+            follow_event(all_up, event);
+            follow_event(services, peers, event);
+            has_moved_keys = has_moved_keys || ring.latest().size() != 3;
+            follow();
+        });
+    }
+
+    availability::assumption plan{
+        availability::two_state(availability::mtbf(720h), availability::mttr(10min))};
+    detector peers;
+    published<failover_ring<followed_ring>> ring{failover_ring(followed_ring{1, 2, 3})};
+    availability::live<> all_up;
+    fleet_ring services;
+    bool has_moved_keys = false;
+};
+
+struct followers {
+    void start(node_id id)
+    {
+        machines.add(std::to_string(id), [this, id](simulation::world const& w) {
+            follower::detector::options_type o{.node = id, .listen = "0.0.0.0:7100"};
+            o.join.seeds = {seed};
+            o.description.data = "pod-" + std::to_string(id) + ' ' + std::to_string(id);
+            o.observers = has_observers;
+            auto const made = std::make_shared<follower>(w, o);
+            at[id] = made.get();
+            return made;
+        });
+    }
+    void restart(std::string const& name)
+    {
+        machines.crash(name);
+        machines.restart(name);
+    }
+
+    bool has_observers;
+    std::map<node_id, follower*> at{};
+    simulation::cluster machines{1};
+    std::string seed = machines.address("1").to_string() + ":7100";
+};
+
+TEST_CASE("follow_event: a node that joins knows which members are missing", "[detector]")
+{
+    using availability::unit_state;
+    followers fleet{GENERATE(false, true)};
+    CAPTURE(fleet.has_observers);
+    auto& at = fleet.at;
+    auto const now = [&] { return fleet.machines.world_of("2").now(); };
+
+    // A slow start: node 1 hears nobody at all.
+    fleet.start(1);
+    fleet.machines.run_for(4s);
+    CHECK(at[1]->all_up.works_now());
+    fleet.machines.run_for(2s);
+    CHECK(at[1]->ring.latest().size() == 1);
+    CHECK(at[1]->all_up.status(fleet.machines.world_of("1").now()).units ==
+          std::vector{unit_state::unobserved, unit_state::down, unit_state::down, unit_state::up});
+    fleet.start(2);
+    fleet.start(3);
+    fleet.machines.run_for(10s);
+    CHECK(at[1]->ring.latest().size() == 3);
+    CHECK(at[1]->all_up.works_now());
+    CHECK(at[1]->all_up.value(fleet.machines.world_of("1").now()) < 1e-3);
+
+    fleet.restart("2");
+    fleet.machines.run_for(10s);
+    CHECK(!at[2]->has_moved_keys);
+    CHECK(at[2]->all_up.measured(now()).down == 0s);
+
+    fleet.machines.crash("3");
+    fleet.restart("2");
+    fleet.start(4);
+    fleet.machines.run_for(10s);
+    CHECK(at[2]->ring.latest().is_down(3));
+    CHECK(at[2]->ring.latest().size() == 2);
+    CHECK(at[2]->all_up.state(2) == unit_state::down);
+
+    // Of the later members, node 4 runs already and node 5 never starts.
+    auto ring = at[2]->ring.latest();
+    ring.assign({1, 2, 4, 5});
+    CHECK(ring.size() == 3);
+    CHECK(ring.is_down(5));
+    at[2]->all_up.assign({{"2", at[2]->plan}, {"4", at[2]->plan}, {"5", at[2]->plan}}, now());
+    at[1]->peers.leave();
+    at[4]->peers.leave();
+    fleet.machines.run_for(1s);
+    CHECK(at[2]->all_up.status(now()).units ==
+          std::vector{unit_state::unobserved, unit_state::left, unit_state::down});
+    CHECK(at[2]->all_up.seen(1, now()).failures == 0);
+}
+
+TEST_CASE("follow_event: a fleet_ring has the data of the peers that are not down", "[detector]")
+{
+    followers fleet{GENERATE(false, true)};
+    CAPTURE(fleet.has_observers);
+    auto const expect = [&](hash_ring const& ring) {
+        fleet.machines.run_for(10s);
+        for (node_id const id : {1U, 2U})
+            CHECK(fleet.at[id]->services.ring().fingerprint() == ring.fingerprint());
+    };
+    hash_ring ring;
+    for (node_id id = 1; id <= 4; ++id) {
+        fleet.start(id);
+        ring.add("pod-" + std::to_string(id), static_cast<double>(id));
+    }
+    expect(ring);
+    fleet.machines.crash("3");
+    fleet.at[4]->peers.describe({.data = "pod-4 0.5"});
+    ring.remove("pod-3");
+    ring.set_weight("pod-4", 0.5);
+    expect(ring);
+    fleet.machines.restart("3");
+    fleet.at[4]->peers.describe({.data = "pod-4 heavy"});
+    ring.add("pod-3", 3);
+    ring.remove("pod-4");
+    expect(ring);
+}
+
+TEST_CASE("follow_event: live availability has metrics", "[detector]")
+{
+    namespace av = perdure::availability;
+    time_point const begin{};
+    av::live<> seen([](auto parts) { return av::series(parts); },
+                    {{"7", {av::two_state(av::mtbf(9s), av::mttr(1s))}}}, begin);
+    follow_event(seen, {7, peer_change::down, begin + 9s});
+    follow_event(seen, {7, peer_change::up, begin + 10s});
+    follow_event(seen, {7, peer_change::down, begin + 19s, {.cause = peer_cause::left}});
+    std::ostringstream out;
+    out << metric_set().add(seen.status(begin + 20s), "all");
+    CAPTURE(out.str());
+    for (auto const* const line :
+         {"estimated_ratio{name=\"all\"} 0.9375\n", "measured_ratio{name=\"all\"} 0.95\n",
+          "window_seconds{name=\"all\",state=\"left\"} 1\n",
+          "parts{name=\"all\",state=\"left\"} 1\n"})
+        CHECK(out.str().find(line) != std::string::npos);
 }
 
 } // namespace

@@ -11,6 +11,7 @@
 #include "fuzz/fuzz.hpp"
 #include <perdure/availability/detail/evidence_text.hpp>
 #include <perdure/detector/heartbeat_trace.hpp>
+#include <perdure/ring/fleet_ring.hpp>
 #include <perdure/snapshot/detail/objects/credential_process.hpp>
 #include <perdure/snapshot/detail/objects/http_text.hpp>
 
@@ -48,6 +49,15 @@ void check_evidence(std::string text)
         fuzz::require(availability::detail::read_evidence(
                           availability::detail::write_evidence(units)) == units,
                       "evidence can be stored again");
+}
+
+/// The data of a peer's description.
+void check_node_data(std::string_view text)
+{
+    perdure::fleet_ring ring;
+    if (accepts([&] { ring.set(1, text); }) && !text.empty())
+        fuzz::require(text.starts_with(ring.node_for(0)) && ring.ring().points_count() <= 10'000,
+                      "a node has its address, and a bounded weight");
 }
 
 void check_trace(std::string const& text)
@@ -99,6 +109,8 @@ PERDURE_FUZZER(std::uint8_t const* data, std::size_t size)
     auto const text = fuzz::text(data + 1, size - 1);
     if (data[0] == 'e')
         check_evidence(std::string(text));
+    else if (data[0] == 'n')
+        check_node_data(text);
     else if (data[0] == 't')
         check_trace(std::string(text));
     else if (data[0] == 'c')

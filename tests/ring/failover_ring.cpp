@@ -5,8 +5,12 @@
 #include "ring/outages.hpp"
 #include "support/catch.hpp"
 #include <perdure/ring/failover_ring.hpp>
+#include <perdure/ring/fleet_ring.hpp>
 
+#include <cstdint>
 #include <stdexcept>
+#include <string>
+#include <vector>
 
 // compatible.cpp does the same for the rings of other programs.
 TEMPLATE_TEST_CASE("failover_ring: the order of failures and returns does not matter",
@@ -15,7 +19,17 @@ TEMPLATE_TEST_CASE("failover_ring: the order of failures and returns does not ma
                    perdure::multi_probe_hash, perdure::slot_table, perdure::jump_hash,
                    perdure::choose_k)
 {
-    ring_test::check_outages(ring_test::make<TestType>(5));
+    auto const ring = ring_test::make<TestType>(5);
+    ring_test::check_outages(ring);
+
+    perdure::failover_ring each(ring), all_but(ring);
+    for (perdure::node_index const n : {0U, 2U, 3U})
+        each.mark_down(ring.node(n));
+    all_but.mark_down(ring.node(3));
+    all_but.mark_down_except(std::vector{ring.node(4), ring.node(3), ring.node(1), ring.node(4)});
+    CHECK(all_but.size() == 2);
+    for (int key = 0; key != 50; ++key)
+        REQUIRE(all_but.nodes_for(key, 5) == each.nodes_for(key, 5));
 }
 
 TEST_CASE("failover_ring: keys keep their owners when all nodes are down", "[ring][core]")
@@ -63,4 +77,50 @@ TEST_CASE("failover_ring: processes agree on the light nodes behind a heavy one"
     there.mark_down("a");
     for (int key = 0; key != 200; ++key)
         REQUIRE(here.nodes_for(key, 3) == there.nodes_for(key, 3));
+}
+
+TEST_CASE("fleet_ring: equal nodes give equal owners, whatever came before", "[ring][core]")
+{
+    static_assert(perdure::consistent_hash<perdure::fleet_ring>);
+    struct offer {
+        char const* data;
+        char const* address;
+        double weight;
+    };
+    std::vector<offer> const offers = {
+        {"", "", 0},         {"a:1", "a:1", 1},           {"a:1 2.5", "a:1", 2.5},
+        {"b 100", "b", 100}, {"b .25 zone-1", "b", 0.25}, {"[::1]:80 3.000000", "[::1]:80", 3}};
+    perdure::fleet_ring ring;
+    std::vector<std::size_t> chosen(4);
+    for (std::uint64_t step = 0; step != 300; ++step) {
+        CAPTURE(step);
+        auto const node = perdure::hash_key(step) % chosen.size();
+        auto const next = perdure::hash_key(~step) % offers.size();
+        REQUIRE(ring.set(node, offers[next].data) == (chosen[node] != next));
+        chosen[node] = next;
+        perdure::hash_ring expected;
+        for (auto const i : chosen) {
+            auto const [data, address, weight] = offers[i];
+            if (weight > 0 && !expected.contains(address))
+                expected.add(address, weight);
+            else if (weight > 0 && expected.weight(expected.index_of(address)) < weight)
+                expected.set_weight(address, weight);
+        }
+        REQUIRE(ring.ring().fingerprint() == expected.fingerprint());
+        REQUIRE(ring.nodes_for(step, 3) == expected.nodes_for(step, 3));
+    }
+}
+
+TEST_CASE("fleet_ring: refuses data that it cannot read", "[ring][core]")
+{
+    perdure::fleet_ring ring;
+    ring.set(1, "a");
+    for (std::string const data :
+         {" 1", "b ", "b 0", "b -1", "b 100.5", "b 1.2.3", "b .", "b nan", "b 1e2", "b 1,5"})
+        CHECK_THROWS_WITH(ring.set(1, data),
+                          "perdure::fleet_ring: a node's data is '" + data +
+                              "'; it must be an address, then optionally a space and a decimal "
+                              "weight above 0 and up to 100");
+    CHECK_THROWS_AS(ring.set(1, "b 1." + std::string(400, '0')), std::invalid_argument);
+    CHECK(ring.node_for("key") == "a");
 }

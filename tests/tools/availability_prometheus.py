@@ -125,7 +125,7 @@ def main() -> int:
             def wait_for(expression: str) -> None:
                 eventually(lambda: [] if values(address, expression) else [f"never {expression}"])
 
-            steady = "sum_over_time(up[5s]) >= 4 and up == 1 and on() cache_all_up"
+            steady = "sum_over_time(up[5s]) >= 4 and up == 1 and on() perdure_availability_measured_ratio"
             with running(node, directory, "cache.log"):
                 wait_for(steady)
             killed = time.monotonic()

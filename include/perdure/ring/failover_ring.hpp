@@ -10,6 +10,7 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <span>
 #include <stdexcept>
 #include <utility>
 #include <vector>
@@ -27,7 +28,7 @@ namespace perdure {
  *
  *  @tparam Ring  any of perdure's consistent hashes. A compatible ring's original may send a down host's keys elsewhere.
  *  @par Complexity     A lookup costs the ring's own and the test of one bit. If the owner is down, it walks the ring's `ranked` too. A
- *                      mark costs the ring's `index_of` and O(down nodes).
+ *                      mark costs the ring's `index_of` and O(down nodes), or O(nodes) after mark_down_except().
  *  @par Thread safety  Distinct objects: safe. One object: const members are safe together. Share changes through `published`.
  */
 template <consistent_hash Ring>
@@ -49,50 +50,34 @@ public:
     Ring const& ring() const noexcept { return ring_; }
 
     /// Replaces the ring, to add or remove nodes for good. Marks stay with their nodes, even if indexes change. No effect if it throws.
-    void assign(Ring ring)
-    {
-        failover_ring next(std::move(ring));
-        for (auto const& marked : down_)
-            next.mark_down(marked);
-        *this = std::move(next);
-    }
+    void assign(Ring ring) { *this = failover_ring(std::move(ring), listed_, lists_up_nodes_); }
 
     /** Marks a node as down, and returns whether the mark is new.
      *
      *  The node need not be in the ring, because a process may learn of a failure before it learns of the join. Only mark_up() frees a mark.
      */
-    bool mark_down(node_type const& node)
-    {
-        if (is_down(node))
-            return false;
-        auto const n = index_in_ring(node);
-        if (n != no_node && n >= skipped_.size())
-            skipped_.resize(std::size_t{n} + 1);
-        down_.insert(std::lower_bound(down_.begin(), down_.end(), node), node);
-        if (n != no_node) {
-            skipped_[n] = true;
-            ++skipped_count_;
-        }
-        return true;
-    }
+    bool mark_down(node_type const& node) { return mark(node, true); }
 
     /// Removes a node's mark, and returns whether it had one. It never adds a node to the ring.
-    bool mark_up(node_type const& node)
+    bool mark_up(node_type const& node) { return mark(node, false); }
+
+    /// Marks all nodes but these as down, even those that assign() adds later. It removes no mark. It copies the ring, and has no
+    /// effect if it throws.
+    void mark_down_except(std::span<node_type const> nodes)
     {
-        if (!is_down(node))
-            return false;
-        down_.erase(std::lower_bound(down_.begin(), down_.end(), node));
-        if (auto const n = index_in_ring(node); n != no_node) {
-            skipped_[n] = false;
-            --skipped_count_;
-        }
-        return true;
+        std::vector<node_type> up;
+        for (auto const& node : nodes)
+            if (!is_down(node))
+                up.push_back(node);
+        std::sort(up.begin(), up.end());
+        up.erase(std::unique(up.begin(), up.end()), up.end());
+        *this = failover_ring(ring_, std::move(up), true);
     }
 
-    /// Whether the node is marked as down. O(log down nodes).
+    /// Whether the node is marked as down. O(log nodes).
     bool is_down(node_type const& node) const
     {
-        return std::binary_search(down_.begin(), down_.end(), node);
+        return std::binary_search(listed_.begin(), listed_.end(), node) != lists_up_nodes_;
     }
 
     /// A copy of the key's owner, even if it is down. Throws std::out_of_range if ring() is empty.
@@ -151,6 +136,46 @@ public:
     }
 
 private:
+    failover_ring(Ring ring, std::vector<node_type> listed, bool lists_up_nodes)
+        : ring_(std::move(ring)), listed_(std::move(listed)), lists_up_nodes_(lists_up_nodes)
+    {
+        if (!lists_up_nodes_) {
+            for (auto const& node : listed_)
+                set_skipped(reserved_index(node), true);
+        } else if (!ring_.empty()) {
+            for (auto const& node : ring_.ranked(key_hash{}))
+                set_skipped(reserved_index(node), is_down(node));
+        }
+    }
+
+    bool mark(node_type const& node, bool down)
+    {
+        if (is_down(node) == down)
+            return false;
+        auto const n = reserved_index(node);
+        auto const place = std::lower_bound(listed_.begin(), listed_.end(), node);
+        if (down == lists_up_nodes_)
+            listed_.erase(place);
+        else
+            listed_.insert(place, node);
+        set_skipped(n, down);
+        return true;
+    }
+    // Makes room for the node's bit, so that set_skipped() cannot fail.
+    node_index reserved_index(node_type const& node)
+    {
+        auto const n = index_in_ring(node);
+        if (n != no_node && n >= skipped_.size())
+            skipped_.resize(std::size_t{n} + 1);
+        return n;
+    }
+    void set_skipped(node_index n, bool skipped) noexcept
+    {
+        if (n == no_node || skips(n) == skipped)
+            return;
+        skipped_[n] = skipped;
+        skipped_count_ = skipped ? skipped_count_ + 1 : skipped_count_ - 1;
+    }
     bool skips(node_index n) const noexcept { return n < skipped_.size() && skipped_[n]; }
 
     node_index index_in_ring(node_type const& node) const noexcept
@@ -162,8 +187,10 @@ private:
     }
 
     Ring ring_;
-    std::vector<node_type> down_; // sorted
-    std::vector<bool> skipped_;   // by index: the nodes of down_ that are in ring_
+    std::vector<node_type>
+        listed_; // sorted: the down nodes, or the up nodes if all others are down
+    bool lists_up_nodes_ = false;
+    std::vector<bool> skipped_; // by index: the down nodes that are in ring_
     std::size_t skipped_count_ = 0;
 };
 
