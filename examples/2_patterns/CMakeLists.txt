@@ -1,7 +1,7 @@
 perdure_example(detector_quality.cpp PARTS detector EXPECT "fixed_timeout.*two_window.*chen_options.*at most one mistake")
 perdure_example(detector_hung.cpp PARTS detector EXPECT "node 2 is hung: 17 wait.*node 2 is idle")
 perdure_example(detector_members.cpp PARTS detector ring availability)
-perdure_program(example_2_patterns_detector_pods SOURCES detector_pods.cpp PARTS detector ring LINK perdure::compiled_detector)
+perdure_program(example_2_patterns_detector_pods SOURCES detector_pods.cpp PARTS detector ring secret LINK perdure::compiled_detector)
 add_test(NAME example/2_patterns/detector_pods COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/detector_pods.py $<TARGET_FILE:example_2_patterns_detector_pods>)
 set_tests_properties(example/2_patterns/detector_pods PROPERTIES LABELS "example;tutorial" TIMEOUT 300)
 

@@ -4,12 +4,13 @@
 /* One pod of an autoscaled service. The pods find each other by one DNS name, and keep a weighted ring of
  * their service addresses, for work that any pod can do. On SIGTERM, a pod drains before it leaves.
  *
- *   detector_pods POD_NAME POD_IP DNS_NAME PORT WEIGHT
+ *   detector_pods POD_NAME POD_IP DNS_NAME PORT WEIGHT SECRET_FILE
  */
 
 #include <perdure/detector/follow_event.hpp>
 #include <perdure/detector/heartbeats.hpp>
 #include <perdure/ring/fleet_ring.hpp>
+#include <perdure/secret.hpp>
 
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/signal_set.hpp>
@@ -26,7 +27,7 @@ namespace {
 namespace asio = boost::asio;
 
 struct settings {
-    std::string name, ip, dns_name, port, weight;
+    std::string name, ip, dns_name, port, weight, secret_file;
 
     std::string at(std::string const& number) const
     {
@@ -45,7 +46,8 @@ public:
                       .join = {.seeds = {s.dns_name + ':' + s.port}},
                       .on_problem = [](std::string const& text) { std::cerr << text << '\n'; },
                       .description = self_,
-                      .observers = true}),
+                      .observers = true,
+                      .security = perdure::secret(s.secret_file)}),
           drained_(io)
     {
         ring_.set(perdure::id_of(s.name), self_.data);
@@ -102,13 +104,13 @@ private:
 
 int main(int argc, char** argv)
 try {
-    if (argc != 6) {
-        std::cerr << "usage: " << argv[0] << " POD_NAME POD_IP DNS_NAME PORT WEIGHT\n";
+    if (argc != 7) {
+        std::cerr << "usage: " << argv[0] << " POD_NAME POD_IP DNS_NAME PORT WEIGHT SECRET_FILE\n";
         return 2;
     }
     asio::io_context io;
     asio::signal_set stop(io, SIGTERM, SIGINT);
-    pod self(io, {argv[1], argv[2], argv[3], argv[4], argv[5]});
+    pod self(io, {argv[1], argv[2], argv[3], argv[4], argv[5], argv[6]});
     stop.async_wait([&](perdure::error_code, int) { self.drain(); });
     io.run();
 } catch (std::exception const& e) {

@@ -7,12 +7,17 @@ Pod N has the address 127.0.0.N, so the DNS name `localhost` leads to the first.
 """
 
 import os
+import secrets
 import selectors
 import signal
 import socket
 import subprocess
 import sys
+import tempfile
 import time
+
+SECRET = tempfile.NamedTemporaryFile("w")  # It is removed at the exit.
+print(secrets.token_hex(32), file=SECRET, flush=True)
 
 
 class Fleet:
@@ -28,8 +33,8 @@ class Fleet:
 
     def start(self, *numbers: int) -> None:
         for n in numbers:
-            pod = self.pods[n] = subprocess.Popen([self.program, f"orders-{n}", f"127.0.0.{n}", "localhost", self.port, str(1 + n % 3)],
-                                                  stdout=subprocess.PIPE)
+            pod = self.pods[n] = subprocess.Popen([self.program, f"orders-{n}", f"127.0.0.{n}", "localhost", self.port, str(1 + n % 3),
+                                                   SECRET.name], stdout=subprocess.PIPE)
             assert pod.stdout
             self.output[pod.pid] = b""
             self.selector.register(pod.stdout, selectors.EVENT_READ, pod.pid)
@@ -100,7 +105,7 @@ def check_ipv6(program: str) -> None:
     except OSError:
         print("skipped: a pod with an IPv6 address, because this machine has none")
         return
-    with subprocess.Popen([program, "orders-1", "::1", "localhost", port, "1"], stdout=subprocess.PIPE, text=True) as pod:
+    with subprocess.Popen([program, "orders-1", "::1", "localhost", port, "1", SECRET.name], stdout=subprocess.PIPE, text=True) as pod:
         assert pod.stdout
         ring = pod.stdout.readline()
         pod.terminate()
