@@ -198,7 +198,8 @@ public:
 
     node::options_type common;
     std::function<void(node_id viewer, perdure::peer_event const&)> on_event;
-    std::function<void(perdure::peer_event const&)> on_own_event;
+    /// Gets the `up` that a node repeats after its startup grace, which is no change.
+    std::function<void(perdure::peer_event const&)> on_repeated_up;
     std::set<node_id> running;
     std::map<node_id, std::string> data;
 
@@ -208,9 +209,10 @@ private:
         p.async_wait_event([this, id, &p](perdure::error_code ec, perdure::peer_event const& e) {
             if (ec)
                 return;
-            if (e.is_own()) {
-                if (on_own_event)
-                    on_own_event(e);
+            if (e.heard && e.change == perdure::peer_change::up &&
+                e.evidence.before == perdure::peer_status::up) {
+                if (on_repeated_up)
+                    on_repeated_up(e);
                 return follow(id, p);
             }
             if (e.change == perdure::peer_change::down)

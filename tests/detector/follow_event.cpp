@@ -126,6 +126,7 @@ struct follower {
         peers.async_wait_event([this](error_code ec, peer_event const& event) {
             if (ec)
                 return;
+            CHECK(event.observer != event.node);
             follow_event(ring, event);
             follow_event(all_up, event);
             follow_event(services, peers, event);
@@ -176,15 +177,17 @@ TEST_CASE("follow_event: a node that joins knows which members are missing", "[d
     auto& at = fleet.at;
     auto const now = [&] { return fleet.machines.world_of("2").now(); };
 
-    // A slow start: node 1 hears nobody at all.
+    // A slow start: node 1 is alone beyond its grace, and then misses node 3.
     fleet.start(1);
-    fleet.machines.run_for(4s);
-    CHECK(at[1]->all_up.works_now());
-    fleet.machines.run_for(2s);
-    CHECK(at[1]->ring.latest().size() == 1);
-    CHECK(at[1]->all_up.status(fleet.machines.world_of("1").now()).units ==
-          std::vector{unit_state::unobserved, unit_state::down, unit_state::down, unit_state::up});
+    fleet.machines.run_for(10s);
     fleet.start(2);
+    fleet.machines.run_for(4s);
+    CHECK(at[1]->ring.latest().size() == 2);
+    CHECK(at[1]->all_up.status(now()).units ==
+          std::vector{unit_state::unobserved, unit_state::up, unit_state::down, unit_state::up});
+    CHECK(at[2]->all_up.works_now());
+    fleet.machines.run_for(2s);
+    CHECK(!at[2]->all_up.works_now());
     fleet.start(3);
     fleet.machines.run_for(10s);
     CHECK(at[1]->ring.latest().size() == 3);

@@ -111,20 +111,20 @@ TEST_CASE("pods: events and metrics show names, and a leave is no failure", "[de
     CHECK(f[1].status(2) == peer_status::down);
 }
 
-TEST_CASE("pods: a node that joins reports itself once, after its startup grace", "[detector][sim]")
+TEST_CASE("pods: a node that joins lists its heard peers once, after its startup grace",
+          "[detector][sim]")
 {
     pods f;
     std::ostringstream out;
-    f.on_own_event = [&](peer_event const& e) {
-        if (e.node == 1)
+    f.on_repeated_up = [&](peer_event const& e) {
+        if (e.observer == 1U && e.heard == std::vector<node_id>{2})
             out << f.machines.now() / 100ms << ' ' << e << '\n';
     };
-    f.common.peers = {{9}};
     f.common.monitor.startup_grace = 8250ms;
     REQUIRE(f.form(3));
     f.crash(3);
     f.machines.run_for(20s);
-    CHECK(out.str() == "82 node 1 up: its startup grace is over, and it hears 1 peer\n");
+    CHECK(out.str() == "82 node 2 up (was up): still heard after the startup grace\n");
 }
 
 TEST_CASE("pods: departed nodes cost little, and a first node without seeds is found among them",

@@ -27,7 +27,7 @@ enum class peer_status : std::uint8_t {
 
 /// What happened to a peer.
 enum class peer_change : std::uint8_t {
-    up,        ///< First heard, or heard again after it was suspect or down. If it was up, its description has changed.
+    up,        ///< First heard, or heard again after it was suspect or down. If it was up, its description has changed, or see peer_event::heard.
     suspect,   ///< Silent past the deadline.
     down,      ///< Silent for `down_after` longer, or left.
     restarted, ///< A later boot of the node was heard; the peer is up without its earlier state.
@@ -135,16 +135,13 @@ struct peer_event {
     std::uint64_t skipped = 0;
     /// The node that reports the event. Only `heartbeats` knows it.
     std::optional<node_id> observer{};
-    /// Only if is_own(): the peers that this node has heard, and that are not down.
-    std::vector<node_id> heard{};
+    /** The peers that this node has heard, and that are not down. Seeds know no dead nodes, so only this shows which are missing.
+     *
+     *  A `heartbeats` that joins sets it in its first event after the `startup_grace`. If none is due, it repeats the `up` of a peer.
+     */
+    std::optional<std::vector<node_id>> heard{};
     /// The peer's node_description::name, if it has one. Only `heartbeats` knows it.
     std::string name{};
-
-    /** Whether this is a node's one event about itself: `up`, when its `startup_grace` is over.
-     *
-     *  Only a `heartbeats` that joins reports it. Seeds know no dead nodes, so no other event would show that one is missing.
-     */
-    bool is_own() const { return observer == node; }
 
     friend bool operator==(peer_event const&, peer_event const&) = default;
 };
@@ -164,15 +161,11 @@ inline std::ostream& operator<<(std::ostream& out, peer_event const& e)
         out << e.node;
     for (char const c : e.name) // A name comes from the network, and must not forge a line of a log.
         out << (static_cast<unsigned char>(c) < ' ' || c == '\x7f' ? '?' : c);
-    out << ' ' << to_string(e.change);
-    if (!e.is_own())
-        out << " (was " << to_string(v.before) << ')';
-    out << ": ";
+    out << ' ' << to_string(e.change) << " (was " << to_string(v.before) << "): ";
     switch (v.cause) {
     case peer_cause::heartbeat:
-        if (e.is_own())
-            out << "its startup grace is over, and it hears " << e.heard.size()
-                << (e.heard.size() == 1 ? " peer" : " peers");
+        if (v.before == peer_status::up && e.heard)
+            out << "still heard after the startup grace";
         else if (v.before == peer_status::up)
             out << "changed its description";
         else

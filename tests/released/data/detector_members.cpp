@@ -39,7 +39,7 @@ asio::awaitable<void> join_and_leave(asio::io_context& io, std::string directory
     nodes.open();
     for (std::set<perdure::node_id> heard; heard.size() != members - 1;)
         if (auto const event = co_await nodes.async_wait_event();
-            event.change == perdure::peer_change::up && event.node != self)
+            event.change == perdure::peer_change::up)
             heard.insert(event.node);
     co_await meet(directory, "joined", std::to_string(nodes.listener_counters().unreadable));
     expect(nodes.listener_counters().unreadable == 0, "a datagram was unreadable");

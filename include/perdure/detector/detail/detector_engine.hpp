@@ -90,7 +90,7 @@ public:
         protocol; ///< A direct_core, unless a roster's constructor replaces it.
     std::set<std::string> ignored_calls;
     std::optional<node_id> own_node;        ///< A roster sets these two.
-    std::optional<time_point> own_event_at; ///< When the event about this node is due.
+    std::optional<time_point> heard_due_at; ///< From then on, one event must list the heard peers.
     waiter_queue<void(error_code, peer_event)> waiting;
 };
 

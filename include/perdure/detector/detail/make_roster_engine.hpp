@@ -85,7 +85,7 @@ public:
         peer_names_->open();
         seed_names_->open();
         if (joins())
-            parts_.detector->own_event_at =
+            parts_.detector->heard_due_at =
                 opened_at_ + startup_grace_for(view().options(), parts_.self.interval);
         protocol().start(own_, this->world_.now());
         parts_.detector->settle();
@@ -97,7 +97,7 @@ public:
         peer_names_->close();
         seed_names_->close();
         protocol().stop();
-        parts_.detector->own_event_at.reset();
+        parts_.detector->heard_due_at.reset();
     }
     void leave() override
     {
