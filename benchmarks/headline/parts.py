@@ -27,8 +27,8 @@ def beside(rows: Rows, title: str, other: str) -> float:
 
 
 def detector(rows: Rows) -> Iterator[Figure]:
-    for what, unit, column, floor in (("until all 25 nodes know of a kill", "s", 2, None), ("a node's datagrams a second", "", 5, 10),
-                                      ("until all know of a freeze", "s", 3, cell(rows, 1, "perdure.*")),
+    for what, unit, column, floor in (("a kill, with watches_closed_ports", "s", 2, None), ("a node's datagrams a second", "", 5, 10),
+                                      ("until all 25 nodes know of a freeze", "s", 3, cell(rows, 1, "perdure.*")),
                                       ("the tolerated pause", "s", 1, None), ("a node's bytes a second", "", 6, None),
                                       ("a node's share of a core", "%", 7, None)):
         yield Figure(what, unit, cell(rows, column, "perdure.*"), {"memberlist": cell(rows, column, "memberlist.*")}, floor)

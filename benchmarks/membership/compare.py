@@ -183,7 +183,8 @@ def main() -> None:
     if "memberlist" in options.only:
         members(f"memberlist, {probe} ms", [f"{options.programs}/memberlist_node", str(probe)], pause, options)
     if "observers" in options.only:
-        members(f"perdure with `observers` and `watches_closed_ports`, {probe} ms", [ours, "observed", str(probe)], pause, options)
+        name = f"perdure with `observers` and `watches_closed_ports`, {probe} ms"
+        members(name, [ours, "observed", str(probe)], pause, options)
     if "perdure" in options.only:
         for interval in options.intervals:
             members(f"perdure without, {interval} ms", [ours, "member", str(interval)], "", options)

@@ -238,7 +238,7 @@ private:
 TEST_CASE("fleet: all views agree once the faults end", "[detector][sim]")
 {
     bool const has_observers = GENERATE(true, false);
-    for (auto const seed : searched_seeds(200)) {
+    for (auto const seed : searched_seeds(200, {331, 765, 101029})) {
         INFO("replay: PERDURE_SEED=" << seed << " tests/run.sh detector/fleet_search");
         CAPTURE(has_observers);
         troubled_fleet f(has_observers, seed);
