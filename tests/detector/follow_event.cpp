@@ -185,6 +185,7 @@ TEST_CASE("follow_event: a node that joins knows which members are missing", "[d
     CHECK(at[1]->ring.latest().size() == 2);
     CHECK(at[1]->all_up.status(now()).units ==
           std::vector{unit_state::unobserved, unit_state::up, unit_state::down, unit_state::up});
+    CHECK(at[1]->all_up.seen(1, now()).down >= 10s);
     CHECK(at[2]->all_up.works_now());
     fleet.machines.run_for(2s);
     CHECK(!at[2]->all_up.works_now());
