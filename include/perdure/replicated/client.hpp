@@ -36,7 +36,8 @@ namespace perdure {
 /** A client of a replicated state: executes commands and queries from a process that is not a
  *  member. It has no disk and no copy of the state.
  *
- *      perdure::replicated_client<shop, change> stock(io, {.members = {{1, "10.0.0.1:7001"}, {2, "10.0.0.2:7001"}}});
+ *      perdure::replicated_client<shop, change> stock(io, {.members = {{1, "10.0.0.1:7001"}, {2, "10.0.0.2:7001"}},
+ *          .network = {.security = perdure::secret("orders.secret")}});
  *      co_await stock.async_execute("lamp", 3);
  *      int const left = co_await stock.async_query(&shop::left, "lamp");
  *

@@ -20,7 +20,8 @@ namespace perdure {
 /** Coordination on a group of machines: shared settings, locks and leader election.
  *
  *      perdure::coordination shared(io, {.directory = "shared", .self = 1,
- *          .members = {{1, "10.0.0.1:7001"}, {2, "10.0.0.2:7001"}, {3, "10.0.0.3:7001"}}});
+ *          .members = {{1, "10.0.0.1:7001"}, {2, "10.0.0.2:7001"}, {3, "10.0.0.3:7001"}},
+ *          .network = {.security = perdure::secret("orders.secret")}});
  *      co_await shared.async_open();
  *      auto const lock = co_await shared.async_lock("nightly report");   // only one process holds it
  *      co_await store.async_write(report, lock.epoch());                 // the store refuses earlier holders

@@ -25,7 +25,8 @@ namespace perdure {
 /** Bootstraps a group from an open durable state. The first member gets the state, with its
  *  sessions and idempotency keys.
  *
- *      perdure::replicated_options first{.directory = "group", .self = 1, .members = {{1, "10.0.0.1:7001"}}};
+ *      perdure::replicated_options first{.directory = "group", .self = 1, .members = {{1, "10.0.0.1:7001"}},
+ *          .network = {.security = perdure::secret("counter.secret")}};
  *      co_await perdure::async_found_group(io, counter, first);
  *      perdure::replicated<counter_state, long> shared(io, first); // In place of the durable state
  *      co_await shared.async_open();

@@ -40,7 +40,8 @@ namespace perdure {
  *  numbers, addresses or the order of an unordered container.
  *
  *      perdure::replicated<counter, long> total(io, {.directory = "counter", .self = 1,
- *          .members = {{1, "10.0.0.1:7001"}, {2, "10.0.0.2:7001"}, {3, "10.0.0.3:7001"}}});
+ *          .members = {{1, "10.0.0.1:7001"}, {2, "10.0.0.2:7001"}, {3, "10.0.0.3:7001"}},
+ *          .network = {.security = perdure::secret("counter.secret")}});
  *      co_await total.async_open();            // needs this member's own disk only
  *      co_await total.async_execute(5);        // on the disks of a majority, then applied; from any member
  *      long const now = co_await total.async_query([](counter const& c) { return c.value; });

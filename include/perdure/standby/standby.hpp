@@ -30,7 +30,8 @@ namespace perdure {
 
 /** A copy of another machine's durable state, which can take its place.
  *
- *      perdure::standby<counter, long> copy(io, {.directory = "counter", .primary = "10.0.0.1:7001"});
+ *      perdure::standby<counter, long> copy(io, {.directory = "counter", .primary = "10.0.0.1:7001",
+ *          .network = {.security = perdure::secret("orders.secret")}});
  *      co_await copy.async_open();          // catches up while the primary works
  *      co_await copy.async_promote();       // from now on it takes commands
  *      co_await copy->async_execute(5);

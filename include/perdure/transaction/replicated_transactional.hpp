@@ -17,7 +17,8 @@ namespace perdure {
 /** A replicated state whose changes can be part of transactions: its prepared changes survive the
  *  loss of a machine.
  *
- *      perdure::replicated_transactional<account, long> a(io, {.directory = "a", .self = 1, .members = {{1, "10.0.0.1:7001"}, ...}});
+ *      perdure::replicated_transactional<account, long> a(io, {.directory = "a", .self = 1, .members = {{1, "10.0.0.1:7001"}, ...},
+ *          .network = {.security = perdure::secret("bank.secret")}});
  *
  *  Every member has one. Transactions may be coordinated beside any of them, and by several at a
  *  time. As basic_transactional in all else.

@@ -24,7 +24,8 @@ namespace perdure {
 
 /** Transactions that a group decides, so that nothing waits for a machine that is gone.
  *
- *      perdure::replicated_transactions money(io, {.directory = "money", .self = 1, .members = {{1, "10.0.0.1:7002"}, ...}});
+ *      perdure::replicated_transactions money(io, {.directory = "money", .self = 1, .members = {{1, "10.0.0.1:7002"}, ...},
+ *          .network = {.security = perdure::secret("bank.secret")}});
  *      money.add("a", bank_a);                                            // see replicated_transactional
  *
  *  Every member has one, adds the same participants by the same names, and may begin transactions,

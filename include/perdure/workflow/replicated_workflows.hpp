@@ -19,7 +19,8 @@ namespace perdure {
 
 /** Workflows that resume on another machine when theirs is lost.
  *
- *      perdure::replicated_workflows orders(io, {.directory = "orders", .self = 1, .members = {{1, "10.0.0.1:7001"}, ...}});
+ *      perdure::replicated_workflows orders(io, {.directory = "orders", .self = 1, .members = {{1, "10.0.0.1:7001"}, ...},
+ *          .network = {.security = perdure::secret("orders.secret")}});
  *
  *  Their journals are a `replicated` state: steps count once a majority has their results on disk.
  *  The leader of the group runs all workflows; when another member leads, they resume there. All
