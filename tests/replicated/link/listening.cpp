@@ -14,6 +14,7 @@
 
 #include <boost/asio/io_context.hpp>
 
+#include <cstdint>
 #include <filesystem>
 #include <fstream>
 #include <functional>
@@ -21,6 +22,7 @@
 #include <sstream>
 #include <stdexcept>
 #include <string>
+#include <utility>
 #include <vector>
 
 using namespace perdure;
@@ -51,7 +53,56 @@ void open_member(asio::io_context& io, tally_member& member)
         io.run_one();
 }
 
+/// Resolves each name as most systems resolve "localhost": IPv6 comes first.
+struct ipv6_first final : stream_security, detail::streams_inside {
+    std::shared_ptr<streams_inside const>
+    over(std::shared_ptr<streams_inside const> streams) const override
+    {
+        auto made = std::make_shared<ipv6_first>();
+        made->below = std::move(streams);
+        return made;
+    }
+    void resolve(std::string const&, std::string const& port,
+                 std::unique_ptr<detail::resolve_operation> o) const override
+    {
+        auto const number = static_cast<std::uint16_t>(std::stoi(port));
+        o->result = {{asio::ip::address_v6::loopback(), number},
+                     {asio::ip::address_v4::loopback(), number}};
+        auto const executor = o->executor;
+        detail::run_on(executor, [o = std::move(o)]() mutable { o.release()->complete({}); });
+    }
+    std::unique_ptr<detail::stream_inside> make_stream() const override
+    {
+        return below->make_stream();
+    }
+    std::unique_ptr<detail::acceptor_inside> make_acceptor() const override
+    {
+        return below->make_acceptor();
+    }
+
+    std::shared_ptr<streams_inside const> below;
+};
+
 } // namespace
+
+TEST_CASE("localhost: the first call goes to the address at which such a peer listens",
+          "[replicated][asio]")
+{
+    asio::io_context io;
+    peer_link one(io, {.self = 1, .listen = "localhost:0", .peers = {{2, ""}}});
+    one.open();
+    auto const port = one.address().substr(one.address().rfind(':'));
+    std::vector<peer_link_event> events;
+    peer_link two(io, {.self = 2,
+                       .peers = {{1, "localhost" + port}},
+                       .security = std::make_shared<ipv6_first>(),
+                       .on_event = [&](peer_link_event const& e) { events.push_back(e); }});
+    two.open();
+    while (events.empty())
+        io.run_one();
+    CAPTURE(events.front());
+    CHECK(events.front().kind == peer_link_event_kind::connected);
+}
 
 TEST_CASE("security: each part needs it beyond loopback", "[replicated][asio]")
 {

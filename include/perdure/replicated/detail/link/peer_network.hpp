@@ -351,15 +351,18 @@ private:
         host_port name;
         name.parse(c->address);
         c->stage = stage::resolving;
-        resolve(world_, name.host, std::to_string(name.port),
-                [self = this->shared_from_this(), c,
-                 round = attempt.round](error_code failed, std::vector<endpoint> const& found) {
-                    if (c->stage == stage::closed)
-                        return;
-                    if (found.empty())
-                        return self->drop(c, failed ? failed : asio::error::host_not_found);
-                    self->connect(c, found[round % found.size()]);
-                });
+        resolve(
+            world_, name.host, std::to_string(name.port),
+            [self = this->shared_from_this(), c, round = attempt.round,
+             is_local = is_localhost(name.host)](error_code failed, std::vector<endpoint> found) {
+                if (c->stage == stage::closed)
+                    return;
+                if (found.empty())
+                    return self->drop(c, failed ? failed : asio::error::host_not_found);
+                if (is_local) // Such a peer listens at 127.0.0.1, which sorts before ::1.
+                    std::sort(found.begin(), found.end());
+                self->connect(c, found[round % found.size()]);
+            });
     }
 
     void connect(connection_ptr const& c, endpoint const& to)
