@@ -61,7 +61,8 @@ struct peer_link_options {
     /// wait at their senders (backpressure).
     std::uint32_t unread_bytes_max = 16U * 1024 * 1024;
     /// The idle and handshake timeout. A peer that is silent for this long is disconnected. A live
-    /// peer sends four heartbeats in that time. At least 20 ms.
+    /// peer sends four heartbeats in that time. At least 20 ms. With a secret or certificates, it
+    /// must allow for two and a half round trips.
     std::chrono::milliseconds silence_max{2000};
     /// The longest backoff between two attempts to connect. Delays start at a few milliseconds,
     /// double, and have jitter. After a connection that lasted for a tenth of this time, the first

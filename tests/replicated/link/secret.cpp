@@ -223,6 +223,29 @@ TEST_CASE(
     CHECK((g.read(2) == sent));
 }
 
+TEST_CASE("secret: a record that arrives slowly is no silence", "[replicated][sim]")
+{
+    secret_files files;
+    auto const secret = perdure::secret(files.with(example));
+    group g(2, {.network = {.bytes_per_second = 4000}}); // A record takes twice `silence_max`.
+    for (member_id id = 1; id <= 2; ++id) {
+        auto o = g.options(id);
+        o.security = secret;
+        g.start(name(id), o);
+    }
+    REQUIRE(g.c.run_until([&] { return g.all_connected(); }, 20s));
+    CHECK(!g[1].try_send(2, text(40'000)));
+    g.c.run_for(15s);
+    CHECK((g.read(2) == texts{"1 " + text(40'000)}));
+
+    // A peer that stops within a record is silent.
+    CHECK(!g[1].try_send(2, text(40'000)));
+    g.c.run_for(1s);
+    g.c.isolate(name(1));
+    g.c.run_for(2100ms);
+    CHECK(g[2].status().front().cause == errc::timed_out);
+}
+
 TEST_CASE("secret: the keys are those of the format's page, and nothing else opens a connection",
           "[replicated]")
 {

@@ -82,6 +82,9 @@ struct stream_inside {
     virtual void close(error_code&) = 0;
     /// What the other side has proved, once bytes have arrived or the stream has failed.
     virtual peer_proof proof() const { return {}; }
+    /// Whether bytes have arrived since the last call, even if no read could deliver them yet.
+    /// Always false for a stream whose reads deliver each byte at once.
+    virtual bool take_activity() { return false; }
 };
 
 /// An accept that some World has under way.
@@ -327,6 +330,7 @@ public:
     void shutdown(error_code& ec) { inside_->shutdown(ec); }
     void cancel() { inside_->cancel(); }
     void close(error_code& ec) { inside_->close(ec); }
+    bool take_activity() { return inside_->take_activity(); } ///< See stream_inside.
     friend peer_proof proof_of(any_stream const& s) { return s.inside_->proof(); }
 
     template <class Token = asio::deferred_t>

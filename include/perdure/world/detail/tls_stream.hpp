@@ -112,6 +112,7 @@ public:
 
     std::unique_ptr<stream_inside> const below;
     tls_cipher cipher;
+    bool has_activity = false; ///< See stream_inside::take_activity.
 
 private:
     /// Encrypted bytes that the stream below has not taken at once.
@@ -136,6 +137,7 @@ private:
         auto handler = [self = shared_from_this(), then = std::move(then)](error_code ec,
                                                                            std::size_t n) mutable {
             self->cipher.received(n);
+            self->has_activity = self->has_activity || n != 0;
             then(ec == asio::error::eof ? self->cipher.end_of_input() : ec);
         };
         auto o = std::make_unique<result_operation<read_operation, std::size_t, decltype(handler)>>(
@@ -261,6 +263,7 @@ public:
     void cancel() override { driver_->below->cancel(); }
     void close(error_code& ec) override { driver_->below->close(ec); }
     peer_proof proof() const override { return driver_->cipher.proof(); }
+    bool take_activity() override { return std::exchange(driver_->has_activity, false); }
 
 private:
     std::shared_ptr<tls_driver> driver_;

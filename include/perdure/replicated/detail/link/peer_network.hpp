@@ -906,6 +906,9 @@ private:
         ++tick_;
         accept();
         for (auto const& c : connections()) {
+            // On a thin link, one record of TLS may take longer than the timeout.
+            if (c->stage == stage::open && c->stream.take_activity())
+                c->active_tick = tick_ - 1;
             if (c->stage == stage::resolving || (c->stage == stage::open && !is_reading_))
                 c->active_tick = tick_; // We do not read, so silence proves nothing.
             if (c->stage == stage::open && c->outbox.waiting() == 0) {
