@@ -70,7 +70,8 @@ private:
     /// Tries the next of the name's addresses. @param ec  why the last one failed
     void connect(perdure::error_code ec)
     {
-        if (has_ended || next_place_ == places_.size())
+        // The failure of another address would hide that the member has refused the secret.
+        if (has_ended || next_place_ == places_.size() || ec == perdure::errc::not_authentic)
             return end(ec);
         stream_ = perdure::detail::any_stream(world_);
         stream_.async_connect(places_[next_place_++],

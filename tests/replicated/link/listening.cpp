@@ -3,6 +3,7 @@
 
 // Which parts need the option `security`. Only those on loopback are opened.
 
+#include "../../../tools/ctl/probe.hpp"
 #include "support/catch.hpp"
 #include "support/temporary_directory.hpp"
 #include "support/thrown.hpp"
@@ -53,12 +54,12 @@ void open_member(asio::io_context& io, tally_member& member)
         io.run_one();
 }
 
-/// Resolves each name as most systems resolve "localhost": IPv6 comes first.
-struct ipv6_first final : stream_security, detail::streams_inside {
+/// Resolves each name to both loopback addresses. Most systems list IPv6 first for "localhost".
+struct both_families final : stream_security, detail::streams_inside {
     std::shared_ptr<streams_inside const>
     over(std::shared_ptr<streams_inside const> streams) const override
     {
-        auto made = std::make_shared<ipv6_first>();
+        auto made = std::make_shared<both_families>(*this);
         made->below = std::move(streams);
         return made;
     }
@@ -68,6 +69,8 @@ struct ipv6_first final : stream_security, detail::streams_inside {
         auto const number = static_cast<std::uint16_t>(std::stoi(port));
         o->result = {{asio::ip::address_v6::loopback(), number},
                      {asio::ip::address_v4::loopback(), number}};
+        if (is_ipv4_first)
+            std::swap(o->result[0], o->result[1]);
         auto const executor = o->executor;
         detail::run_on(executor, [o = std::move(o)]() mutable { o.release()->complete({}); });
     }
@@ -80,6 +83,7 @@ struct ipv6_first final : stream_security, detail::streams_inside {
         return below->make_acceptor();
     }
 
+    bool is_ipv4_first = false;
     std::shared_ptr<streams_inside const> below;
 };
 
@@ -95,13 +99,34 @@ TEST_CASE("localhost: the first call goes to the address at which such a peer li
     std::vector<peer_link_event> events;
     peer_link two(io, {.self = 2,
                        .peers = {{1, "localhost" + port}},
-                       .security = std::make_shared<ipv6_first>(),
+                       .security = std::make_shared<both_families>(),
                        .on_event = [&](peer_link_event const& e) { events.push_back(e); }});
     two.open();
     while (events.empty())
         io.run_one();
     CAPTURE(events.front());
     CHECK(events.front().kind == peer_link_event_kind::connected);
+}
+
+TEST_CASE("localhost: perdure-ctl reports a wrong secret, although nobody listens at ::1",
+          "[replicated][asio]")
+{
+    temporary_directory const place;
+    std::ofstream(place / "a") << std::string(64, 'a');
+    std::ofstream(place / "b") << std::string(64, 'b');
+    asio::io_context io;
+    peer_link one(io, {.self = 1, .listen = "localhost:0", .security = secret(place / "a")});
+    one.open();
+    both_families names;
+    names.is_ipv4_first = GENERATE(true, false);
+    auto const streams = names.over(detail::streams_of<system_world>(io));
+    auto const probe = std::make_shared<ctl::probe>(
+        detail::erase_source<system_world>(io).with(secret(place / "b")->over(streams)),
+        one.address());
+    probe->start(2);
+    while (!probe->has_ended)
+        io.run_one();
+    CHECK(probe->cause == errc::not_authentic);
 }
 
 TEST_CASE("security: each part needs it beyond loopback", "[replicated][asio]")
