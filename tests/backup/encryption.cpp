@@ -114,6 +114,36 @@ TEST_CASE("encryption: a quiet state replaces its plain snapshots", "[standby][s
     CHECK(s.state->state().values == std::vector(2, secret));
 }
 
+TEST_CASE("encryption: a new backup gets no plain snapshot", "[standby][sim]")
+{
+    stepped s;
+    s.options.log.packing.encryption = key(7);
+    s.options.encrypts_copies = false;
+    REQUIRE_FALSE(s.open());
+    for (int i = 0; i != 3; ++i) {
+        s.execute(1, secret);
+        s.snapshot();
+    }
+    s.options.encrypts_copies = true;
+    if (GENERATE(false, true)) // Then only the backup asks for a snapshot.
+        s.options.snapshot_every_bytes = 0;
+    s.close();
+    s.state.emplace(s.world(), s.options);
+    REQUIRE_FALSE(s.wait([&](auto done) {
+        s.state->async_open([&, done](error_code, durable_report const&) {
+            s.copy.emplace(s.world(), *s.state, memory_backend(s.stored), s.how);
+            s.copy->async_open(done);
+        });
+    }));
+    REQUIRE_FALSE(s.reach());
+    s.run_for(1s);
+    for (auto const& [name, object] : s.stored->objects) {
+        CAPTURE(name);
+        CHECK_FALSE(has_secret(*object.bytes));
+    }
+    CHECK(restore(s.stored, {.packing = s.options.log.packing}).values == std::vector(3, secret));
+}
+
 TEST_CASE("encryption: a key may go once no status lists it", "[standby][sim]")
 {
     stepped s;

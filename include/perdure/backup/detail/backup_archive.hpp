@@ -628,7 +628,7 @@ private:
         s.unix_ms = now.snapshot_ms;
         if (ec == boost::system::errc::no_such_file_or_directory) { // A newer one has its place.
             ec = {};
-        } else if (!ec && leads_to(s, last) &&
+        } else if (!ec && leads_to(s, last) && !reveals_state(s, now) &&
                    is_wanted(s,
                              now.snapshot.is_scheduled && contents_.is_whole(last) && !refusal_)) {
             // A stored pack that rots would spoil every later snapshot, but reading all is costly.
@@ -661,6 +661,13 @@ private:
     bool leads_to(backup_contents::snapshot const& s, position last) const
     {
         return s.at != 0 && contents_.reach(s.at) >= last;
+    }
+
+    /// A state that has begun to encrypt may still have a plain snapshot. The backup asks for a new one
+    /// if it needs one, which a read-only state cannot take.
+    bool reveals_state(backup_contents::snapshot const& s, moment const& now) const
+    {
+        return now.key && !s.key && !source_.is_read_only;
     }
 
     /// An optional snapshot waits until the records outweigh it, or until retention needs it. Programs
