@@ -144,6 +144,23 @@ TEST_CASE("encryption: a new backup gets no plain snapshot", "[standby][sim]")
     CHECK(restore(s.stored, {.packing = s.options.log.packing}).values == std::vector(3, secret));
 }
 
+TEST_CASE("encryption: a state with a plain log can give up its snapshots' keys", "[standby][sim]")
+{
+    stepped s;
+    s.options.snapshots.keys = std::make_shared<detail::keys_of_log>(key(7));
+    for (auto const encrypts : {std::optional<bool>(), std::optional(false)}) {
+        s.options.snapshots.encrypts = encrypts;
+        REQUIRE_FALSE(s.open());
+        for (int i = 0; i != 2; ++i) {
+            s.execute(1, secret);
+            s.snapshot();
+        }
+        CHECK(s.state->needed_keys() == (encrypts.has_value() ? ids{} : ids{7}));
+    }
+    s.options.snapshots.keys = nullptr;
+    CHECK_FALSE(s.open());
+}
+
 TEST_CASE("encryption: a key may go once no status lists it", "[standby][sim]")
 {
     stepped s;

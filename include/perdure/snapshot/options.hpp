@@ -67,8 +67,8 @@ struct snapshot_options {
     /// The keys of encrypted snapshots. Without its key, a snapshot is refused with errc::wrong_key.
     std::shared_ptr<snapshot_keys const> keys{};
 
-    /// Whether `keys` encrypt new snapshots. Plain ones still load. Unset: only a checkpointer whose
-    /// log is encrypted does so. In a state, durable_options::encrypts_copies sets it.
+    /// Whether `keys` encrypt new snapshots. Plain ones still load. Unset: a state follows
+    /// durable_options::encrypts_copies, a checkpointer encrypts if its log does, and others do not.
     std::optional<bool> encrypts{};
 
     /** Loads a class that has changed without a new version, even if it certainly misreads a value.
