@@ -29,7 +29,10 @@ namespace perdure {
  *      auto keys = std::make_shared<aes_gcm_encryption>(1, key);
  *      options.packing.encryption = keys;
  *      ...
- *      keys->rotate(2, newer_key);   // new segments use it; keep key 1 until its segments are gone
+ *      keys->rotate(2, newer_key);   // new segments, snapshots and backups use it
+ *
+ *  Keep key 1 until no segment, snapshot or backup needs it: see needed_keys() of its state, and
+ *  backup_status::needed_keys. `perdure-inspect verify` shows the keys of a checkpointer's snapshots.
  *
  *  Every segment has a key of its own: HMAC-SHA-256 of the log's id, the segment's sequence number
  *  and its random salt, under the key given here. The nonce counts groups. So no nonce is used twice
