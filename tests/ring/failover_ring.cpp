@@ -32,6 +32,17 @@ TEMPLATE_TEST_CASE("failover_ring: the order of failures and returns does not ma
         REQUIRE(all_but.nodes_for(key, 5) == each.nodes_for(key, 5));
 }
 
+// A walk over all nodes in a key's order would take hours here.
+TEST_CASE("failover_ring: marking all others costs nothing for each of them", "[ring][core]")
+{
+    perdure::failover_ring shards(perdure::jump_hash(100'000));
+    shards.mark_down_except(std::vector<perdure::jump_hash::node_type>{7, 200'000});
+    CHECK(shards.size() == 1);
+    shards.assign(perdure::jump_hash(300'000));
+    CHECK(shards.mark_up(8));
+    CHECK(shards.size() == 3);
+}
+
 TEST_CASE("failover_ring: keys keep their owners when all nodes are down", "[ring][core]")
 {
     perdure::failover_ring nodes(perdure::hash_ring{"a"});

@@ -98,7 +98,10 @@ public:
     }
 
     /// The number of nodes that are up.
-    std::size_t size() const noexcept { return ring_.size() - skipped_count_; }
+    std::size_t size() const noexcept
+    {
+        return lists_up_nodes_ ? listed_in_ring_ : ring_.size() - listed_in_ring_;
+    }
     /// Precondition: `n` is the index of a node in ring().
     decltype(auto) node(node_index n) const noexcept { return ring_.node(n); }
     /// The ring's hasher.
@@ -116,7 +119,7 @@ public:
         node_index next() noexcept
         {
             auto n = all_.next();
-            while (nodes_->skips(n))
+            while (n != no_node && nodes_->skips(n))
                 n = all_.next();
             return n;
         }
@@ -139,13 +142,8 @@ private:
     failover_ring(Ring ring, std::vector<node_type> listed, bool lists_up_nodes)
         : ring_(std::move(ring)), listed_(std::move(listed)), lists_up_nodes_(lists_up_nodes)
     {
-        if (!lists_up_nodes_) {
-            for (auto const& node : listed_)
-                set_skipped(reserved_index(node), true);
-        } else if (!ring_.empty()) {
-            for (auto const& node : ring_.ranked(key_hash{}))
-                set_skipped(reserved_index(node), is_down(node));
-        }
+        for (auto const& node : listed_)
+            set_listed(reserved_index(node), true);
     }
 
     bool mark(node_type const& node, bool down)
@@ -154,29 +152,34 @@ private:
             return false;
         auto const n = reserved_index(node);
         auto const place = std::lower_bound(listed_.begin(), listed_.end(), node);
-        if (down == lists_up_nodes_)
-            listed_.erase(place);
-        else
+        bool const is_listed = down != lists_up_nodes_;
+        if (is_listed)
             listed_.insert(place, node);
-        set_skipped(n, down);
+        else
+            listed_.erase(place);
+        set_listed(n, is_listed);
         return true;
     }
-    // Makes room for the node's bit, so that set_skipped() cannot fail.
+    // Makes room for the node's bit, so that set_listed() cannot fail.
     node_index reserved_index(node_type const& node)
     {
         auto const n = index_in_ring(node);
-        if (n != no_node && n >= skipped_.size())
-            skipped_.resize(std::size_t{n} + 1);
+        if (n != no_node && n >= is_listed_.size())
+            is_listed_.resize(std::size_t{n} + 1);
         return n;
     }
-    void set_skipped(node_index n, bool skipped) noexcept
+    // Precondition: the bit changes.
+    void set_listed(node_index n, bool is_listed) noexcept
     {
-        if (n == no_node || skips(n) == skipped)
+        if (n == no_node)
             return;
-        skipped_[n] = skipped;
-        skipped_count_ = skipped ? skipped_count_ + 1 : skipped_count_ - 1;
+        is_listed_[n] = is_listed;
+        listed_in_ring_ = is_listed ? listed_in_ring_ + 1 : listed_in_ring_ - 1;
     }
-    bool skips(node_index n) const noexcept { return n < skipped_.size() && skipped_[n]; }
+    bool skips(node_index n) const noexcept
+    {
+        return (n < is_listed_.size() && is_listed_[n]) != lists_up_nodes_;
+    }
 
     node_index index_in_ring(node_type const& node) const noexcept
     {
@@ -187,11 +190,11 @@ private:
     }
 
     Ring ring_;
-    std::vector<node_type>
-        listed_; // sorted: the down nodes, or the up nodes if all others are down
+    // Sorted: the down nodes, or the up nodes if all others are down.
+    std::vector<node_type> listed_;
     bool lists_up_nodes_ = false;
-    std::vector<bool> skipped_; // by index: the down nodes that are in ring_
-    std::size_t skipped_count_ = 0;
+    std::vector<bool> is_listed_; // by index in ring_
+    std::size_t listed_in_ring_ = 0;
 };
 
 } // namespace perdure
