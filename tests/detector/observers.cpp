@@ -165,6 +165,27 @@ TEST_CASE("observers: a node that missed a leave brings no removed node back", "
     }
 }
 
+TEST_CASE("observers: a node whose loop blocks again and again keeps the fleet's view",
+          "[detector][sim]")
+{
+    auto const runs_for = GENERATE(1ms, 120ms);
+    CAPTURE(runs_for.count());
+    observed f;
+    REQUIRE(f.form(6));
+    for (int turn = 0; turn != 40; ++turn) {
+        if (turn == 20) {
+            f.crash(3);
+            f.start(7);
+        }
+        f.machines.freeze("5");
+        f.machines.run_for(700ms);
+        f.machines.thaw("5");
+        f.machines.run_for(runs_for);
+    }
+    CHECK(f.sees(5, f.running));
+    CHECK(f.downs == std::set<node_id>{3, 5});
+}
+
 TEST_CASE("observers: the events of a silence and of a restart", "[detector][sim]")
 {
     observed f;

@@ -277,6 +277,13 @@ public:
                 enter(m);
             }
     }
+    /// Gives the listed nodes that are still unknown a new startup grace, because this node did not listen.
+    void restart_grace(time_point now)
+    {
+        for (auto const& [key, m] : members_)
+            if (!m.is_known && m.status == peer_status::unknown)
+                deadlines_.set(m.fact.node, now + settings_.startup_grace);
+    }
     /// Ends a doubt, or a verdict without witnesses.
     void confirm(fleet_member& m, time_point now)
     {

@@ -95,6 +95,7 @@ public:
         advance(now);
         is_running_ = true;
         last_input_ = next_call_ = now;
+        table_.restart_grace(now);
         slots_.set_interval(interval_, now);
         if (auto own = table_.self(); own.at != at || has_left()) {
             own.at = at;
@@ -262,7 +263,7 @@ private:
         std::optional<node_id> node;
         time_point due{};
     };
-    static constexpr std::size_t doubts_in_slot = 16;
+    static constexpr std::size_t doubts_in_slot = 16, pauses_in_row_max = 3;
 
     bool has_left() const { return table_.self().state == fact_state::left; }
     // The time between two heartbeats for one ring.
@@ -289,12 +290,24 @@ private:
     {
         if (!last_input_)
             return;
-        if (now - (std::max)(*last_input_, slots_.next_deadline()) > tolerated_pause()) {
-            table_.doubt_all();
-            inquiries_.clear();
-            listens_from_ = now + interval_ / 2;
-        }
+        if (now - (std::max)(*last_input_, slots_.next_deadline()) > tolerated_pause())
+            resume(now);
         last_input_ = now;
+    }
+    void resume(time_point now)
+    {
+        table_.doubt_all();
+        bool const had_time_to_settle = *last_input_ - resumed_at_ > 2 * tolerated_pause();
+        pauses_in_row_ = had_time_to_settle ? 1 : pauses_in_row_ + 1;
+        resumed_at_ = now;
+        // A loop that blocks again and again gets nearly all messages late. Without them it would be
+        // deaf, and end no inquiry.
+        if (pauses_in_row_ > pauses_in_row_max)
+            return;
+        inquiries_.clear();
+        listens_from_ = now + interval_ / 2;
+        next_call_ = (std::max)(next_call_, listens_from_); // Or the seed's answer is dropped.
+        table_.restart_grace(now);
     }
     // Ends each input.
     void finish(time_point now)
@@ -507,7 +520,8 @@ private:
     std::vector<heartbeat> heard_;
     std::set<node_id> heard_subjects_; // Their heartbeats were passed on.
     std::optional<time_point> last_input_;
-    time_point next_call_{};
+    time_point next_call_{}, resumed_at_{};
+    std::size_t pauses_in_row_ = 0;
     time_point listens_from_ = (time_point::min)(); // Earlier messages have waited out a pause.
     std::int64_t silent_slots_ = 0;
     // Each node begins at another place, so that they do not all call the same one.
