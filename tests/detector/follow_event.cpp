@@ -105,7 +105,7 @@ TEST_CASE("follow_event: units are found by id, and keep their evidence when mem
     CHECK(!seen.works_now());
     CHECK(follow_event(seen, {4, peer_change::up, begin + 6s}));
     CHECK(seen.seen(0, begin + 10s) == av::evidence(1, 1, 7s, 3s));
-    CHECK(seen.seen(2, begin + 10s) == av::evidence(0, 1, 4s, 3s));
+    CHECK(seen.seen(2, begin + 10s) == av::evidence(0, 0, 4s, 3s)); // An arrival is no repair.
 }
 
 // The loop of the manual. The detector has only a seed, and the ring and the model have nodes 1 to 3.
@@ -149,7 +149,12 @@ struct followers {
     {
         machines.add(std::to_string(id), [this, id](simulation::world const& w) {
             follower::detector::options_type o{.node = id, .listen = "0.0.0.0:7100"};
-            o.join.seeds = {seed};
+            if (is_seed_listed)
+                o.peers = {{1, {machines.address("1"), 7100}}};
+            else
+                o.join.seeds = {seed};
+            for (auto const other : expected)
+                o.peers.push_back({other});
             o.description.data = "pod-" + std::to_string(id) + ' ' + std::to_string(id);
             o.observers = has_observers;
             auto const made = std::make_shared<follower>(w, o);
@@ -164,6 +169,8 @@ struct followers {
     }
 
     bool has_observers;
+    bool is_seed_listed = false;
+    std::vector<node_id> expected{};
     std::map<node_id, follower*> at{};
     simulation::cluster machines{1};
     std::string seed = machines.address("1").to_string() + ":7100";
@@ -220,6 +227,45 @@ TEST_CASE("follow_event: a node that joins knows which members are missing", "[d
     CHECK(at[2]->all_up.status(now()).units ==
           std::vector{unit_state::unobserved, unit_state::left, unit_state::down});
     CHECK(at[2]->all_up.seen(1, now()).failures == 0);
+}
+
+TEST_CASE("follow_event: a node that stalls at its start moves no keys", "[detector]")
+{
+    followers fleet{GENERATE(false, true)};
+    if (GENERATE(false, true))
+        fleet.expected = {1, 2, 3};
+    CAPTURE(fleet.has_observers, fleet.expected);
+    fleet.start(1);
+    fleet.start(2);
+    fleet.machines.run_for(1s);
+    fleet.start(3);
+    fleet.machines.freeze("3");
+    fleet.machines.run_for(10s);
+    fleet.machines.thaw("3");
+    fleet.machines.run_for(10s);
+    CHECK(fleet.at[3]->services.size() == 3);
+    CHECK(!fleet.at[3]->has_moved_keys);
+    CHECK(fleet.at[3]->all_up.measured(fleet.machines.world_of("3").now()).down == 0s);
+}
+
+TEST_CASE(
+    "follow_event: with observers, a node that failed before the start is down, and no failure",
+    "[detector]")
+{
+    followers fleet{.has_observers = true, .is_seed_listed = true};
+    if (GENERATE(false, true))
+        fleet.expected = {2, 3};
+    CAPTURE(fleet.expected);
+    fleet.start(1);
+    fleet.start(3);
+    fleet.machines.run_for(1s);
+    fleet.machines.crash("3");
+    fleet.machines.run_for(2s);
+    fleet.start(2);
+    fleet.machines.run_for(6s);
+    CHECK(fleet.at[2]->ring.latest().is_down(3));
+    CHECK(fleet.at[2]->all_up.state(2) == availability::unit_state::down);
+    CHECK(fleet.at[2]->all_up.seen(2, fleet.machines.world_of("2").now()).failures == 0);
 }
 
 TEST_CASE("follow_event: a fleet_ring has the data of the peers that are not down", "[detector]")

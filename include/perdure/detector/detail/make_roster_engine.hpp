@@ -84,7 +84,7 @@ public:
                                                       : parts_.detector->local_endpoint());
         peer_names_->open();
         seed_names_->open();
-        if (joins())
+        if (joins() || parts_.has_observers)
             parts_.detector->heard_due_at =
                 opened_at_ + startup_grace_for(view().options(), parts_.self.interval);
         protocol().start(own_, this->world_.now());
