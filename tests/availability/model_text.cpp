@@ -142,8 +142,6 @@ TEST_CASE("model text: hostile texts are refused, not suffered", "[availability]
           "line 4: formulas may be nested 200 deep; name a part of this one");
     CHECK(refused(abc + "system = " + repeat("!", deep) + "a") ==
           "line 4: formulas may be nested 200 deep; name a part of this one");
-    CHECK(refused(std::string(std::size_t{5} << 20, ' ')).find("at most 4 MiB") !=
-          std::string::npos);
     CHECK(refused(std::string("system = a\0b", 12)) == "line 1: the byte 0 means nothing");
     // A chain of formulas, each twice the one before: a small diagram, whatever it would be written out.
     std::string chain = abc + "f0 = a | b\n";

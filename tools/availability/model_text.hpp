@@ -466,10 +466,6 @@ inline bool looks_like_model(std::string_view text)
  */
 inline model read_model(std::string_view text)
 {
-    if (text.size() > text_bytes_max) {
-        throw text_error(1, "the text has " + std::to_string(text.size()) +
-                                " bytes; at most 4 MiB are read");
-    }
     return detail::model_reader().read(text);
 }
 
