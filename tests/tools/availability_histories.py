@@ -202,6 +202,18 @@ def check_fixed_cases(tool: str) -> None:
         expect(7200, checks("time,up,attempts", "1,1", f"0,{attempts}").replace(f"{BEGIN + 300 * 500},1,1", f"{BEGIN + 300 * 500},1,2"), [])
     assert "'result=shop'  met" in expect(None, checks("Time,shop,blog", "1,1", "1,0"), [])
     assert "'result=blog'  missed" in expect(None, checks("Time,shop,note,blog", "1,a,1", "1,b,0"), [])
+    for titles, flags in (("time,code,attempts,certified", "1,true"), ("time,code,certificate", "ok")):
+        beside = checks(titles, f"200,{flags}", f"503,{flags}")
+        assert "'result=code'" in expect(None, beside, [])
+        expect(7200, beside, ["--columns", "result=code", "--except", "code=200"])
+    expect(7200, checks("time,code,health", "200,up", "503,down"), [])
+    expect(7200, checks("time,up,error", "1,0", "0,1"), [])
+    counted = checks("time,total,sent,failed", "1,1,0", "1,1,1")
+    assert "'result=failed'" in expect(None, counted, [])
+    assert "--only" in expect(None, counted, ["--columns", "result=failed"])
+    expect(None, checks("Time,up,blog", "1,1", "1,1") + f"\n{BEGIN + 300 * 600},1,0.25", [])
+    expect(7200, checks("time,site,up", "shop,1", "shop,0") + f"\n{BEGIN + 300 * 599},new,1", ["--services", "all"])
+    expect(7200, "Datum;Uhrzeit;Status" + "".join(f"\n1.11.2025;{h}:00;{'down' if h in (3, 4) else 'ok'}" for h in range(24)), [])
     changes = f"time,where,status\n{BEGIN},a,up\n{BEGIN},b,up\n{BEGIN + 600},b,down\n{BEGIN + 7800},b,up"
     assert "'where=a'  met" in expect(None, changes, ["--interval", "365d"])
     turns = "time,up" + "".join(f"\n{BEGIN + 20 * i},{int(i % 3 != 1 or not 900 <= i < 1260)}" for i in range(3000))

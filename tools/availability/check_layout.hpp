@@ -24,6 +24,7 @@ struct check_layout {
     std::size_t first_line;           ///< No check is before it.
     bool is_wide;         ///< All columns after the time have only flags, so each is a service.
     bool has_ones_for_up; ///< The results' titles are names of services, as Grafana exports them.
+    bool is_guessed;      ///< Only their cells suggest that these columns have the results.
 };
 
 /// Under these titles, 1 and true mean up. Under "status" or "result", monitors disagree.
@@ -35,6 +36,13 @@ inline bool has_flags_for_up(column_title const& t)
     column_title const words(text);
     return words.has_word({"up", "success", "ok", "available", "availability", "online"}) &&
            !words.has_word({"not"});
+}
+
+/// Under these titles, 1 does not mean that a service is up.
+inline bool counts_failures(column_title const& t)
+{
+    return says_down(t.name) ||
+           is_one_of(t.name, {"is down", "error", "errors", "failures", "timeout", "timed out"});
 }
 
 /// Reads true, false, 0.75, "0,75" or 75 % as a number from 0 to 1.
@@ -63,8 +71,7 @@ inline std::vector<std::size_t> columns_of_shares(std::vector<column_title> cons
             shares += share ? 1 : is_missing(row.cell(c)) ? 0 : -1;
             own_ones += share == 1. ? 2 : share ? -1 : 0; // One of two services may stay down.
         }
-        if (shares >= 0 && !says_down(titles[c].name) &&
-            !is_one_of(titles[c].name, {"error", "errors", "failures"})) {
+        if (shares >= 0 && !counts_failures(titles[c])) {
             found.push_back(c);
             ones += own_ones;
         }
@@ -101,10 +108,11 @@ inline std::optional<check_layout> layout_under(table_row const& title_row,
         return std::ranges::any_of(rows, [&](table_row const& row) { return holds(row.cell(c)); });
     };
 
-    auto time = titled(names.start,
-                       {"timestamp", "timestamp utc", "date time", "date/time", "datetime",
-                        "checked at", "check time", "time utc", "time", "zeit", "date", "datum"},
-                       by_content);
+    auto time =
+        titled(names.start,
+               {"timestamp", "timestamp utc", "date time", "date/time", "datetime", "checked at",
+                "check time", "time utc", "time", "zeit", "uhrzeit", "date", "datum"},
+               by_content);
     auto day = titled(names.start_day, {"date", "day", "datum"});
     auto const is_time = [&](std::size_t c) {
         return read_time(rows.front().cell(c), date_order::unknown).has_value();
@@ -151,15 +159,16 @@ inline std::optional<check_layout> layout_under(table_row const& title_row,
         return !is_missing(cell) && !is_set(cell) && !is_clear(cell);
     };
     auto const is_no_service = [&](auto c) {
-        return c >= result && (any_cell(c, is_no_flag) || !any_cell(c, is_set));
+        return c >= result && !counts_failures(titles[c]) &&
+               (any_cell(c, is_no_flag) || !any_cell(c, is_set));
     };
     bool const is_wide = result == time + 1 && first(is_no_service) == none;
     std::vector results{result};
     for (std::size_t c = 0; c != titles.size() && names.result.empty(); ++c) {
         bool const begins_later = !any_cell(c, [](auto cell) { return !is_missing(cell); });
         if (c != result &&
-            (has_results(c) || (is_wide && c > result) || std::ranges::count(services, c) != 0 ||
-             (begins_later && c != time && c != day)))
+            (has_results(c) || (is_wide && c > result && !counts_failures(titles[c])) ||
+             std::ranges::count(services, c) != 0 || (begins_later && c != time && c != day)))
             results.push_back(c);
     }
     columns.begin = time;
@@ -169,7 +178,8 @@ inline std::optional<check_layout> layout_under(table_row const& title_row,
                         std::move(results),
                         title_row.line != 0 ? title_row.line + 1 : rows.front().line,
                         is_wide,
-                        !services.empty()};
+                        std::ranges::count(services, result) != 0,
+                        !has_title && names.result.empty()};
 }
 
 /// Without a row of titles, the columns' numbers serve as titles.

@@ -80,10 +80,10 @@ public:
 
     std::size_t place;
     status_tally tally;
-    std::string obstacle;   ///< the first unknown word; those count as down for comparisons
-    bool has_known = false; ///< Some cell is a result.
-    bool has_zero = false;  ///< Some cell is 0 or false.
-    bool may_be_up = false; ///< Some cell says neither "down" nor the stage of a ticket.
+    std::string obstacle;    ///< the first unknown word; those count as down for comparisons
+    bool has_known = false;  ///< Some cell is a result.
+    bool has_outage = false; ///< Some cell is false, or a share below 1.
+    bool may_be_up = false;  ///< Some cell says neither "down" nor the stage of a ticket.
 
 private:
     using action = row_filter::action;
@@ -112,7 +112,7 @@ private:
         if (!is_named && ((is_missing(cell) && !lacks_code) || says_unwatched(cell)))
             return {};
         may_be_up = may_be_up || !(says_down(cell) || says_ticket(cell));
-        has_zero = has_zero || share_in(cell) == 0.;
+        has_outage = has_outage || share_in(cell).value_or(1) < 1;
         auto const share = is_one_up_ ? share_in(cell) : std::nullopt;
         if (!has_only_ && !has_except_ && !share && !says_up(cell) && !says_down(cell)) {
             if (obstacle.empty())

@@ -64,12 +64,15 @@ public:
     {
         bool const has_columns = std::ranges::count(results_, true, &result_column::has_known) >
                                  (results_.front().has_known ? 1 : 0);
+        auto const rivals = readings_of_other_columns();
+        bool const names_result = has_columns || !rivals.empty();
         std::vector<reading> services;
         for (auto& [flags, s] : series_)
             for (std::size_t r = 0; r != results_.size(); ++r)
                 if (r == 0 || results_[r].has_known)
-                    services.push_back(reading_of(flags + (has_columns ? result_flag(r) : ""),
-                                                  s.results[r], results_[r]));
+                    services.push_back(
+                        reading_of(flags + (names_result ? result_flag(results_[r].place) : ""),
+                                   s.results[r], results_[r]));
         auto const turns =
             services.size() == 1 ? merged(mixture_.rhythm.turns) : std::vector<time_span>();
         bool const is_chosen =
@@ -86,6 +89,7 @@ public:
         for (auto& r : all)
             r.list.zoned = rows_.is_zoned();
         describe(all.back().list, is_chosen);
+        all.insert(all.begin(), rivals.begin(), rivals.end());
         return with_opposites(std::move(all), doubts(!turns.empty()),
                               [this](reading_options const& other) {
                                   return check_reader(in_, layout_, other).readings();
@@ -103,6 +107,22 @@ private:
     [[nodiscard]] std::vector<column_title> const& titles() const
     {
         return layout_.table.columns.titles;
+    }
+
+    /// A column "certificate" may say "ok" all the time, while the one beside it says 503.
+    [[nodiscard]] std::vector<reading> readings_of_other_columns() const
+    {
+        if (!layout_.is_guessed || options_.services != service_choice::unknown)
+            return {};
+        std::vector<reading> all;
+        for (std::size_t i = 0; i != others_.size(); ++i)
+            if (std::ranges::any_of(
+                    series_, [i](auto const& s) { return s.second.others[i].may_be_result(); }))
+                all.push_back(
+                    {result_flag(others_[i]),
+                     {},
+                     "this column changes between good checks, so it may have the results"});
+        return all;
     }
 
     /// While failed and good checks take turns, some of the unnamed services are down, but not all.
@@ -130,13 +150,12 @@ private:
     }
 
     /// A number names the column if its title does not.
-    [[nodiscard]] std::string result_flag(std::size_t r) const
+    [[nodiscard]] std::string result_flag(std::size_t c) const
     {
-        auto const& title = results_[r].tally.title;
+        auto const& title = titles()[c].written;
         bool const is_unique =
             !title.empty() && std::ranges::count(titles(), title, &column_title::written) == 1;
-        return flag("--columns", "result",
-                    is_unique ? title : std::to_string(results_[r].place + 1));
+        return flag("--columns", "result", is_unique ? title : std::to_string(c + 1));
     }
 
     void choose_columns()
@@ -228,8 +247,14 @@ private:
 
     void collect()
     {
-        auto const start = [this](timeline& t) {
-            t.start(options_.interval ? options_.interval : t.pace(), sample_side::after);
+        // A service that was added a moment ago has too few checks to show its own pace.
+        std::optional<timeline::length> longest;
+        for (auto const& [flags, s] : series_)
+            if (auto const& t = s.results.front(); t.is_steady())
+                longest = std::max(longest, t.pace());
+        auto const start = [&](timeline& t) {
+            auto const pace = t.pace() || t.samples() > 2 ? t.pace() : longest;
+            t.start(options_.interval ? options_.interval : pace, sample_side::after);
             lone_gap_ = std::max(lone_gap_, t.lone_gap());
         };
         start(mixture_);
@@ -256,9 +281,9 @@ private:
                 unknown_words_.emplace(r->tally.title, words.front());
             return is_known || words.size() == 1;
         });
-        // Beside a column "up", one that is never 0 counts something, such as attempts.
+        // Beside a column "up", one that is never below 1 counts something, such as attempts.
         for (auto& r : results_)
-            if (layout_.is_wide && !r.has_zero && has_flags_for_up(titles()[results_[0].place]) &&
+            if (layout_.is_wide && !r.has_outage && has_flags_for_up(titles()[results_[0].place]) &&
                 !has_flags_for_up(titles()[r.place]))
                 r.has_known = false;
         if (std::ranges::none_of(results_, &result_column::has_known) &&

@@ -29,6 +29,7 @@ public:
     {
         ++rows_;
         if (latest_ == nullptr || latest_->first != value) {
+            changes_while_up_ += s.down == 0. && previous_.down == 0. ? 1U : 0U;
             auto const found = values_.find(value);
             latest_ = found != values_.end() ? &*found : nullptr;
         }
@@ -46,7 +47,7 @@ public:
             }
             last = now;
         } else if (values_.size() < most) {
-            values_.emplace(value, seen{s, rows_});
+            latest_ = &*values_.emplace(value, seen{s, rows_}).first;
             ties_ += rows_ > 1 && s.at == previous_.at ? 1 : 0;
         }
         previous_ = s;
@@ -60,6 +61,12 @@ public:
         return (is_name ? returns_ : returns_at_pace_) + (has_few ? ties_ : 0);
     }
 
+    /// Whether the value changes between good checks, and stays for a while, unlike a measurement.
+    [[nodiscard]] bool may_be_result() const
+    {
+        return changes_while_up_ != 0 && 2 * changes_while_up_ < rows_;
+    }
+
 private:
     struct seen {
         sample check;
@@ -70,7 +77,7 @@ private:
 
     std::map<std::string, seen, std::less<>> values_;
     std::pair<std::string const, seen>* latest_ = nullptr; ///< saves the search if a value repeats
-    std::size_t rows_ = 0;
+    std::size_t rows_ = 0, changes_while_up_ = 0;
     long returns_ = 0, returns_at_pace_ = 0, ties_ = 0;
     sample previous_{};
 };
