@@ -258,7 +258,10 @@ TEST_CASE("history: a table of checks", "[availability]")
         has(not_judged(codes), "line 2: '200' in the column 'status' may or may not be downtime"));
     CHECK(has(not_judged(checks("time,result", {"0", "0", "1"})), "may or may not be downtime"));
     CHECK(report(codes, {tool::read_filter(action::except, "status=2*")}).down == 10min);
-    auto const chosen = report(codes, {tool::read_filter(action::only, "status=5*")});
+    auto const errors = tool::read_filter(action::only, "status=5*");
+    CHECK_THROWS_AS(report(codes, {errors}), tool::several_readings);
+    auto const chosen =
+        report(codes, {errors, tool::read_filter(action::except, "status=timeout")});
     CHECK(chosen.down == 5min);
     CHECK(chosen.watched == 30min);
     auto const planned = report(checks("time,status", {"up", "up", "work", "down"}),

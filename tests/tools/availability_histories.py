@@ -11,8 +11,10 @@ from __future__ import annotations
 import csv
 import dataclasses
 import io
+import itertools
 import json
 import random
+import re
 import shlex
 import subprocess
 import sys
@@ -20,7 +22,7 @@ import time
 
 BEGIN, LENGTH = 1761955200, 2 * 86400  # From 1 November 2025.
 LAYOUTS = ("checks", "response times", "no titles", "columns", "changes", "incidents", "log", "range query", "unnamed sites",
-           "only failures", "lone failures", "other word")
+           "only failures", "lone failures", "other word", "hung probe", "changed pace")
 WORDS = (("status", "up", "down"), ("success", "true", "false"), ("up", "1", "0"), ("result", "OK", "failed"))
 CLOCKS = ("%Y-%m-%dT%H:%M:%SZ", "%Y-%m-%d %H:%M:%S", "%d.%m.%Y %H:%M:%S", "%Y-%m-%d %H:%M:%S +0000 UTC", "")
 
@@ -65,13 +67,23 @@ def sites_of(rng: random.Random, layout: str) -> list[Site]:
             site.outages = [(at, at + pace) for at, up in site.checks if not up]
     elif layout == "only failures":
         return [s for s in sites if s.outages] or sites_of(rng, layout)
-    elif layout == "lone failures":  # After a failure, the monitor waits for an hour or more.
+    elif layout in ("lone failures", "hung probe"):  # After a failure, the monitor waits for an hour or more.
         for site in sites:
             site.checks = [(at, True) for at, _ in site.checks]
             first = rng.randrange(10, 200)
             last = next(i for i, (at, _) in enumerate(site.checks) if at > site.checks[first][0] + 3600)
-            site.outages = [(site.checks[first][0], site.checks[last + 1][0])]
-            site.checks[first:last + 1] = [(site.checks[first][0], False), (site.checks[last][0], False)]
+            is_over = layout == "hung probe"
+            site.outages = [(site.checks[first][0], site.checks[last if is_over else last + 1][0])]
+            site.checks[first:last + 1] = [(site.checks[first][0], False), (site.checks[last][0], is_over)]
+    elif layout == "changed pace":  # The checks are rare before some time, or after it.
+        for site in sites:
+            change, is_rare_first = BEGIN + rng.randrange(LENGTH // 3, 2 * LENGTH // 3), rng.random() < 0.5
+            kept = site.checks[:1]
+            for at, up in site.checks[1:]:
+                if (at < change) != is_rare_first or at >= kept[-1][0] + 1800:
+                    kept.append((at, up))
+            site.checks = kept
+            site.outages = [(at, after) for (at, up), (after, _) in itertools.pairwise(kept) if not up]
     elif layout == "other word":
         for site in sites:
             site.checks = site.checks[:rng.randrange(30, 50)]
@@ -170,19 +182,24 @@ def check(tool: str, seed: int) -> None:
             flags[site.name] += ["--interval", f"{site.down}s"]
         down, said = answer(tool, text, flags[site.name])
         # No check shows exactly when an outage ends, so each may be off by one.
-        assert down is not None and abs(down - site.down) <= len(site.outages) * 3 * site.pace, f"{site.down} s were down, but {said}"
+        error_max = len(site.outages) * 3 * site.pace
+        if layout in ("hung probe", "changed pace"):  # The first reading that it prints lets each check hold until the next.
+            error_max = site.down // 10 if down is not None else 0
+            if down is None:
+                down, said = answer(tool, text, [*flags[site.name], "--interval", re.findall(r"--interval (\d+s)", said)[0]])
+        assert down is not None and abs(down - site.down) <= error_max, f"{site.down} s were down, but {said}"
     given = ["--interval", "365d"] if layout == "changes" and rng.random() < 0.5 else []
     down, said = answer(tool, text, ["--only", "result=fail"] if layout == "other word" else given)
     if layout in ("incidents", "log"):  # In a list, each outage counts.
         assert down == len({at for site in sites for start, end in site.outages for at in range(start, end)}), said
     elif down is None:
-        assert len(sites) > 1 or layout in ("response times", "changes", *LAYOUTS[-3:]), f"it asks without need {said}"
+        assert len(sites) > 1 or layout in ("response times", "changes", *LAYOUTS[-5:]), f"it asks without need {said}"
     else:
         assert all(abs(down - site.down) <= max(down, site.down) / 10 for site in sites), f"{[s.down for s in sites]} s were down, but {said}"
 
 
 def check_fixed_cases(tool: str) -> None:
-    """Each file has an outage of two hours."""
+    """Most files have an outage of two hours."""
     def checks(titles: str, good: str, bad: str) -> str:
         return titles + "".join(f"\n{BEGIN + 300 * i},{bad if 100 <= i < 124 else good}" for i in range(600))
 
@@ -226,6 +243,39 @@ def check_fixed_cases(tool: str) -> None:
     for share in (0.01, 0.05, 0.2):
         results = [rng.random() < share for _ in range(20000)]
         expect(60 * sum(results), "time,up" + "".join(f"\n{BEGIN + 60 * i},{int(not r)}" for i, r in enumerate(results)), [])
+
+    def minutes(times: list[int], failed: list[int]) -> str:
+        return "time,status" + "".join(f"\n{BEGIN + 60 * m},{'down' if m in failed else 'up'}" for m in times)
+
+    silent = [*range(3001), *range(3120, 6000)]
+    said = expect(None, minutes(silent, [3000]), [])
+    assert "--interval 7200s  missed, with 2.00 h" in said and "--interval 60s  met, with 1" in said, said
+    expect(60, minutes(silent, [3000]), ["--interval", "60s"])
+    expect(60, minutes(silent, [2999]), [])  # The gap is between two good checks.
+    expect(240, minutes(silent, [2999, 3000, 3120, 3121]), [])  # It is far longer than the others between failures.
+    expect(7140, minutes([m for m in range(6000) if m != 220], list(range(101, 220))), [])  # Both readings agree.
+    faster = [*range(0, 3000, 30), *range(3000, 6000)]
+    for failed in ([300, 330, 360, 390], [2940, 2970, 3000], [0, 30, 60, 90]):
+        changed = minutes(faster, [*failed, *range(4000, 4005)])
+        assert "--interval 1800s  missed" in expect(None, changed, [])
+        expect(300 + sum(1800 if m < 3000 else 60 for m in failed), changed, ["--interval", "1800s"])
+    expect(900, minutes(faster, list(range(4000, 4015))), [])  # Both readings miss.
+    assert "--interval 1800s  met" in expect(None, minutes(faster, list(range(4000, 4005))), [])
+
+    for title, good, word in (("result", "ok", "down"), ("result", "ok", "Timeout"), ("success", "true", "false")):
+        left = checks(f"time,{title}", good, word) + f"\n{BEGIN + 300 * 600},fail"
+        only = ["--only", f"{title}=fail"]
+        assert f"--only '{title}={word}'  missed" in expect(None, left, only)
+        expect(7500, left, [*only, "--only", f"{title}={word}"])
+        expect(300, left, [*only, "--except", f"{title}={word}"])
+    expect(300, checks("time,result", "ok", "slow") + f"\n{BEGIN + 300 * 600},fail", ["--only", "result=fail"])
+
+    assert "'result=blog'  missed" in expect(None, checks("time,up,blog", "1,1", "1,0.25"), [])
+    expect(7200, checks("time,up,response", "1,0.25", "0,1"), [])
+    assert "'result=code'" in expect(None, checks("time,status,code", "ok,200", "ok,503"), [])
+    expect(0, checks("time,status,code", "ok,200", "ok,503"), ["--columns", "result=status"])
+    expect(0, checks("time,status,code", "ok,200", "ok,301"), [])
+    expect(7200, checks("time,status,code", "ok,200", "down,503"), [])
 
     for no_code in ("None", "N/A", "-"):
         expect(7200, checks("time,status", "200", no_code), ["--except", "status=2*"])

@@ -22,7 +22,7 @@ struct check_layout {
     incident_table table;             ///< with its first rows; `columns.begin` has the time
     std::vector<std::size_t> results; ///< The first is certain, and the others are candidates.
     std::size_t first_line;           ///< No check is before it.
-    bool is_wide;         ///< All columns after the time have only flags, so each is a service.
+    bool is_wide;         ///< All columns after the time have only shares, so each is a service.
     bool has_ones_for_up; ///< The results' titles are names of services, as Grafana exports them.
     bool is_guessed;      ///< Only their cells suggest that these columns have the results.
 };
@@ -38,11 +38,11 @@ inline bool has_flags_for_up(column_title const& t)
            !words.has_word({"not"});
 }
 
-/// Under these titles, 1 does not mean that a service is up.
-inline bool counts_failures(column_title const& t)
+/// Such a result may be downtime. Under such a title, 1 does not mean that a service is up.
+inline bool names_failure(std::string_view text)
 {
-    return says_down(t.name) ||
-           is_one_of(t.name, {"is down", "error", "errors", "failures", "timeout", "timed out"});
+    return says_down(text) || is_one_of(text, {"is down", "error", "errors", "failure", "failures",
+                                               "timeout", "timed out"});
 }
 
 /// Reads true, false, 0.75, "0,75" or 75 % as a number from 0 to 1.
@@ -71,7 +71,7 @@ inline std::vector<std::size_t> columns_of_shares(std::vector<column_title> cons
             shares += share ? 1 : is_missing(row.cell(c)) ? 0 : -1;
             own_ones += share == 1. ? 2 : share ? -1 : 0; // One of two services may stay down.
         }
-        if (shares >= 0 && !counts_failures(titles[c])) {
+        if (shares >= 0 && !names_failure(titles[c].name)) {
             found.push_back(c);
             ones += own_ones;
         }
@@ -139,8 +139,8 @@ inline std::optional<check_layout> layout_under(table_row const& title_row,
         result = titled(names.result, {});
     if (result == none && title_row.line == 0 && titles.size() == 2 && names.result.empty())
         result = 1 - time;
+    auto const is_other = [](auto cell) { return !is_missing(cell) && !share_in(cell); };
     auto const has_results = [&](std::size_t c) {
-        auto const is_other = [](auto cell) { return !is_missing(cell) && !share_in(cell); };
         return c != time && c != day &&
                (any_cell(c, says_up) || any_cell(c, says_down) ||
                 (has_flags_for_up(titles[c]) && !any_cell(c, is_other)));
@@ -155,19 +155,21 @@ inline std::optional<check_layout> layout_under(table_row const& title_row,
     auto const may_be_up = [](auto cell) { return !says_down(cell) && !says_ticket(cell); };
     if (result == none || result == time || (by_content && !any_cell(result, may_be_up)))
         return {};
-    auto const is_no_flag = [](auto cell) {
-        return !is_missing(cell) && !is_set(cell) && !is_clear(cell);
-    };
-    auto const is_no_service = [&](auto c) {
-        return c >= result && !counts_failures(titles[c]) &&
-               (any_cell(c, is_no_flag) || !any_cell(c, is_set));
+    auto const is_no_service = [&](std::size_t c) {
+        long ones = 0; // minus the fractions, which most response times are
+        for (auto const& row : rows) {
+            auto const share = share_in(row.cell(c));
+            ones += share == 1. ? 1 : share > 0. ? -1 : 0;
+        }
+        return c >= result && !names_failure(titles[c].name) &&
+               (any_cell(c, is_other) || ones <= 0);
     };
     bool const is_wide = result == time + 1 && first(is_no_service) == none;
     std::vector results{result};
     for (std::size_t c = 0; c != titles.size() && names.result.empty(); ++c) {
         bool const begins_later = !any_cell(c, [](auto cell) { return !is_missing(cell); });
         if (c != result &&
-            (has_results(c) || (is_wide && c > result && !counts_failures(titles[c])) ||
+            (has_results(c) || (is_wide && c > result && !names_failure(titles[c].name)) ||
              std::ranges::count(services, c) != 0 || (begins_later && c != time && c != day)))
             results.push_back(c);
     }

@@ -13,6 +13,7 @@
 #include <cstddef>
 #include <map>
 #include <optional>
+#include <set>
 #include <stdexcept>
 #include <string>
 #include <utility>
@@ -112,16 +113,22 @@ private:
     /// A column "certificate" may say "ok" all the time, while the one beside it says 503.
     [[nodiscard]] std::vector<reading> readings_of_other_columns() const
     {
-        if (!layout_.is_guessed || options_.services != service_choice::unknown)
+        if (!options_.columns.result.empty() || options_.services != service_choice::unknown)
             return {};
         std::vector<reading> all;
-        for (std::size_t i = 0; i != others_.size(); ++i)
-            if (std::ranges::any_of(
-                    series_, [i](auto const& s) { return s.second.others[i].may_be_result(); }))
+        for (std::size_t i = 0; i != others_.size(); ++i) {
+            bool const has_codes = titles()[others_[i]].has_word({"code", "http"}) &&
+                                   !selection_.has_filter(results_[0].place);
+            if (std::ranges::any_of(series_, [&](auto const& s) {
+                    auto const& other = s.second.others[i];
+                    return layout_.is_guessed ? other.may_be_result()
+                                              : has_codes && other.has_server_error_while_up;
+                }))
                 all.push_back(
                     {result_flag(others_[i]),
                      {},
                      "this column changes between good checks, so it may have the results"});
+        }
         return all;
     }
 
@@ -138,14 +145,19 @@ private:
 
     [[nodiscard]] std::vector<doubt> doubts(bool has_turns) const
     {
-        auto all = doubts_of_gap(lone_gap_, options_);
+        auto all = doubts_of_gap(doubtful_gap_, options_);
         if (has_turns && options_.services == service_choice::unknown)
             all.emplace_back(doubt{" --services one", " --services all", options_}).other.services =
                 service_choice::all;
-        for (auto const& [title, word] : unknown_words_)
-            all.emplace_back(
-                   doubt{flag("--except", title, word), flag("--only", title, word), options_})
-                .other.filters.push_back({row_filter::action::only, title, word});
+        // One doubt has all words, because each doubt multiplies the readings.
+        doubt words{{}, {}, options_};
+        for (auto const& [title, word] : doubtful_words_) {
+            words.flag += flag("--except", title, word);
+            words.other_flag += flag("--only", title, word);
+            words.other.filters.push_back({row_filter::action::only, title, word});
+        }
+        if (!doubtful_words_.empty())
+            all.push_back(std::move(words));
         return all;
     }
 
@@ -255,10 +267,8 @@ private:
         auto const start = [&](timeline& t) {
             auto const pace = t.pace() || t.samples() > 2 ? t.pace() : longest;
             t.start(options_.interval ? options_.interval : pace, sample_side::after);
-            lone_gap_ = std::max(lone_gap_, t.lone_gap());
         };
         start(mixture_);
-        lone_gap_ = {};
         for (auto& [flags, s] : series_)
             std::ranges::for_each(s.results, start);
         rows_.for_each([this](table_row const& row, time_point at) {
@@ -269,6 +279,15 @@ private:
                 mixture_.add(results_[0].sample_of(row, at, false));
             return true;
         });
+        for (auto const& [flags, s] : series_)
+            for (auto const& t : s.results)
+                doubtful_gap_ = std::max(doubtful_gap_, t.doubtful_gap());
+        // An --only that names one kind of failure may have overlooked the others.
+        for (auto const& r : results_)
+            for (auto const& word : r.words_for_up())
+                if (!r.is_up(word) && (names_failure(word) ||
+                                       (is_clear(word) && has_flags_for_up(titles()[r.place]))))
+                    doubtful_words_.emplace(r.tally.title, word);
         selection_.require_matches([this](std::size_t c) {
             auto const r = std::ranges::find(results_, c, &result_column::place);
             if (r == results_.end())
@@ -278,7 +297,7 @@ private:
             bool const is_known =
                 std::ranges::all_of(words, [&](auto const& w) { return r->is_up(w); });
             if (!is_known && words.size() == 1)
-                unknown_words_.emplace(r->tally.title, words.front());
+                doubtful_words_.emplace(r->tally.title, words.front());
             return is_known || words.size() == 1;
         });
         // Beside a column "up", one that is never below 1 counts something, such as attempts.
@@ -326,9 +345,9 @@ private:
     std::vector<result_column> results_;
     std::vector<std::size_t> others_, keys_; ///< columns that may divide the rows, and that do
     std::map<std::string, series> series_;   ///< by the flags that choose them
-    std::pair<timeline::length, timeline::length> lone_gap_;
-    std::map<std::string, std::string> unknown_words_; ///< by the titles of their columns
-    timeline mixture_;                                 ///< of all rows
+    std::pair<timeline::length, timeline::length> doubtful_gap_;
+    std::set<std::pair<std::string, std::string>> doubtful_words_; ///< after their columns' titles
+    timeline mixture_;                                             ///< of all rows
 };
 
 } // namespace tool::detail

@@ -28,6 +28,9 @@ public:
     void add(std::string_view value, sample const& s, std::size_t most)
     {
         ++rows_;
+        has_server_error_while_up =
+            has_server_error_while_up ||
+            (value.size() == 3 && value[0] == '5' && s.down == 0. && !s.planned);
         if (latest_ == nullptr || latest_->first != value) {
             changes_while_up_ += s.down == 0. && previous_.down == 0. ? 1U : 0U;
             auto const found = values_.find(value);
@@ -66,6 +69,8 @@ public:
     {
         return changes_while_up_ != 0 && 2 * changes_while_up_ < rows_;
     }
+
+    bool has_server_error_while_up = false; ///< A good check has a value such as 503.
 
 private:
     struct seen {

@@ -118,11 +118,8 @@ inline std::vector<reading> read_range_query(input const& in, reading_options co
         std::ranges::max_element(series, {}, [](auto const& s) { return s.second.samples(); });
     longest->second.repeats = true; // Points are never a list of changes.
     auto const step = options.interval ? options.interval : longest->second.pace();
-    std::pair<timeline::length, timeline::length> lone_gap;
-    for (auto& [number, points] : series) {
+    for (auto& [number, points] : series)
         points.start(step, sample_side::before);
-        lone_gap = std::max(lone_gap, points.lone_gap());
-    }
     bool has_means = false;
     read_answers(in, [&](std::size_t number, time_point at, double up) {
         auto const points = series.find(number);
@@ -136,6 +133,9 @@ inline std::vector<reading> read_range_query(input const& in, reading_options co
         has_means = has_means || (up > 0 && up < 1);
         points->second.add(sample_of(at, up));
     });
+    std::pair<timeline::length, timeline::length> gap;
+    for (auto const& [number, points] : series)
+        gap = std::max(gap, points.doubtful_gap());
     auto all = readings_of(services_of(series, table), options.services);
     for (auto& r : all)
         r.list.zoned = true;
@@ -149,7 +149,7 @@ inline std::vector<reading> read_range_query(input const& in, reading_options co
             "each point seems to be one scrape, so outages shorter than the step may be missing or "
             "count as a whole step; with a step of 15m, query avg_over_time((QUERY)[15m:1m])");
     return with_opposites(
-        std::move(all), doubts_of_gap(lone_gap, options),
+        std::move(all), doubts_of_gap(gap, options),
         [&](reading_options const& other) { return read_range_query(in, other); });
 }
 

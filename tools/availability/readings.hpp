@@ -54,19 +54,19 @@ struct doubt {
     reading_options other;        ///< with `other_flag`
 };
 
-/// The doubt about timeline::lone_gap(), unless the user has said how long a sample counts.
+/// The doubt about timeline::doubtful_gap(), unless the user has said how long a sample counts.
 inline std::vector<doubt>
-doubts_of_gap(std::pair<std::chrono::milliseconds, std::chrono::milliseconds> lone_gap,
+doubts_of_gap(std::pair<std::chrono::milliseconds, std::chrono::milliseconds> gap,
               reading_options o)
 {
-    if (o.interval || lone_gap.first.count() == 0)
+    if (o.interval || gap.first.count() == 0)
         return {};
     auto const flag_of = [&o](std::chrono::milliseconds length) {
         auto const whole = std::chrono::ceil<std::chrono::seconds>(length);
         o.interval = whole;
         return " --interval " + std::to_string(whole.count()) + "s";
     };
-    return {{flag_of(lone_gap.second), flag_of(lone_gap.first), o}};
+    return {{flag_of(gap.second), flag_of(gap.first), o}};
 }
 
 /// Puts the opposite of each doubt before a reader's own readings. @param read  takes other options

@@ -83,13 +83,11 @@ public:
         return 2 * rhythm.steady >= std::max<std::size_t>(samples(), 1);
     }
 
-    /// An unwatched gap between two failures, if no other gap shows how often the monitor checks
-    /// a failed service; otherwise 0. The second is the interval. @pre start()
-    [[nodiscard]] std::pair<length, length> lone_gap() const
+    /// The longest unwatched gap through which a sample may as well have held, or 0. The second is
+    /// the interval. @pre add() has taken all samples
+    [[nodiscard]] std::pair<length, length> doubtful_gap() const
     {
-        auto const gap = median_of(failure_gaps_);
-        bool const is_lone = obstacle.empty() && median_of(failure_gaps_, 2) == length();
-        return {is_lone && gap > 10 * failure_pace_ ? gap : length(), list_.interval};
+        return {doubtful_gap_, list_.interval};
     }
 
     void start(std::optional<length> interval, sample_side side)
@@ -110,7 +108,7 @@ public:
         if (!obstacle.empty() || (last_ && last_->at == s.at))
             return;
         if (last_)
-            cover(looks_back_ == falls_ ? *last_ : s, reach_to(s));
+            cover(looks_back_ == falls_ ? *last_ : s, step_to(s));
         else if (looks_back_ != falls_)
             cover(s, list_.interval);
         last_ = s;
@@ -150,15 +148,32 @@ private:
 
     /// A sample reaches to its neighbour, unless a check is missing between them. Failed checks
     /// have their own pace, because they wait for timeouts or back off.
-    length reach_to(sample const& s)
+    length reach_of(length gap, bool failed, bool both)
     {
-        auto const gap = std::chrono::abs(s.at - last_->at);
-        auto const before = std::exchange(last_failure_gap_, both_failed(s) ? gap : length());
-        if (both_failed(s) && gap <= std::max(10 * failure_pace_, 2 * before))
+        auto const before = std::exchange(last_failure_gap_, both ? gap : length());
+        if (both && gap <= std::max(10 * failure_pace_, 2 * before))
             return gap;
-        bool const failed = (looks_back_ == falls_ ? last_->down : s.down) == 1.;
         auto const usual = failed ? failure_pace_ : list_.interval;
         return 2 * gap <= 3 * usual ? gap : list_.interval;
+    }
+
+    /// Returns how much of the gap to `s` is watched, and notes if the rest may be watched too.
+    length step_to(sample const& s)
+    {
+        auto const gap = std::chrono::abs(s.at - last_->at);
+        bool const failed = (looks_back_ == falls_ ? last_->down : s.down) == 1.;
+        auto const reach = reach_of(gap, failed, both_failed(s));
+        auto const open = reach < gap ? gap : length();
+        // A probe that hangs leaves the same gap as a monitor that stops. Between two failures, the
+        // gaps between other failures decide, if there are any.
+        if (reach < gap &&
+            (both_failed(s) ? median_of(failure_gaps_, 2) == length() : failed && !looks_back_))
+            doubtful_gap_ = std::max(doubtful_gap_, gap);
+        if (8 * std::chrono::abs(gap - last_gap_) <= gap) // The pace may have changed.
+            doubtful_gap_ = std::max({doubtful_gap_, open, last_open_gap_});
+        last_gap_ = gap;
+        last_open_gap_ = open;
+        return reach;
     }
 
     void cover(sample const& s, length reach)
@@ -188,7 +203,7 @@ private:
     }
 
     histogram gaps_, failure_gaps_;
-    length failure_pace_{}, last_failure_gap_{};
+    length failure_pace_{}, last_failure_gap_{}, last_gap_{}, last_open_gap_{}, doubtful_gap_{};
     bool falls_ = false, looks_back_ = false;
     std::optional<sample> last_;
     incident_list list_;
