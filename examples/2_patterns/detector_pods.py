@@ -16,16 +16,14 @@ import sys
 import tempfile
 import time
 
-SECRET = tempfile.NamedTemporaryFile("w")  # It is removed at the exit.
-print(secrets.token_hex(32), file=SECRET, flush=True)
-
 
 class Fleet:
-    def __init__(self, program: str) -> None:
+    def __init__(self, program: str, secret_file: str) -> None:
         with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as free:
             free.bind(("0.0.0.0", 0))
             self.port = str(free.getsockname()[1])
         self.program = program
+        self.secret_file = secret_file
         self.pods: dict[int, subprocess.Popen[bytes]] = {}
         self.leaving: list[subprocess.Popen[bytes]] = []
         self.output: dict[int, bytes] = {}
@@ -34,7 +32,7 @@ class Fleet:
     def start(self, *numbers: int) -> None:
         for n in numbers:
             pod = self.pods[n] = subprocess.Popen([self.program, f"orders-{n}", f"127.0.0.{n}", "localhost", self.port, str(1 + n % 3),
-                                                   SECRET.name], stdout=subprocess.PIPE)
+                                                   self.secret_file], stdout=subprocess.PIPE)
             assert pod.stdout
             self.output[pod.pid] = b""
             self.selector.register(pod.stdout, selectors.EVENT_READ, pod.pid)
@@ -97,7 +95,7 @@ def scale(fleet: Fleet) -> None:
     fleet.expect_agreement("all have drained")
 
 
-def check_ipv6(program: str) -> None:
+def check_ipv6(program: str, secret_file: str) -> None:
     try:
         with socket.socket(socket.AF_INET6, socket.SOCK_DGRAM) as free:
             free.bind(("::1", 0))
@@ -105,7 +103,7 @@ def check_ipv6(program: str) -> None:
     except OSError:
         print("skipped: a pod with an IPv6 address, because this machine has none")
         return
-    with subprocess.Popen([program, "orders-1", "::1", "localhost", port, "1", SECRET.name], stdout=subprocess.PIPE, text=True) as pod:
+    with subprocess.Popen([program, "orders-1", "::1", "localhost", port, "1", secret_file], stdout=subprocess.PIPE, text=True) as pod:
         assert pod.stdout
         ring = pod.stdout.readline()
         pod.terminate()
@@ -113,15 +111,21 @@ def check_ipv6(program: str) -> None:
         sys.exit(f"a pod with an IPv6 address printed {ring[:40]!r}, and ended with {pod.returncode}")
 
 
-def main() -> None:
-    check_ipv6(sys.argv[1])
-    fleet = Fleet(sys.argv[1])
+def check(program: str, secret_file: str) -> None:
+    check_ipv6(program, secret_file)
+    fleet = Fleet(program, secret_file)
     try:
         scale(fleet)
     finally:
         for pod in [*fleet.pods.values(), *fleet.leaving]:
             pod.kill()
             pod.wait()
+
+
+def main() -> None:
+    with tempfile.NamedTemporaryFile("w") as secret:
+        print(secrets.token_hex(32), file=secret, flush=True)
+        check(sys.argv[1], secret.name)
 
 
 if __name__ == "__main__":

@@ -87,7 +87,7 @@ TEST_CASE("encryption: a quiet state replaces its plain snapshots", "[standby][s
     s.options.encrypts_copies = true;
     s.state.emplace(s.world(), s.options);
     bool const saves_at_once = GENERATE(false, true);
-    REQUIRE_FALSE(s.wait([&](auto done) {
+    REQUIRE_FALSE(s.wait([&](auto const& done) {
         s.state->async_open([&, done](error_code ec, durable_report const&) {
             if (ec || !saves_at_once)
                 return done(ec);
@@ -129,7 +129,7 @@ TEST_CASE("encryption: a new backup gets no plain snapshot", "[standby][sim]")
         s.options.snapshot_every_bytes = 0;
     s.close();
     s.state.emplace(s.world(), s.options);
-    REQUIRE_FALSE(s.wait([&](auto done) {
+    REQUIRE_FALSE(s.wait([&](auto const& done) {
         s.state->async_open([&, done](error_code, durable_report const&) {
             s.copy.emplace(s.world(), *s.state, memory_backend(s.stored), s.how);
             s.copy->async_open(done);

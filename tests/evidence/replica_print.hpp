@@ -65,6 +65,7 @@ void put(printer&, detail::log_retention const&);
 void put(printer&, detail::append_queue const&);
 void put(printer&, detail::disk_watch const&);
 void put(printer&, detail::catch_up const&);
+void put(printer&, detail::member_gate const&);
 void put(printer&, detail::command_forwarder const&);
 void put(printer&, after_write<outgoing_message> const&);
 
@@ -133,8 +134,8 @@ private:
             message::fields(io, v);
             io(v.entries, v.batch.decoded());
         } else if constexpr (std::is_same_v<T, member_report>) {
-            auto const& [a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q, s] = v;
-            io(a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q, s);
+            auto const& [a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q, s, t] = v;
+            io(a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q, s, t);
         } else if constexpr (std::is_same_v<T, follower_progress>) {
             auto const& [a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q] = v;
             io(a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q);
@@ -238,8 +239,8 @@ template struct fields<lr, &lr::previous_snapshot_, &lr::reclaims_until_, &lr::r
 using cu = detail::catch_up;
 template struct fields<cu, &cu::source_, &cu::source_ticks_, &cu::next_source_,
                        &cu::supplied_ticks_, &cu::streamer_, &cu::streamed_ticks_,
-                       &cu::applied_at_tick_, &cu::unknown_peer_, &cu::is_backlogged_,
-                       &cu::held_request_>;
+                       &cu::applied_at_tick_, &cu::fruitless_ticks_, &cu::unknown_peer_,
+                       &cu::is_backlogged_, &cu::held_request_>;
 using cf = detail::command_forwarder;
 template struct fields<cf, &cf::has_caught_up_, &cf::last_route_, &cf::relay_,
                        &cf::applied_at_tick_, &cf::stalled_ticks_, &cf::expected_by_,
@@ -247,12 +248,14 @@ template struct fields<cf, &cf::has_caught_up_, &cf::last_route_, &cf::relay_,
 using br = detail::ballot_runs;
 template struct fields<br, &br::runs_, &br::last_>;
 template struct fields<detail::catch_up_streams, &detail::catch_up_streams::streams_>;
+using mg = detail::member_gate;
+template struct fields<mg, &mg::members_, &mg::scanned_>;
 using rs = detail::replica_state;
 template struct fields<rs, &rs::options, &rs::random, &rs::started_at, &rs::log, &rs::retention,
-                       &rs::outbox, &rs::disk, &rs::applied, &rs::quorum, &rs::connections,
-                       &rs::heartbeats, &rs::last_heartbeat, &rs::election, &rs::role, &rs::delay,
-                       &rs::follower, &rs::catch_up, &rs::streams, &rs::discovery, &rs::commands,
-                       &rs::reads>;
+                       &rs::outbox, &rs::disk, &rs::applied, &rs::quorum, &rs::gate, &rs::exclusion,
+                       &rs::connections, &rs::heartbeats, &rs::last_heartbeat, &rs::election,
+                       &rs::role, &rs::delay, &rs::follower, &rs::catch_up, &rs::streams,
+                       &rs::discovery, &rs::commands, &rs::reads>;
 using rh = detail::replica_heartbeats;
 template struct fields<rh, &rh::next_heartbeat_, &rh::last_tick_, &rh::ticks_>;
 using re = detail::replica_elections;
