@@ -18,7 +18,6 @@ Result = TypeVar("Result")
 
 EXIT_STATUS = """It needs root and /dev/net/tun, and its traffic stays in its own network namespaces. Data and logs go to $TMPDIR.
 Exit status: 0 passed, 1 failed, 2 wrong usage, 3 a package is missing, 77 skipped, because this machine cannot provide the hosts."""
-BUILD = pathlib.Path("build/network")
 
 
 def positive(text: str) -> int:
@@ -41,13 +40,15 @@ def parser_of(command: str, description: str | None, noun: str, names: Iterable[
     return parser
 
 
-def programs_in(given: pathlib.Path | None, parser: argparse.ArgumentParser, *names: str) -> pathlib.Path:
-    """Builds them, unless a directory is given."""
-    directory = (given or BUILD / "programs").resolve()
+def programs_in(given: pathlib.Path | None, parser: argparse.ArgumentParser, *names: str, optimised: bool = True) -> pathlib.Path:
+    """Builds them, unless a directory is given. Unoptimised ones have the tests' flags, so ccache has their engines."""
+    build = pathlib.Path("build/network" if optimised else "build/network-dev")
+    flags = ["-G", "Ninja", "-DCMAKE_BUILD_TYPE=Release", "-DPERDURE_BUILD_EXAMPLES=ON"] if optimised else ["--preset", "dev"]
+    directory = (given or build / "programs").resolve()
     if not given:
-        subprocess.run(["cmake", "-S", ".", "-B", BUILD, "-G", "Ninja", "-DCMAKE_BUILD_TYPE=Release", "-DPERDURE_BUILD_EXAMPLES=ON",
-                        f"-DCMAKE_RUNTIME_OUTPUT_DIRECTORY={directory}"], stdout=subprocess.DEVNULL, check=True)
-        subprocess.run(["cmake", "--build", BUILD, "--parallel", "2", "--target", *names], stdout=sys.stderr, check=True)
+        subprocess.run(["cmake", "-S", ".", "-B", build, *flags, f"-DCMAKE_RUNTIME_OUTPUT_DIRECTORY={directory}"],
+                       stdout=subprocess.DEVNULL, check=True)
+        subprocess.run(["cmake", "--build", build, "--parallel", "2", "--target", *names], stdout=sys.stderr, check=True)
     if missing := [name for name in names if not os.access(directory / name, os.X_OK)]:
         parser.error(f"{directory} lacks {', '.join(missing)}")
     return directory
