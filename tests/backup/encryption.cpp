@@ -25,7 +25,7 @@
 #include <vector>
 
 using namespace backup_fixtures;
-using Catch::Matchers::Contains;
+using Catch::Contains;
 
 namespace {
 

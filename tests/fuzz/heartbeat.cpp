@@ -8,6 +8,7 @@
 
 #include "fuzz/fuzz.hpp"
 #include <perdure/detector/detail/address_book.hpp>
+#include <perdure/detector/detail/any_monitor.hpp>
 #include <perdure/detector/detail/encoded_description.hpp>
 #include <perdure/detector/detail/heartbeat_codec.hpp>
 #include <perdure/detector/monitor.hpp>

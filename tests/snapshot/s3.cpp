@@ -654,7 +654,7 @@ TEST_CASE("S3: over TLS, only with a server whose certificate is right",
 
 TEST_CASE("s3: no message quotes the password of an endpoint", "[snapshot]")
 {
-    using Catch::Matchers::Contains;
+    using Catch::Contains;
     for (auto const& [given, shown] :
          {std::pair("https://ann:sesame@127.0.0.1", "https://***@127.0.0.1"),
           {"http://ann:sesame@127.0.0.1:1/b", "http://***@127.0.0.1:1/b"},

@@ -364,7 +364,7 @@ TEST_CASE("postgresql: no message quotes a part of the password")
         io.run();
         return all + why;
     };
-    using Catch::Matchers::Contains;
+    using Catch::Contains;
     // None of them gets as far as a name lookup or a connection.
     for (auto const* const connection :
          {"password=open sesame", "password=open sesame=x", "password='open sesame",

@@ -147,7 +147,7 @@ def main() -> None:
     checks = {"tutorial": tutorial, "strangers": strangers}
     parser = parser_of("tests/system/network/access.sh", __doc__, "check", checks)
     asked = parser.parse_args()
-    programs = programs_in(asked.programs, parser, COUNTER, PARTS, "network_wire")
+    programs = programs_in(asked.programs, parser, COUNTER, PARTS, "network_wire", optimised=False)
     for name in asked.names or checks:
         in_own_process(functools.partial(checks[name], programs), asked.keep)
         print(f"{name} passes")
