@@ -93,6 +93,7 @@ struct foreign_client final : tls_authentication {
         SSL_set_app_data(ssl, const_cast<foreign_client*>(this));
         SSL_set_max_proto_version(ssl, version);
         SSL_set_options(ssl, SSL_OP_ALLOW_NO_DHE_KEX);
+        SSL_set1_groups_list(ssl, "X25519"); // With ML-KEM, a client sees no key of the server.
         SSL_set_msg_callback(
             ssl, [](int, int, int type, void const* message, std::size_t, SSL* s, void*) {
                 if (type == SSL3_RT_HANDSHAKE)
