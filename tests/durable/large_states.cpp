@@ -6,11 +6,11 @@
 #include "support/catch.hpp"
 #include "support/disk_world.hpp"
 #include <perdure/durable/detail/snapshot_schedule.hpp>
-#include <perdure/durable/detail/snapshots/process_memory.hpp>
 #include <perdure/durable/detail/snapshots/session_slices.hpp>
 #include <perdure/durable/detail/snapshots/snapshot_trials.hpp>
 #include <perdure/durable/durable.hpp>
 #include <perdure/snapshot/detail/store/chunk_pipe.hpp>
+#include <perdure/snapshot/detail/store/process_memory.hpp>
 #include <perdure/world/detail/small_file.hpp>
 
 #include <boost/asio/io_context.hpp>

@@ -11,9 +11,9 @@
 #include <perdure/durable/detail/checkpoints/checkpoint_bytes.hpp>
 #include <perdure/durable/detail/checkpoints/first_checkpoint.hpp>
 #include <perdure/durable/detail/directory/recoverable.hpp>
-#include <perdure/durable/detail/snapshots/guarded_trial.hpp>
 #include <perdure/durable/detail/snapshots/snapshot_cipher.hpp>
 #include <perdure/error.hpp>
+#include <perdure/snapshot/detail/store/guarded_trial.hpp>
 #include <perdure/snapshot/store.hpp>
 #include <perdure/wal/detail/write/log_engine.hpp>
 #include <perdure/wal/detail/write/log_view.hpp>

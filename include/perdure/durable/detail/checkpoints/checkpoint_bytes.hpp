@@ -5,12 +5,12 @@
 #define PERDURE_DURABLE_DETAIL_CHECKPOINTS_CHECKPOINT_BYTES_HPP
 
 #include <perdure/bytes/hash.hpp>
-#include <perdure/durable/detail/snapshots/process_memory.hpp>
 #include <perdure/error.hpp>
 #include <perdure/snapshot/archive_io.hpp>
 #include <perdure/snapshot/codec.hpp>
 #include <perdure/snapshot/detail/archive/shape_watch.hpp>
 #include <perdure/snapshot/detail/store/chunk_cipher.hpp>
+#include <perdure/snapshot/detail/store/process_memory.hpp>
 #include <perdure/snapshot/detail/store/reader.hpp>
 #include <perdure/world/detail/any_world.hpp>
 

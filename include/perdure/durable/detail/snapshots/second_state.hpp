@@ -11,10 +11,10 @@
 #include <perdure/durable/detail/command_record.hpp>
 #include <perdure/durable/detail/commands/command_archives.hpp>
 #include <perdure/durable/detail/durable_image.hpp>
-#include <perdure/durable/detail/snapshots/process_memory.hpp>
-#include <perdure/durable/detail/snapshots/watched_source.hpp>
 #include <perdure/error.hpp>
 #include <perdure/snapshot/archive_io.hpp>
+#include <perdure/snapshot/detail/store/process_memory.hpp>
+#include <perdure/snapshot/detail/store/watched_source.hpp>
 #include <perdure/wal/position.hpp>
 #include <perdure/world/detail/any_world.hpp>
 

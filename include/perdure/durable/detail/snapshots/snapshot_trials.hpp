@@ -6,9 +6,9 @@
 
 #include <perdure/detail/new_shared.hpp>
 #include <perdure/durable/detail/durable_image.hpp>
-#include <perdure/durable/detail/snapshots/guarded_trial.hpp>
 #include <perdure/durable/options.hpp>
 #include <perdure/snapshot/archive_io.hpp>
+#include <perdure/snapshot/detail/store/guarded_trial.hpp>
 
 #include <algorithm>
 #include <cstdint>

@@ -1,8 +1,8 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-#ifndef PERDURE_DURABLE_DETAIL_SNAPSHOTS_PROCESS_MEMORY_HPP
-#define PERDURE_DURABLE_DETAIL_SNAPSHOTS_PROCESS_MEMORY_HPP
+#ifndef PERDURE_SNAPSHOT_DETAIL_STORE_PROCESS_MEMORY_HPP
+#define PERDURE_SNAPSHOT_DETAIL_STORE_PROCESS_MEMORY_HPP
 
 #include <perdure/error.hpp>
 #include <perdure/world/files.hpp>

@@ -1,12 +1,12 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-#ifndef PERDURE_DURABLE_DETAIL_SNAPSHOTS_GUARDED_TRIAL_HPP
-#define PERDURE_DURABLE_DETAIL_SNAPSHOTS_GUARDED_TRIAL_HPP
+#ifndef PERDURE_SNAPSHOT_DETAIL_STORE_GUARDED_TRIAL_HPP
+#define PERDURE_SNAPSHOT_DETAIL_STORE_GUARDED_TRIAL_HPP
 
-#include <perdure/durable/detail/snapshots/process_memory.hpp>
-#include <perdure/durable/detail/snapshots/watched_source.hpp>
 #include <perdure/snapshot/archive_io.hpp>
+#include <perdure/snapshot/detail/store/process_memory.hpp>
+#include <perdure/snapshot/detail/store/watched_source.hpp>
 
 #include <cstdint>
 #include <new>

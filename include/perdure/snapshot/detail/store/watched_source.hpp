@@ -1,11 +1,11 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-#ifndef PERDURE_DURABLE_DETAIL_SNAPSHOTS_WATCHED_SOURCE_HPP
-#define PERDURE_DURABLE_DETAIL_SNAPSHOTS_WATCHED_SOURCE_HPP
+#ifndef PERDURE_SNAPSHOT_DETAIL_STORE_WATCHED_SOURCE_HPP
+#define PERDURE_SNAPSHOT_DETAIL_STORE_WATCHED_SOURCE_HPP
 
-#include <perdure/durable/detail/snapshots/process_memory.hpp>
 #include <perdure/snapshot/archive_io.hpp>
+#include <perdure/snapshot/detail/store/process_memory.hpp>
 
 #include <algorithm>
 #include <cstddef>
