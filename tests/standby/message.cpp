@@ -78,7 +78,11 @@ TEST_CASE("standby message: the bytes of version 1.3", "[standby][core][format]"
                                                   "0200000000000000"
                                                   "0300000000000000"
                                                   "0400000000000000" +
-                                                      history + "0101");
+                                                      history + "010101");
+    auto const old = encode(hello{.level = detail::protocol_level::v0_7});
+    error_code ec;
+    CHECK(old.size() + 1 == encode(hello{}).size());
+    CHECK(decode<hello>(old, ec).level == detail::protocol_level::v0_7);
     CHECK(whole(welcome{1, {2, 3}, 4, 5, 6, epochs()}) == "02013000"
                                                           "0100000000000000"
                                                           "0200000000000000"

@@ -588,6 +588,32 @@ TEST_CASE("settings: the log allows tombstones only while all members do", "[rep
     CHECK(one.proposed() == without);
 }
 
+TEST_CASE("settings: the level rises with the last member, and falls with the first",
+          "[replicated][core]")
+{
+    using detail::protocol_level;
+    group_settings const older{.limits = {.tombstones = true}};
+    group_settings const newer{.limits = {.tombstones = true, .level = protocol_level::v0_8}};
+    auto bytes = detail::encode(older);
+    bytes.push_back(std::byte{1});
+    CHECK(detail::encode(newer) == bytes);
+
+    negotiator one(newer);
+    one.commit(detail::encode(older));
+    one.hear(2, newer);
+    CHECK_FALSE(one.proposed()); // Member 3 is down.
+    CHECK(one.level_of(2) == protocol_level::v0_8);
+    CHECK(one.level_of(3) == protocol_level::v0_7);
+    one.hear(3, newer);
+    CHECK(one.level() == protocol_level::v0_7); // The log does not have it yet.
+    one.commit(one.proposal().value());
+    one.on_disconnected(3);
+    CHECK(one.level() == protocol_level::v0_8);
+    one.hear(3, older);
+    CHECK(one.level() == protocol_level::v0_7);
+    CHECK(one.proposed() == older);
+}
+
 TEST_CASE("settings: no stamps are written while a member lacks them", "[replicated][core]")
 {
     group_settings const without{}, with{.versions = {.stamps = true}};

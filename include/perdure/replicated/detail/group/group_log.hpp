@@ -50,7 +50,8 @@ public:
                 .waits_for_others = true,
                 .returns_records = true,
                 .holds_commands = true,
-                .reads_from_disk = parts_.reads_entries()};
+                .reads_from_disk = parts_.reads_entries(),
+                .level = core_.settings().level()};
     }
     command_forms const* negotiated_versions() const override
     {

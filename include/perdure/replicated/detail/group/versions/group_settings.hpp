@@ -6,6 +6,7 @@
 
 #include <perdure/bytes/codec.hpp>
 #include <perdure/detail/fields.hpp>
+#include <perdure/detail/protocol_level.hpp>
 #include <perdure/durable/detail/commands/command_forms.hpp>
 #include <perdure/durable/detail/commands/written_versions.hpp>
 #include <perdure/durable/detail/durable_types.hpp>
@@ -32,8 +33,9 @@ struct group_limits {
     /// The longest command that can be received.
     std::uint64_t command_bytes = (std::numeric_limits<std::uint64_t>::max)();
     /// Only members of 0.7.0 consult it, because they can turn tombstones off. They read them in
-    /// any case. Its byte comes last, and only if it is set.
+    /// any case. Its byte follows the others, and only if it is set.
     bool tombstones = false;
+    protocol_level level = protocol_level::v0_7; ///< Higher only with `tombstones`.
 
     bool is_valid() const noexcept
     {
@@ -46,9 +48,26 @@ struct group_limits {
 /// The limits that keep the promises of both: nothing is forgotten early, and every command arrives.
 inline group_limits safe_for_both(group_limits const& a, group_limits const& b) noexcept
 {
-    return {(std::max)(a.clients, b.clients), (std::max)(a.keys, b.keys),
+    return {(std::max)(a.clients, b.clients),   (std::max)(a.keys, b.keys),
             (std::max)(a.keys_for, b.keys_for), (std::min)(a.command_bytes, b.command_bytes),
-            a.tombstones && b.tombstones};
+            a.tombstones && b.tombstones,       (std::min)(a.level, b.level)};
+}
+
+/// The bytes that end settings and announcements.
+inline void put_late_limits(byte_writer& out, group_limits const& limits)
+{
+    if (!limits.tombstones)
+        return;
+    out.u8(1);
+    if (limits.level != protocol_level::v0_7)
+        out.u8(static_cast<std::uint8_t>(limits.level));
+}
+
+inline void get_late_limits(byte_reader& in, group_limits& limits)
+{
+    limits.tombstones = in.remaining() != 0 && in.u8() == 1;
+    if (limits.tombstones && in.remaining() != 0)
+        limits.level = static_cast<protocol_level>(in.u8());
 }
 
 /// How a group writes its commands: the value of configuration::settings. For a single member, the
@@ -67,8 +86,12 @@ inline group_limits limits_of(replicated_options const& o)
     std::size_t const message = o.network.message_bytes_max;
     auto const others = (std::min)(message, o.consensus.message_bytes) + 4096;
     auto const& s = o.storage.sessions;
-    return {s.clients, s.keys, static_cast<std::uint64_t>(s.keys_for.count()),
-            (std::max)(o.consensus.command_bytes_max, message - (std::min)(message, others)), true};
+    return {s.clients,
+            s.keys,
+            static_cast<std::uint64_t>(s.keys_for.count()),
+            (std::max)(o.consensus.command_bytes_max, message - (std::min)(message, others)),
+            true,
+            protocol_level::own};
 }
 
 /** The schema versions that a group writes next, given all programs of its members.
@@ -117,8 +140,7 @@ inline std::vector<std::byte> encode(group_settings const& s)
     out.u8(1);
     put_fields(out, s.limits);
     out.sized_bytes(encode(s.versions));
-    if (s.limits.tombstones)
-        out.u8(1);
+    put_late_limits(out, s.limits);
     return bytes;
 }
 
@@ -129,7 +151,7 @@ inline std::optional<group_settings> decode_group_settings(std::span<std::byte c
     auto const major = in.u8();
     auto limits = get_fields<group_limits>(in);
     auto versions = decode_command_forms(in.sized_bytes(in.remaining()));
-    limits.tombstones = in.remaining() != 0 && in.u8() == 1;
+    get_late_limits(in, limits);
     if (!in.ok() || major != 1 || !limits.is_valid() || !versions)
         return std::nullopt;
     return group_settings{std::move(*versions), limits};
@@ -154,8 +176,7 @@ inline std::vector<std::byte> encode(announcement const& a)
     out.u64(a.group);
     put_fields(out, a.limits);
     out.u8(a.has_proof ? 1 : 0);
-    if (a.limits.tombstones)
-        out.u8(1);
+    put_late_limits(out, a.limits);
     return bytes;
 }
 
@@ -171,7 +192,7 @@ inline std::optional<announcement> decode_announcement(std::span<std::byte const
     a.group = in.u64();
     a.limits = get_fields<group_limits>(in);
     a.has_proof = in.boolean();
-    a.limits.tombstones = in.remaining() != 0 && in.u8() == 1;
+    get_late_limits(in, a.limits);
     if (!in.ok() || !a.limits.is_valid())
         return std::nullopt;
     return a;
