@@ -38,6 +38,8 @@ struct add {
 #if RELEASE == 2
         if (version >= 1)
             archive& why;
+        else // Without this, a command with a reason is refused until all members are upgraded.
+            perdure::unsaved(archive, why);
 #endif
     }
 };

@@ -21,5 +21,6 @@
 #include <perdure/snapshot/report.hpp>
 #include <perdure/snapshot/slices.hpp>
 #include <perdure/snapshot/store.hpp>
+#include <perdure/snapshot/unsaved.hpp>
 
 #endif

@@ -138,11 +138,14 @@ struct program {
         refusal = result.what();
         return result;
     }
-    void execute(Command c)
+    error_code outcome_of(Command c)
     {
-        state.async_execute(std::move(c), [](error_code ec) { CHECK(!ec); });
+        error_code result = errc::closed;
+        state.async_execute(std::move(c), [&](error_code ec) { result = ec; });
         run();
+        return result;
     }
+    void execute(Command c) { CHECK(!outcome_of(std::move(c))); }
     void snapshot()
     {
         state.async_snapshot([](error_code ec, perdure::snapshot_info) { CHECK(!ec); });
@@ -404,7 +407,10 @@ void deploy_twice(bool second_takes_snapshot)
             REQUIRE(!first.open());
             first.execute({1});
             first.snapshot();
-            first.execute({2, "not stored yet"});
+            auto const refused = first.outcome_of({2, "not stored yet"});
+            CHECK(refused == errc::unsupported_version);
+            CHECK_THAT(refused.what(), Catch::Contains("ship<1> is written in version 0"));
+            first.execute({2});
             CHECK(first.state.state().goods.carriers.empty());
         }
         old_program old(directory.path());
@@ -444,6 +450,39 @@ TEST_CASE("durable: each of two deployments that add a field can be rolled back"
     perdure::durable_options wrong{.directory = "unused"};
     wrong.written_versions = {perdure::class_version::of<ship<2>>(0)};
     CHECK_THROWS_WITH((program<whole<1>, ship<1>>(wrong)), Catch::Contains("written_versions") && Catch::Contains("ship<2>"));
+}
+
+struct order {
+    std::string item;
+    long price = 0;
+    void serialize(auto& archive, unsigned) { archive& item; }
+};
+struct forgetful {
+    std::map<long, std::string> orders;
+    long next_id = 1;
+    void apply(order const& o) { orders[next_id++] = o.item; }
+    void serialize(auto& archive, unsigned) { archive& orders; }
+};
+
+TEST_CASE("durable: a forgotten member refuses its command, or keeps the log", "[durable][asio]")
+{
+    temporary_directory const directory;
+    for (long const next_id : {1, 2}) {
+        program<forgetful, order> shop(directory.path());
+        REQUIRE(!shop.open());
+        CHECK(shop.state.state().next_id == next_id);
+        auto const refused = shop.outcome_of({"lamp", 30});
+        CHECK(refused == errc::cannot_encode);
+        CHECK_THAT(refused.what(), Catch::Contains("order loses its member 2"));
+        shop.execute({"gift"});
+        std::string why;
+        shop.state.async_snapshot([&](error_code ec, perdure::snapshot_info const& info) {
+            CHECK(ec);
+            why = info.detail;
+        });
+        shop.run();
+        CHECK_THAT(why, Catch::Contains("forgetful loses its member 2"));
+    }
 }
 
 TEST_CASE("durable: a state that ignores its written version keeps its log", "[durable][asio]")

@@ -49,14 +49,7 @@ struct table {
         require(at == applied, rule::right_results, "record ", at, " comes in place of ", applied);
         values[static_cast<unsigned>(r[0])] = {at, perdure::hash_key(r)};
     }
-    void serialize(auto& archive, unsigned)
-    {
-        // The first of two deployments reads the new version, and still writes the old one.
-        static perdure::class_versions const old{perdure::class_version::of<Filling>(0)};
-        if constexpr (requires { archive.write_for(&old); })
-            archive.write_for(&old);
-        archive& ballast& values& applied;
-    }
+    void serialize(auto& archive, unsigned) { archive& ballast& values& applied; }
 };
 
 template <class Filling>
@@ -127,7 +120,9 @@ struct server : process {
 
     perdure::basic_wal<world> log{w,
                                   {.directory = "log", .segment_bytes = here.given.cycle_bytes()}};
-    perdure::checkpointer<table<Filling>> checkpoints{log, "snapshots"};
+    // The first of two deployments reads the new version, and still writes the old one.
+    perdure::checkpointer<table<Filling>> checkpoints{
+        log, "snapshots", {.written_versions = {perdure::class_version::of<Filling>(0)}}};
     table<Filling> data{
         Filling(filling{std::string(std::size_t{4000} * here.given.state_factor, 'x')})};
     error_code save_error;

@@ -75,6 +75,7 @@ inline void draw(run const& r, cluster& c, perdure::snapshot_options& o)
     r.draw("snapshots.generations", o.generations, {3, 4});
     r.draw("snapshots.load_attempts", o.load_attempts, {1, 5});
     // Not drawn: accepts_changed_types, because the search's types never change.
+    // Not drawn: written_versions, because it needs two programs. tests/month deploys them.
     if (r.has("snapshots.lz4"))
         o.compression = perdure::lz4_compression();
     else if (r.has("snapshots.zstd"))

@@ -57,7 +57,11 @@ struct books {
     long apply(payment_v1 const& p) { return cents += p.cents; }
     long apply(payment const& p) { return notes += p.note, cents += p.cents - own_fee; }
     long apply(refund const& r) { return cents -= r.cents; }
-    void serialize(auto& archive, unsigned) { archive& cents& notes; }
+    void serialize(auto& archive, unsigned)
+    {
+        archive& cents& notes;
+        perdure::unsaved(archive, own_fee);
+    }
 };
 
 int steps_run = 0;
@@ -564,7 +568,7 @@ TEST_CASE("workflow: a kept state and its fields come in two deployments", "[wor
                Catch::Contains("cannot be applied by this program: the workflows have a state "
                                "'depot' beside them that this program does not keep"));
 
-    CHECK(run_depot<1>(held, "not stored yet").empty());
+    CHECK(run_depot<1>(held, "").empty());
     CHECK(run_depot<0>(plain).empty());
     CHECK(run_depot<1>(plain, "by sea").empty());
     CHECK_THAT(run_depot<0>(plain), Catch::Contains("parcel<0> is stored in version 1"));

@@ -40,7 +40,7 @@ struct archive_command_codec {
 
     /** The bytes for programs that may be older than this one: see command_forms.
      *
-     *  Throws errc::unsupported_version if they have no such command.
+     *  Throws errc::unsupported_version if they have no such command, or lack a field that it has filled: see unsaved.
      */
     static std::vector<std::byte> encode(Command const& command,
                                          detail::command_forms const& readers)
@@ -53,25 +53,30 @@ struct archive_command_codec {
             if constexpr (detail::is_variant<T>)
                 if (detail::version_of<T>() == readers.version && value.index() >= readers.alternatives)
                     refuse("a member of the group does not know this command");
-            auto const encoded = [&readers](T const& v) {
+            auto const encoded = [&readers](T const& v, detail::member_watch* members) {
                 memory_sink sink;
-                portable_oarchive ar(sink);
-                ar.write_for(&readers.classes);
-                ar << v;
-                ar.flush();
+                context_of(sink) = {members, &readers.classes};
+                portable_codec{}.encode(v, sink);
                 return sink.release();
             };
-            bytes = encoded(value);
+            detail::member_watch members;
+            bytes = encoded(value, &members);
+            bool const has_doubts = members.has_doubts();
+            if (has_doubts)
+                members.begin_copy();
+            bool is_readable = false;
             // A type may write its newest fields whatever version it is asked for: nobody could read that.
             try {
                 T read{};
                 memory_source source(bytes);
                 portable_codec{}.decode(source, read);
-                if (encoded(read).size() == bytes.size())
-                    return;
+                is_readable = encoded(read, has_doubts ? &members : nullptr).size() == bytes.size();
             } catch (std::exception const&) { // As if it had come to something else.
             }
-            refuse("its type does not write the version that a member of the group reads");
+            if (!is_readable)
+                refuse("its type does not write the version that a member of the group reads");
+            if (has_doubts)
+                members.refuse_losses();
         };
         detail::write_version(command, readers.version, write);
         return bytes;

@@ -56,7 +56,8 @@ public:
      *  @param directory  holds the snapshots.
      *  @param options    of the snapshots. Their `log_id` is filled in, and so is an empty `trial_load`: each checkpoint is
      *                    loaded once, off the loop, before the log is trimmed. That trial runs the constructors and `serialize`
-     *                    of State in this process. If they change anything outside their object, such as a static counter,
+     *                    of State in this process. It stops before the archive would fill a static or shared variable. If
+     *                    they change anything else outside their object,
      *                    turn the trial off with `{.trial_load = [](perdure::byte_source&) {}}`. If the log is encrypted, its
      *                    keys encrypt the snapshots too, unless you set other `keys`, or `encrypts` to false.
      * @throws std::invalid_argument naming field, value and rule, or if the log has a `retention`.

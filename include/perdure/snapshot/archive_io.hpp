@@ -18,9 +18,25 @@
 
 namespace perdure {
 
+struct class_version;
+
 namespace detail {
+class held_versions;
+class member_watch;
 class shape_watch;
-}
+class trial_watch;
+
+// These reach the archives through any codec. Each pointer may be null.
+struct sink_context {
+    member_watch* members = nullptr;
+    std::vector<class_version> const* readers = nullptr; // See portable_oarchive::write_for.
+};
+struct source_context {
+    member_watch* original = nullptr; // In a trial: it has watched the save of these bytes.
+    trial_watch* trial = nullptr;
+    held_versions* held = nullptr;
+};
+} // namespace detail
 
 /** Where a portable_oarchive puts its bytes: a supplier of buffers.
  *
@@ -47,7 +63,9 @@ protected:
 private:
     // The first archive on this sink takes the watch.
     friend detail::shape_watch*& shape_watch_of(byte_sink& s) noexcept { return s.shape_watch_; }
+    friend detail::sink_context& context_of(byte_sink& s) noexcept { return s.context_; }
     detail::shape_watch* shape_watch_ = nullptr;
+    detail::sink_context context_;
 };
 
 /** Where a portable_iarchive gets its bytes: a supplier of segments.
@@ -72,7 +90,9 @@ protected:
 
 private:
     friend detail::shape_watch*& shape_watch_of(byte_source& s) noexcept { return s.shape_watch_; }
+    friend detail::source_context& context_of(byte_source& s) noexcept { return s.context_; }
     detail::shape_watch* shape_watch_ = nullptr;
+    detail::source_context context_;
 };
 
 /// Collects an archive in memory.

@@ -6,6 +6,7 @@
 
 #include <perdure/snapshot/archive_io.hpp>
 #include <perdure/detail/shortage.hpp>
+#include <perdure/snapshot/detail/archive/trial_watch.hpp>
 #include <perdure/snapshot/portable_iarchive.hpp>
 #include <perdure/snapshot/portable_oarchive.hpp>
 
@@ -167,6 +168,9 @@ struct raw_codec {
 
 /** For snapshot_options::trial_load: loads a T as `load_newest<T>(codec)` would, and forgets it.
  *
+ *  It throws if the copy lacks a value that `serialize` has left out: see unsaved. It stops, and accepts the snapshot,
+ *  before it would load into a static or shared variable.
+ *
  *      perdure::snapshot_store store(io, "state", {.trial_load = perdure::trial_load_of<accounts>()});
  */
 template <class T, class Codec = portable_codec>
@@ -174,8 +178,16 @@ template <class T, class Codec = portable_codec>
 std::function<void(byte_source&)> trial_load_of(Codec codec = {})
 {
     return [codec = std::move(codec)](byte_source& source) {
-        auto const fresh = std::make_unique<T>();
-        codec.decode(source, *fresh);
+        auto const load = [&] {
+            auto const fresh = std::make_unique<T>();
+            codec.decode(source, *fresh);
+            detail::check_copy(context_of(source).original,
+                               [&](byte_sink& sink) { codec.encode(*fresh, sink); });
+        };
+        if (context_of(source).trial != nullptr)
+            load();
+        else
+            detail::watched_trial(source, load);
     };
 }
 

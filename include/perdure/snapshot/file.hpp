@@ -95,6 +95,8 @@ void save(std::string const& path, T const& value, error_code& ec,
           snapshot_options const& options = {}, Codec const& codec = {}, Files files = {})
 {
     check(options);
+    if (!options.written_versions.empty()) // No trial would notice a dropped field.
+        detail::throw_bad_value("snapshot_options::written_versions", "set", "empty, or use a snapshot_store");
     detail::snapshot_header h;
     h.type = options.type;
     h.schema_version = options.schema_version;

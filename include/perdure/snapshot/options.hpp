@@ -77,6 +77,14 @@ struct snapshot_options {
      *  in snapshot_report::changed_types. In a durable state, it applies to logged commands too.
      */
     bool accepts_changed_types = false;
+
+    /** Older class versions in which a store or checkpointer saves, such as `class_version::of<ship>(0)`. The previous release can
+     *  then still load the snapshots, so a deployment can be rolled back.
+     *
+     *  A snapshot that would drop the value of a newer field fails its trial: see unsaved. Once the store has loaded a newer version
+     *  of a listed class, its snapshots keep all fields. A durable state has durable_options::written_versions instead.
+     */
+    class_versions written_versions{};
 };
 
 namespace detail {

@@ -12,6 +12,7 @@
 #include <perdure/snapshot/detail/archive/serializer_map.hpp>
 #include <perdure/snapshot/detail/archive/std_types.hpp>
 #include <perdure/snapshot/own_bytes.hpp>
+#include <perdure/snapshot/unsaved.hpp>
 #if PERDURE_SNAPSHOT_BODIES
 #include <perdure/snapshot/detail/archive/loaded_objects.hpp>
 #endif
@@ -80,6 +81,8 @@ public:
     /// Copies the next bytes as they are. Throws errc::truncated.
     void load_binary(void* address, std::size_t size)
     {
+        if (trial_ != nullptr && size != 0) [[unlikely]]
+            check_trial(address);
         get_bytes(static_cast<std::byte*>(address), size);
     }
 
@@ -157,8 +160,8 @@ private:
     [[gnu::noinline]] void get_outermost_or_watched(T& t)
     {
         failure_note note{depth_ == 0 ? this : nullptr};
-        if (depth_ != 0)
-            watch_member(detail::passed_value_of(t));
+        if (watched_depth_ != 0)
+            watch_member(detail::passed_value_of(t), within_);
         get(t);
         note.archive = nullptr;
     }
@@ -173,6 +176,7 @@ private:
         }
     };
     void note_failure() noexcept;
+    void check_trial(void const* place);
 
     // -- numbers ---------------------------------------------------------------------------------
 
@@ -350,15 +354,33 @@ private:
     {
         using key = typename S::key_type;
         remember(v);
-        std::size_t const n = get_count();
+        auto count = get_number<std::uint64_t>();
+        if constexpr (detail::has_saved_order<S, portable_iarchive>) {
+            if (count == detail::order_mark) { // Releases before 0.8.0 saved no comparator.
+                auto order = v.key_comp();
+                get(order);
+                S(order, v.get_allocator()).swap(v);
+                count = get_number<std::uint64_t>();
+            }
+        }
+        std::size_t const n = checked_count(count);
         auto const start = remaining();
         v.clear();
+        // The writer's comparator may have had another value than this one.
+        auto const in_order = [&](typename S::iterator at) {
+            if constexpr (detail::has_stateful_order<S> && !detail::has_saved_order<S, portable_iarchive>)
+                if (at != std::prev(v.end()))
+                    detail::throw_archive_error(errc::malformed,
+                                                "the keys of a set or map arrive out of order, because its "
+                                                "comparator has lost its state; give the comparator a serialize");
+            return at;
+        };
         if constexpr (detail::hashed<S>)
             v.reserve(reservable<typename S::value_type>(n));
         for (std::size_t i = 0; i < n; ++i) {
             if constexpr (!detail::map_shape<S>) {
                 with_element<key>([&](key&& k) -> key const& {
-                    return *v.emplace_hint(v.end(), std::move(k));
+                    return *in_order(v.emplace_hint(v.end(), std::move(k)));
                 });
             } else if constexpr (made_by_default<typename S::mapped_type>) {
                 typename S::iterator at;
@@ -368,7 +390,7 @@ private:
                     else
                         at = v.emplace_hint(v.end(), std::piecewise_construct,
                                             std::forward_as_tuple(std::move(k)), std::tuple<>());
-                    return at->first;
+                    return in_order(at)->first;
                 });
                 get(at->second);
             } else {
@@ -376,7 +398,7 @@ private:
                 with_element<key>([&](key&& k) -> key const& {
                     typename S::iterator at;
                     with_element<mapped>([&](mapped&& m) -> mapped& {
-                        at = v.emplace_hint(v.end(), std::move(k), std::move(m));
+                        at = in_order(v.emplace_hint(v.end(), std::move(k), std::move(m)));
                         return at->second;
                     });
                     return at->first;
@@ -828,7 +850,8 @@ private:
 
 #if PERDURE_SNAPSHOT_BODIES
 PERDURE_DECL portable_iarchive::portable_iarchive(byte_source& source, archive_limits limits)
-    : base(boost::archive::no_header), detail::archive_reader(source), limits_(limits)
+    : base(boost::archive::no_header), detail::archive_reader(source), limits_(limits),
+      held_(context_of(source).held)
 {
     set_library_version(boost::serialization::library_version_type(19));
 }
@@ -858,6 +881,11 @@ PERDURE_DECL void portable_iarchive::note_failure() noexcept
             detail::archive_place(std::exchange(within_, nullptr), offset()));
     } catch (...) { // It is only for people.
     }
+}
+
+PERDURE_DECL void portable_iarchive::check_trial(void const* place)
+{
+    trial_->check(place, offset(), within_);
 }
 
 PERDURE_DECL void portable_iarchive::register_class(pointer_serializer const& serializer)

@@ -6,13 +6,17 @@
 
 #include <perdure/snapshot/archive_io.hpp>
 #include <perdure/snapshot/detail/archive/archive_types.hpp>
+#include <perdure/snapshot/detail/archive/class_checks.hpp>
 #include <perdure/snapshot/detail/archive/has_serialize.hpp>
 #include <perdure/snapshot/detail/archive/member_kind.hpp>
+#include <perdure/snapshot/detail/archive/member_watch.hpp>
 #include <perdure/snapshot/detail/archive/serializer_map.hpp>
 #include <perdure/snapshot/detail/archive/std_types.hpp>
 #include <perdure/snapshot/detail/archive/versioned_class.hpp>
 #include <perdure/snapshot/own_bytes.hpp>
+#include <perdure/snapshot/unsaved.hpp>
 #if PERDURE_SNAPSHOT_BODIES
+#include <perdure/snapshot/detail/archive/field_list.hpp>
 #include <perdure/snapshot/detail/archive/saved_objects.hpp>
 #include <perdure/snapshot/detail/archive/shape_watch.hpp>
 #endif
@@ -53,6 +57,7 @@ struct saved_pointers;
  *  not depend on the version of Boost. Boost's own types go through Boost's headers.
  *
  *  @par Class versions  The version of a class (BOOST_CLASS_VERSION) is written with its first object.
+ *  @par Comparators     That of a set or map is saved if it has state and a `serialize`.
  *  @par Tracking        Objects saved by value are never tracked, whatever their tracking level says. Objects saved
  *                       through pointers are, so that what was shared is shared again; a class with
  *                       `track_never` is written anew at each raw or unique pointer to it.
@@ -125,6 +130,7 @@ private:
     bool detach() noexcept
     {
         sink_ = nullptr;
+        members_ = nullptr;
         begin_ = next_ = end_ = nullptr;
         before_ = 0;
         versions_.clear();
@@ -133,6 +139,7 @@ private:
     void attach(byte_sink& sink)
     {
         sink_ = &sink;
+        members_ = context_of(sink).members;
         refill();
     }
     boost::archive::detail::helper_collection& get_helper_collection()
@@ -155,9 +162,8 @@ private:
     [[gnu::noinline]] void put_outermost_or_watched(T const& t)
     {
         failure_note note{depth_ == 0 ? this : nullptr};
-        if (depth_ != 0)
-            watch_member(detail::passed_value_of(t));
-        put(t);
+        if (depth_ == 0 || watch_member(detail::passed_value_of(t)))
+            put(t);
         note.archive = nullptr;
     }
 
@@ -172,10 +178,21 @@ private:
     };
     void note_failure() noexcept;
 
-    // -- see detail::shape_watch ------------------------------------------------------------------
+    // -- see detail::shape_watch and detail::member_watch ------------------------------------------
 
-    [[gnu::cold]] void watch_object(detail::class_table::entry& type, detail::passed_object object);
-    [[gnu::cold]] void watch_member(detail::passed_value value);
+    [[gnu::cold]] void watch_object(detail::class_table::entry& type, detail::passed_object object,
+                                    detail::class_checks& checks);
+    // Returns whether to save the value.
+    [[gnu::cold]] bool watch_member(detail::passed_value const& value);
+    [[gnu::cold]] void watch_unsaved(detail::passed_value const& value);
+    template <class T>
+    friend void note_unsaved(portable_oarchive& ar, T const& member)
+    {
+        if (ar.depth_ <= ar.watched_depth_) [[unlikely]]
+            ar.watch_unsaved({std::addressof(member), nullptr, 0, 0});
+    }
+    static void list_fields(detail::class_checks const& checks, void const* object, unsigned version,
+                            class_versions const* readers, detail::field_list& to);
     [[gnu::cold]] void end_watched_object();
     void follow_watch() noexcept;
     // The bytes of `inner` come next in this archive.
@@ -333,6 +350,10 @@ private:
     void put(S const& v)
     {
         remember(v);
+        if constexpr (detail::has_saved_order<S, portable_oarchive>) {
+            put_number(detail::order_mark);
+            put(v.key_comp());
+        }
         put_elements(v, v.size());
     }
 
@@ -471,11 +492,13 @@ private:
             if (!known) {
                 auto const version = version_for_readers(
                     detail::noted_class<T>.name, detail::class_version_of<T>);
-                known = versions_.insert(key, typeid(T), version, watch_ != nullptr);
+                known = versions_.insert(
+                    key, typeid(T), version,
+                    watch_ != nullptr || (members_ != nullptr && members_->wants(detail::checks_of<T>, version)));
                 put_number(version);
             }
             if (known->is_watched && object != nullptr) [[unlikely]]
-                watch_object(*known, {object, sizeof(T), true});
+                watch_object(*known, {object, sizeof(T), true}, detail::checks_of<T>);
             if constexpr (detail::class_version_of<T> != 0)
                 return known->version;
         }
@@ -647,6 +670,8 @@ private:
     std::uint32_t depth_ = 0;
     std::uint32_t watched_depth_ = 0;
     detail::shape_watch* watch_;
+    detail::member_watch* members_;
+    detail::field_list* fields_ = nullptr; // only in list_fields
     bool has_helpers_ = false;
     bool holds_command_ = false; // see detail::has_schema
     std::type_info const* within_ = nullptr; // the innermost object's type, also after an exception
@@ -657,8 +682,8 @@ private:
 
 #if PERDURE_SNAPSHOT_BODIES
 PERDURE_DECL portable_oarchive::portable_oarchive(byte_sink& sink, archive_limits limits)
-    : base(boost::archive::no_header), sink_(&sink), limits_(limits),
-      watch_(std::exchange(shape_watch_of(sink), nullptr))
+    : base(boost::archive::no_header), sink_(&sink), limits_(limits), readers_(context_of(sink).readers),
+      watch_(std::exchange(shape_watch_of(sink), nullptr)), members_(context_of(sink).members)
 {
 }
 
@@ -701,28 +726,65 @@ PERDURE_DECL void portable_oarchive::note_failure() noexcept
 }
 
 PERDURE_DECL void portable_oarchive::watch_object(detail::class_table::entry& type,
-                                                  detail::passed_object object)
+                                                  detail::passed_object object, detail::class_checks& checks)
 {
-    type.is_watched = watch_->begin_object(type, object, position(), depth_);
+    type.is_watched = watch_ != nullptr && watch_->begin_object(type, object, position(), depth_);
+    if (members_ != nullptr &&
+        members_->begin_object({&checks, object.address, object.size, type.version, readers_, &list_fields}, depth_))
+        type.is_watched = true;
     if (type.is_watched)
         follow_watch();
 }
 
-PERDURE_DECL void portable_oarchive::watch_member(detail::passed_value value)
+PERDURE_DECL bool portable_oarchive::watch_member(detail::passed_value const& value)
 {
-    watch_->begin_member(value, position(), depth_);
+    if (fields_ != nullptr) {
+        flush();
+        return fields_->begin(value);
+    }
+    if (watch_ != nullptr)
+        watch_->begin_member(value, position(), depth_);
+    if (members_ != nullptr)
+        members_->pass(value, position(), depth_);
     follow_watch();
+    return true;
+}
+
+PERDURE_DECL void portable_oarchive::watch_unsaved(detail::passed_value const& value)
+{
+    if (fields_ != nullptr)
+        watch_member(value);
+    else if (members_ != nullptr)
+        members_->pass(value, position(), depth_);
+}
+
+PERDURE_DECL void portable_oarchive::list_fields(detail::class_checks const& checks, void const* object,
+                                                 unsigned version, class_versions const* readers,
+                                                 detail::field_list& to)
+{
+    portable_oarchive ar(to);
+    ar.readers_ = readers;
+    ar.fields_ = &to;
+    ar.depth_ = ar.watched_depth_ = 1;
+    checks.serialize(ar, object, version);
+    ar.flush();
 }
 
 PERDURE_DECL void portable_oarchive::end_watched_object()
 {
-    watch_->end_object(depth_);
+    if (watch_ != nullptr)
+        watch_->end_object(depth_);
+    if (members_ != nullptr)
+        members_->end_object(depth_);
     follow_watch();
 }
 
 PERDURE_DECL void portable_oarchive::follow_watch() noexcept
 {
-    watched_depth_ = watch_->depth();
+    watched_depth_ = members_ != nullptr ? members_->depth() : 0;
+    if (watch_ == nullptr)
+        return;
+    watched_depth_ = (std::max)(watched_depth_, watch_->depth());
     end_ += hidden_;
     hidden_ = watch_->wants_bytes() ? static_cast<std::size_t>(end_ - next_) : 0;
     end_ -= hidden_;
@@ -733,12 +795,14 @@ PERDURE_DECL void portable_oarchive::lend_watch(byte_sink& inner)
     if (watch_ != nullptr)
         watch_->origin = position();
     shape_watch_of(inner) = watch_;
+    context_of(inner).members = members_;
 }
 
 PERDURE_DECL void portable_oarchive::put_bytes_slowly(std::byte const* p, std::size_t n,
                                                       detail::number_type type)
 {
-    if (watched_depth_ != 0)
+    bool const is_watched = watched_depth_ != 0 && watch_ != nullptr;
+    if (is_watched)
         watch_->copied({p, n}, type, position(), depth_);
     end_ += std::exchange(hidden_, 0);
     while (n != 0) {
@@ -750,7 +814,7 @@ PERDURE_DECL void portable_oarchive::put_bytes_slowly(std::byte const* p, std::s
         p += part;
         n -= part;
     }
-    if (watched_depth_ != 0)
+    if (is_watched)
         follow_watch();
 }
 

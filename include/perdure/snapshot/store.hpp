@@ -358,7 +358,7 @@ private:
             if (scope.is_queued())
                 detail::queue_wait<detail::arriving<snapshot_info>>(
                     scope, store, std::forward<Handler>(handler),
-                    [save, encoded = detail::encoded_value(borrowed)](engine& e, auto who) {
+                    [save, encoded = detail::encoded_value(borrowed, store->written_versions())](engine& e, auto who) {
                         save(e, encoded, std::move(who));
                     });
             else if (scope)

@@ -52,3 +52,11 @@ add_test(NAME example/starter/replicated COMMAND ${tutorial}/replicated.sh $<TAR
 # The release is tested with GCC and its linker. Clang takes a flag that a handler sets for a constant, and mold drops the mark of weak references.
 set_source_files_properties(examples/2_patterns/replicated_upgrade.cpp DIRECTORY examples/2_patterns PROPERTIES COMPILE_OPTIONS -Wno-for-loop-analysis)
 target_link_options(example_2_patterns_sqlite_existing_code PRIVATE -fuse-ld=bfd)
+
+# The changelog's upgrade step for a new field that an older version may drop.
+set(upgrade ${PROJECT_SOURCE_DIR}/examples/2_patterns/replicated_upgrade.cpp)
+file(READ ${upgrade} source)
+if(NOT source MATCHES "perdure::unsaved")
+  string(REPLACE "archive& why;" "archive& why; else perdure::unsaved(archive, why);" source "${source}")
+  file(WRITE ${upgrade} "${source}")
+endif()

@@ -39,7 +39,11 @@ struct host {
 struct payment {
     long cents = 0;
     long unsaved_tip = 0;
-    void serialize(auto& archive, unsigned) { archive& cents; }
+    void serialize(auto& archive, unsigned)
+    {
+        archive& cents;
+        perdure::unsaved(archive, unsaved_tip);
+    }
 };
 
 /// It has no default constructor and no assignment.

@@ -90,3 +90,33 @@ TEST_CASE("replicated: a member refuses the data that it would misread", "[repli
         CHECK_THAT(third()->trouble, Catch::Contains("has changed without a new version"));
     }
 }
+
+TEST_CASE("replicated: a follower does not record its own misreading", "[replicated][format]")
+{
+    using namespace std::chrono_literals;
+    what = changed::nothing;
+    simulated_group<> group;
+    group.install(3, [](world const& w, perdure::replicated_options o) {
+        return std::make_shared<member>(w, std::move(o));
+    });
+    auto const at = [&group](perdure::member_id id) { return group.process_of<member>(id); };
+    auto const restart_third = [&](changed release) {
+        what = release;
+        group.machines.restart(group.name(3));
+        REQUIRE(group.machines.run_until([&] { return at(3) && at(3)->opened; }, 20s));
+        group.machines.run_for(2s);
+    };
+    group.machines.run_for(3s);
+    group.machines.kill(group.name(3));
+    group.machines.run_for(3s);
+    REQUIRE(
+        !group.error_of([&](auto done) { at(1)->first.async_execute(deposit{.whole = 7}, done); }));
+    group.machines.run_for(1s);
+
+    restart_third(changed::command);
+    REQUIRE(at(3)->first.state().whole == 0);
+    group.machines.kill(group.name(3));
+    restart_third(changed::nothing);
+    CHECK(at(3)->trouble.empty());
+    CHECK(at(3)->first.state().whole == 7);
+}

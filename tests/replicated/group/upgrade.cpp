@@ -67,6 +67,8 @@ struct add {
         archive& by;
         if (version >= 1)
             archive& why;
+        else
+            perdure::unsaved(archive, why);
     }
 };
 struct multiply {
@@ -421,11 +423,13 @@ TEST_CASE("command forms: a command is written as older programs read it, or not
     CHECK(codec::encode(in, own) == codec::encode(in));
     auto older = own;
     older.classes[static_cast<std::size_t>(known(own) - own.classes.begin())].version = 1;
-    CHECK(std::get<move_in>(written_for(older, in)).to[0].street == "Main Street");
-    CHECK(std::get<move_in>(written_for(older, in)).to[0].country.empty());
+    CHECK_THROWS_WITH(codec::encode(in, older),
+                      Catch::Contains("address is written in version 1, which drops value 2"));
+    command const at_home = move_in{{{"Main Street", ""}}};
+    CHECK(std::get<move_in>(written_for(older, at_home)).to[0].street == "Main Street");
 
     older.alternatives = 1;
-    CHECK(written_for(older, in).index() == 0);
+    CHECK(written_for(older, at_home).index() == 0);
     CHECK_THROWS_WITH(codec::encode(move_out(), older),
                       Catch::Contains("does not know this command"));
 

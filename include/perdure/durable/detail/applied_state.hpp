@@ -208,7 +208,8 @@ public:
                       error_code& ec, char const*& reason, error_code& refused)
     {
         auto const* const record = decode_(bytes);
-        auto* const watch = command.archives ? shapes_.begin(at, bytes) : nullptr;
+        auto* const watch =
+            command.archives ? shapes_.begin(at, bytes, command.is_proposed) : nullptr;
         if (watch)
             command.archives->watch = watch;
         decode_command(types_, command, record, reason, refused);

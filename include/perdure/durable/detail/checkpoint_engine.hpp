@@ -96,8 +96,12 @@ public:
 
     checkpoint_bytes encode(State const& state) const
     {
+        return encode(state, store_ ? store_->written_versions() : nullptr);
+    }
+    checkpoint_bytes encode(State const& state, class_versions const* written) const
+    {
         return checkpoint_bytes(state, world_.blocking_files(), place_,
-                                options_.encrypts == true ? options_.keys.get() : nullptr);
+                                options_.encrypts == true ? options_.keys.get() : nullptr, written);
     }
 
     asio::any_io_executor const& executor() const noexcept { return executor_; }
@@ -154,10 +158,10 @@ public:
                 refuse(ec, "the directory cannot be listed");
             // A crash has prevented the note, or the snapshot is not from this version's checkpointer.
             if (!first && has_loaded && !log_view<any_world>{*log}.options().read_only)
-                unnoted = measure(state, from);
+                unnoted = measure(state, from, *store);
         }
         replay(*log, from, visitor, has_loaded ? std::nullopt : first,
-               [&] { check_replayed(state, *first, loaded.report, log->id()); });
+               [&] { check_replayed(state, *first, loaded.report, log->id(), *store); });
         if (unnoted) // After an error, the next checkpoint tries again.
             unnoted->write(files, place_, log->id(), ec);
         has_note_ = first || (unnoted && !ec);
@@ -201,17 +205,19 @@ private:
     }
 
     /// Nothing if the state cannot be encoded.
-    std::optional<first_checkpoint> measure(State const& state, position next) const
+    std::optional<first_checkpoint> measure(State const& state, position next,
+                                            snapshot_engine const& store) const
     {
-        auto const bytes = encode(state);
+        auto const bytes = encode(state, store.written_versions());
         return bytes.error ? std::nullopt : std::optional(first_checkpoint::of(bytes, next));
     }
 
     void check_replayed(State const& state, first_checkpoint const& first,
-                        snapshot_report const& report, wal_format::log_id const& log) const
+                        snapshot_report const& report, wal_format::log_id const& log,
+                        snapshot_engine const& store) const
     {
         auto const* const rejected = rejected_snapshot(report);
-        auto const replayed = measure(state, first.next);
+        auto const replayed = measure(state, first.next, store);
         if (!replayed || !first.had_more_than(*replayed, rejected != nullptr))
             return;
         refuse(rejected ? errc::cannot_decode : errc::acknowledged_data_lost,

@@ -214,6 +214,13 @@ struct durable_codec {
             load_beside(ar, *image.loaded);
         if (ar.remaining() != 0)
             throw_archive_error(errc::malformed, "bytes are left over behind the state");
+        check_copy(context_of(source).original, [&](byte_sink& sink) {
+            portable_oarchive again(sink, limits);
+            image.loaded->save(again);
+            for (auto const& [name, other] : image.loaded->beside)
+                if (other->used)
+                    other->save(again);
+        });
     }
 
 private:

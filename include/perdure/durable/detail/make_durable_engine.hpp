@@ -29,7 +29,7 @@ std::shared_ptr<state_engine> make_durable_engine(World const& world, durable_op
     auto options = checked(std::move(given));
     durable_codec codec{types, options.archive};
     codec.types.opens_sessions_late = true;
-    hold_versions(codec.types, options.written_versions);
+    hold_versions(codec.types, options);
     auto const database = types.database ? types.database(world, options, codec.types) : nullptr;
     auto const trials = try_snapshots(options, codec, world.blocking_files());
     auto const watcher = watch_disk(options);

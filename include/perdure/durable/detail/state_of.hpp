@@ -60,6 +60,9 @@ public:
     template <class Factory>
     typed_state(Factory const& make, state_use use) : value(make(use))
     {
+        // The factory may give the live state other values than a loaded one.
+        if constexpr (!database_state<State>)
+            checks_of<State>.unseen = 0;
     }
 
     void save([[maybe_unused]] portable_oarchive& ar) const final

@@ -9,6 +9,7 @@
 #include <perdure/detail/recent_hashes.hpp>
 #include <perdure/durable/archive_command_codec.hpp>
 #include <perdure/error.hpp>
+#include <perdure/snapshot/unsaved.hpp>
 #include <perdure/workflow/detail/format_rules.hpp>
 #include <perdure/workflow/detail/signal_backlog.hpp>
 #include <perdure/workflow/detail/signal_index.hpp>
@@ -56,6 +57,7 @@ struct workflow_entry {
     void serialize(auto& archive, unsigned)
     {
         archive& what& name& number& time& failed& error& result;
+        perdure::unsaved(archive, type);
     }
 };
 
@@ -102,7 +104,11 @@ struct workflow_outcome {
     std::uint64_t type = 0;          ///< The fingerprint of that value's type; 0: unknown.
 
     /// Saves or loads the fields of format 1.
-    void serialize(auto& archive, unsigned) { archive& failed& error& result; }
+    void serialize(auto& archive, unsigned)
+    {
+        archive& failed& error& result;
+        perdure::unsaved(archive, type);
+    }
 };
 
 /// A workflow's history: all that it needs to resume in another process.
@@ -155,6 +161,8 @@ struct workflow_journal {
         auto& stored = backlog ? all : entries;
         archive& function& version& seed& begun& arguments& stored& round& fruitless& deaths&
             last_death& attempts;
+        perdure::unsaved(archive, entries, arguments_type, identity, epoch, format, unique_keys,
+                         last_progress);
     }
     /// Saves or loads the fields that format 2 adds, after those of format 1.
     void serialize_format_2(auto& archive)
@@ -228,6 +236,9 @@ struct workflow_command {
                 tag |= kept_flag;
         }
         archive& tag& id& epoch& round;
+        // Each kind and format saves only the fields that it uses.
+        perdure::unsaved(archive, what, journal, entry, change, outcome, kept, heard, time, format,
+                         ids_kept, received);
         if constexpr (std::remove_reference_t<decltype(archive)>::is_loading::value) {
             what = static_cast<kind>(tag & ~(format_flag | kept_flag));
             format = (tag & format_flag) == 0 ? 1 : 2;

@@ -8,7 +8,7 @@
 #include <perdure/error.hpp>
 #include <perdure/snapshot/archive_io.hpp>
 #include <perdure/snapshot/codec.hpp>
-#include <perdure/snapshot/detail/archive/shape_watch.hpp>
+#include <perdure/snapshot/detail/archive/save_notes.hpp>
 #include <perdure/snapshot/detail/store/chunk_cipher.hpp>
 #include <perdure/snapshot/detail/store/process_memory.hpp>
 #include <perdure/snapshot/detail/store/reader.hpp>
@@ -39,14 +39,16 @@ public:
     /// Blocks. A failure sets `error`.
     /// @param directory  gets the file, if one is needed
     /// @param keys       encrypt that file; may be null
+    /// @param readers    see portable_oarchive::write_for
     template <class State>
     checkpoint_bytes(State const& state, any_files files, std::string const& directory,
-                     snapshot_keys const* keys)
+                     snapshot_keys const* keys, class_versions const* readers)
+        : written(readers != nullptr ? *readers : class_versions())
     {
         sink to(*this, files, directory, keys);
         translate_encode(
             [&] {
-                shapes_ = record_shapes(to, [&] { portable_codec().encode(state, to); });
+                notes_.record(to, readers, [&] { portable_codec().encode(state, to); });
                 to.finish();
             },
             error, &reason);
@@ -54,6 +56,7 @@ public:
             pieces_.clear();
     }
 
+    class_versions written; ///< See snapshot_options::written_versions.
     error_code error;
     std::string reason; ///< In the words of the type's exception.
     std::uint64_t size = 0;
@@ -62,7 +65,7 @@ public:
     /// Writes the bytes, and frees them on the way. Blocks, and throws the errors of the file.
     void move_to(byte_sink& to)
     {
-        pass_shapes(shapes_, to);
+        notes_.pass_to(to);
         for (auto& piece : pieces_)
             copy_to(to, std::exchange(piece, {}));
         auto const file = std::move(file_);
@@ -179,7 +182,7 @@ private:
     };
 
     std::vector<std::vector<std::byte>> pieces_;
-    std::vector<std::byte> shapes_; ///< See shape_watch.
+    save_notes notes_;
     /// Has the bytes after the pieces. It is shared, because a deferred operation may be copied.
     std::shared_ptr<any_files::file> file_;
     std::uint64_t in_file_ = 0;

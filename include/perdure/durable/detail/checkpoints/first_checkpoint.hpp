@@ -13,6 +13,7 @@
 #include <perdure/wal/position.hpp>
 #include <perdure/world/detail/any_world.hpp>
 
+#include <algorithm>
 #include <charconv>
 #include <cstdint>
 #include <optional>
@@ -37,6 +38,10 @@ struct first_checkpoint {
         class_versions all;
         for (auto const* c = versioned_class::newest; c; c = c->next)
             all.push_back({c->name, c->version});
+        for (auto& c : all)
+            for (auto const& limit : state.written)
+                if (limit.name == c.name)
+                    c.version = (std::min)(c.version, limit.version);
         return {next, state.size, state.hash, sum_of_versions(all)};
     }
 

@@ -68,9 +68,12 @@ public:
     /// The watch for decoding a new command; null if there is none.
     shape_watch* begin() const noexcept { return recorder_.get(); }
     /// The same for a record of the log.
-    shape_watch* begin(position at, std::span<std::byte const> record)
+    /// @param is_own  this process has encoded it. Any other record may be misread here, so it is no sample.
+    shape_watch* begin(position at, std::span<std::byte const> record, bool is_own)
     {
-        return at <= last_loaded_ && find_sample(at, record) ? checker_.get() : begin();
+        if (at <= last_loaded_ && find_sample(at, record))
+            return checker_.get();
+        return is_own ? begin() : nullptr;
     }
     /// Returns why the record must be refused, until the next call; null if it is good.
     /// @param at  0 if the command is not in the log

@@ -7,10 +7,8 @@
 #include <perdure/detail/bad_value.hpp>
 #include <perdure/durable/detail/commands/command_forms.hpp>
 #include <perdure/durable/detail/durable_types.hpp>
+#include <perdure/durable/options.hpp>
 #include <perdure/snapshot/detail/archive/held_versions.hpp>
-#include <perdure/snapshot/detail/archive/versioned_class.hpp>
-
-#include <boost/core/demangle.hpp>
 
 #include <algorithm>
 #include <memory>
@@ -20,20 +18,15 @@ namespace perdure::detail {
 /// Applies durable_options::written_versions. The program then passes for one that reads only these
 /// versions, so a group holds its commands back as for an older member.
 /// @throws std::invalid_argument if the program saves no class of a listed name
-inline void hold_versions(durable_types& types, class_versions const& limits)
+inline void hold_versions(durable_types& types, durable_options const& options)
 {
+    if (!options.snapshots.written_versions.empty()) // Commands would not obey it.
+        throw_bad_value("snapshot_options::written_versions", "set",
+                        "a state has durable_options::written_versions instead");
+    auto const& limits = options.written_versions;
     if (limits.empty())
         return;
-    for (auto const& limit : limits) {
-        auto const* known = versioned_class::newest;
-        while (known && known->name != limit.name)
-            known = known->next;
-        if (!known)
-            throw_bad_value("durable_options::written_versions",
-                            boost::core::demangle(limit.name.c_str()),
-                            "a class with a version that this program saves");
-    }
-    types.held = std::make_shared<held_versions>(limits);
+    types.held = std::make_shared<held_versions>(limits, "durable_options::written_versions");
     types.forms = [own = types.forms, limits] {
         auto forms = own();
         for (auto& c : forms.classes)

@@ -108,6 +108,8 @@ public:
             image.sessions = client_sessions(state().sessions());
             codec_.encode(image, sink);
             image.sessions = {};
+            if (auto* const members = context_of(sink).members)
+                members->forget_places();
         }
         discard();
     }

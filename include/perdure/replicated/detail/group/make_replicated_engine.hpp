@@ -51,7 +51,7 @@ replicated_engine make_replicated_engine(World const& world, replicated_options&
     wait_for_space(storage, "the log of this member");
     auto const watcher = watch_disk(storage);
     durable_codec codec{types, storage.archive, snapshot_layout::of_member()};
-    hold_versions(codec.types, storage.written_versions);
+    hold_versions(codec.types, storage);
     codec.types.beside = new_shared<std::map<std::string, durable_types>>();
     auto const database = types.database ? types.database(world, storage, codec.types) : nullptr;
     auto const trials = try_snapshots(storage, codec, world.blocking_files());

@@ -9,6 +9,7 @@
 #include <perdure/snapshot/detail/archive/member_kind.hpp>
 #if PERDURE_SNAPSHOT_BODIES
 #include <perdure/snapshot/detail/archive/shape_watch.hpp>
+#include <perdure/snapshot/detail/archive/trial_watch.hpp>
 #endif
 
 #include <algorithm>
@@ -25,8 +26,11 @@ namespace perdure::detail {
 class archive_reader {
 public:
     explicit archive_reader(byte_source& source)
-        : watch_(std::exchange(shape_watch_of(source), nullptr)), source_(&source), rest_(source.rest())
+        : watch_(std::exchange(shape_watch_of(source), nullptr)), trial_(context_of(source).trial),
+          source_(&source), rest_(source.rest())
     {
+        if (trial_ != nullptr) // It sees every value.
+            watched_depth_ = UINT32_MAX;
     }
 
     // Bytes that were not read yet.
@@ -78,9 +82,9 @@ public:
     }
 
     // Every element takes a byte or more (the writer pads), so a larger count cannot be true.
-    std::size_t get_count(std::size_t bytes_each = 1)
+    std::size_t get_count(std::size_t bytes_each = 1) { return checked_count(get_number<std::uint64_t>(), bytes_each); }
+    std::size_t checked_count(std::uint64_t n, std::size_t bytes_each = 1) const
     {
-        auto const n = get_number<std::uint64_t>();
         if (n > remaining() / bytes_each)
             throw_archive_error(errc::too_large, "a count exceeds the bytes that remain");
         return checked_size(n);
@@ -116,9 +120,9 @@ protected:
 
     std::uint64_t offset() const noexcept { return size_ - remaining(); }
 
-    // See shape_watch.
+    // See shape_watch and trial_watch.
     [[gnu::cold]] void watch_object(class_table::entry& type, passed_object object);
-    [[gnu::cold]] void watch_member(passed_value value);
+    void watch_member(passed_value const& value, std::type_info const* within);
     [[gnu::cold]] void watch_split() noexcept;
     [[gnu::cold]] void end_watched_object();
     void lend_watch(byte_source& inner);
@@ -131,6 +135,7 @@ protected:
     std::uint32_t depth_ = 0;
     std::uint32_t watched_depth_ = 0;
     shape_watch* watch_;
+    trial_watch* trial_;
 
 private:
     [[gnu::cold]] void get_bytes_slowly(std::byte* p, std::size_t n, number_type type);
@@ -154,8 +159,12 @@ PERDURE_DECL void archive_reader::watch_object(class_table::entry& type, passed_
         follow_watch();
 }
 
-PERDURE_DECL void archive_reader::watch_member(passed_value value)
+PERDURE_DECL void archive_reader::watch_member(passed_value const& value, std::type_info const* within)
 {
+    if (trial_ != nullptr)
+        trial_->check(value.place, offset(), within);
+    if (watch_ == nullptr || depth_ == 0)
+        return;
     watch_->begin_member(value, offset(), depth_);
     follow_watch();
 }
@@ -168,6 +177,8 @@ PERDURE_DECL void archive_reader::watch_split() noexcept
 
 PERDURE_DECL void archive_reader::end_watched_object()
 {
+    if (watch_ == nullptr)
+        return;
     watch_->end_object(depth_);
     follow_watch();
 }
@@ -177,11 +188,12 @@ PERDURE_DECL void archive_reader::lend_watch(byte_source& inner)
     if (watch_ != nullptr)
         watch_->origin = offset();
     shape_watch_of(inner) = watch_;
+    context_of(inner).trial = trial_;
 }
 
 PERDURE_DECL void archive_reader::follow_watch() noexcept
 {
-    watched_depth_ = watch_->depth();
+    watched_depth_ = trial_ != nullptr ? UINT32_MAX : watch_->depth();
     show_hidden();
     hidden_ = watch_->wants_bytes() ? static_cast<std::size_t>(end_ - next_) : 0;
     end_ -= hidden_;
@@ -203,7 +215,7 @@ PERDURE_DECL void archive_reader::get_bytes_slowly(std::byte* p, std::size_t n, 
         p += part;
         n -= part;
     }
-    if (watched_depth_ == 0)
+    if (watched_depth_ == 0 || watch_ == nullptr)
         return;
     watch_->copied(all, type, offset() - all.size(), depth_);
     follow_watch();

@@ -219,7 +219,7 @@ public:
         void const* key = nullptr;
         std::type_info const* type = nullptr;
         std::uint32_t version = 0;
-        bool is_watched = false; // The archive's shape_watch wants more objects of the class.
+        bool is_watched = false; // One of the archive's watches wants more objects of the class.
     };
 
     class_table() = default;

@@ -6,6 +6,7 @@
 
 #include <boost/serialization/serialization.hpp>
 
+#include <cstdint>
 #include <type_traits>
 
 // Whether a type says how it is serialized, so that one sentence can say so if it does not.
@@ -43,6 +44,24 @@ consteval bool has_serialize()
     else
         return serialize_probe::function<Archive, T> || serialize_probe::member<T>;
 }
+
+/// A set or map whose order depends on the value of its comparator.
+template <class S>
+concept has_stateful_order = !std::is_empty_v<typename S::key_compare>;
+
+template <class Order, class Archive>
+concept serializable_order =
+    std::is_class_v<Order> && std::is_swappable_v<Order> &&
+    (serialize_probe::function<Archive, Order> ||
+     requires(Order& order, Archive& ar) { order.serialize(ar, 0U); } ||
+     (!std::is_final_v<Order> && serialize_probe::member<Order>));
+
+/// The archive saves that comparator with the elements.
+template <class S, class Archive>
+concept has_saved_order = has_stateful_order<S> && serializable_order<typename S::key_compare, Archive>;
+
+/// In place of a count: the comparator comes first.
+inline constexpr std::uint64_t order_mark = UINT64_MAX;
 
 } // namespace perdure::detail
 

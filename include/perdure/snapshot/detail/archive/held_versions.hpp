@@ -4,7 +4,11 @@
 #ifndef PERDURE_SNAPSHOT_DETAIL_ARCHIVE_HELD_VERSIONS_HPP
 #define PERDURE_SNAPSHOT_DETAIL_ARCHIVE_HELD_VERSIONS_HPP
 
+#include <perdure/detail/bad_value.hpp>
 #include <perdure/snapshot/archive_io.hpp>
+#include <perdure/snapshot/detail/archive/versioned_class.hpp>
+
+#include <boost/core/demangle.hpp>
 
 #include <atomic>
 #include <cstdint>
@@ -22,10 +26,25 @@ namespace perdure::detail {
  */
 class held_versions {
 public:
-    explicit held_versions(class_versions limits) : limits_(std::move(limits)) {}
+    /// @param option  the name of the option that lists them
+    /// @throws std::invalid_argument if the program saves no class of a listed name
+    held_versions(class_versions limits, char const* option) : limits_(std::move(limits))
+    {
+        for (auto const& limit : limits_) {
+            auto const* known = versioned_class::newest;
+            while (known && known->name != limit.name)
+                known = known->next;
+            if (!known)
+                throw_bad_value(option, boost::core::demangle(limit.name.c_str()),
+                                "a class with a version that this program saves");
+        }
+    }
 
-    /// For portable_oarchive::write_for. Null once the hold is released.
-    class_versions const* for_saving() const noexcept { return is_released_ ? nullptr : &limits_; }
+    /// For portable_oarchive::write_for. Null if there is no hold, or once it is released.
+    class_versions const* for_saving() const noexcept
+    {
+        return is_released_ || limits_.empty() ? nullptr : &limits_;
+    }
 
     /// An archive has read a class, whose name is that of class_version.
     void on_read(char const* name, std::uint32_t version) noexcept

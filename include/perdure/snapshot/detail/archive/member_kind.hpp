@@ -7,6 +7,7 @@
 #include <perdure/snapshot/detail/archive/archive_types.hpp>
 #include <perdure/snapshot/detail/archive/std_types.hpp>
 
+#include <boost/serialization/array_wrapper.hpp>
 #include <boost/serialization/nvp.hpp>
 
 #include <cstddef>
@@ -118,7 +119,14 @@ struct passed_value {
     char const* name; ///< Null if it has none.
     std::uint32_t kind;
     std::uint8_t number_size; ///< Its size in memory if it is a single number; otherwise 0.
+    void const volatile* place = address; ///< Of its data, if it is a wrapper.
 };
+
+/// Larger than any object if the part lies before it.
+inline std::size_t offset_in(void const volatile* object, void const volatile* part) noexcept
+{
+    return reinterpret_cast<std::uintptr_t>(part) - reinterpret_cast<std::uintptr_t>(object);
+}
 
 template <class T>
 passed_value passed_value_of(T const& value, char const* name = nullptr) noexcept
@@ -126,6 +134,12 @@ passed_value passed_value_of(T const& value, char const* name = nullptr) noexcep
     constexpr bool is_number = (std::is_arithmetic_v<T> || std::is_enum_v<T>)&&sizeof(T) <= 8;
     return {std::addressof(value), name, kind_of_member<std::remove_cv_t<T>>,
             static_cast<std::uint8_t>(is_number ? sizeof(T) : 0)};
+}
+template <class T>
+passed_value passed_value_of(boost::serialization::array_wrapper<T> const& array,
+                             char const* name = nullptr) noexcept
+{
+    return {&array, name, kind_from('c'), 0, array.address()};
 }
 template <class T>
 passed_value passed_value_of(boost::serialization::nvp<T> const& pair,

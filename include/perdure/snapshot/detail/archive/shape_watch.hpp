@@ -112,23 +112,6 @@ private:
     std::vector<shape_change> changes_;
 };
 
-/// For a value that is encoded before its save begins. `encode()` writes it to `sink`.
-template <class Encode>
-std::vector<std::byte> record_shapes(byte_sink& sink, Encode encode)
-{
-    shape_watch watch;
-    shape_watch_of(sink) = &watch;
-    encode();
-    shape_watch_of(sink) = nullptr;
-    return watch.take_record();
-}
-/// Gives that record to the sink that gets the value's bytes.
-inline void pass_shapes(std::span<std::byte const> record, byte_sink& sink)
-{
-    if (auto* const watch = shape_watch_of(sink))
-        watch->adopt(record);
-}
-
 /// Sorts the changes that a watch has found. Returns the reason to refuse its archive, if any.
 /// @param accepts  see snapshot_options::accepts_changed_types
 PERDURE_DECL std::string judge_changes(shape_watch const& watch, bool accepts,
@@ -170,9 +153,7 @@ PERDURE_DECL void shape_watch::begin_member(passed_value const& value, std::uint
     if (++object.calls > calls_max || object.members.size() == object_shape::members_max)
         return end_object(depth);
     auto const address = const_cast<void const*>(value.address);
-    auto const place = reinterpret_cast<std::uintptr_t>(address) -
-                       reinterpret_cast<std::uintptr_t>(object.passed.address);
-    object.wants_bytes = place < object.passed.size;
+    object.wants_bytes = offset_in(object.passed.address, address) < object.passed.size;
     if (!object.wants_bytes)
         return;
     std::string name = value.name != nullptr ? value.name : "";

@@ -6,6 +6,7 @@
 
 #include <perdure/detail/fifo.hpp>
 #include <perdure/detail/new_shared.hpp>
+#include <perdure/snapshot/detail/archive/member_watch.hpp>
 #include <perdure/snapshot/detail/archive/shape_watch.hpp>
 #include <perdure/snapshot/detail/store/snapshot_engine.hpp>
 #include <perdure/snapshot/detail/store/store_state.hpp>
@@ -110,6 +111,15 @@ protected:
     /// Whether all chunks have been produced.
     virtual bool is_whole() const = 0;
 
+    /// For the sink of a partition, before its first byte.
+    void prepare(byte_sink& sink, std::uint16_t partition = 0)
+    {
+        if (partition == 0)
+            shape_watch_of(sink) = &shapes_;
+        context_of(sink) = {partition == 0 ? &members_ : nullptr,
+                            state_->inventory().held->for_saving()};
+    }
+
     /// Before members of a derived class are destroyed: they may own the store, which would cancel *this.
     void leave() noexcept { state_->remove(*this); }
     bool given_up() const { return failed_ || waiting.empty(); }
@@ -183,9 +193,10 @@ protected:
     fifo<chunk> chunks_;  ///< Not written yet.
     bool writing_ = true; ///< A job is under way, or it has not started, or has ended.
     error_code failed_;
-    std::string detail_;            ///< Describes the error.
-    shape_watch shapes_;            ///< For the archive of the first partition.
-    bool is_watched_whole_ = false; ///< The watch sees nothing after start().
+    std::string detail_; ///< Describes the error.
+    shape_watch shapes_; ///< For the archive of the first partition.
+    member_watch members_ = member_watch::of_snapshot(); ///< The same, and for its trial.
+    bool is_watched_whole_ = false;                      ///< The watch sees nothing after start().
 
 private:
     static constexpr std::uint32_t first_user_codec = 1000;
@@ -256,7 +267,15 @@ private:
             then{this->shared_from_this(), &chunked_save::tried}, false);
     }
 
-    void try_loading(error_code& ec) { why_ = state_->catalogue.trial(info_.id, trial_, ec); }
+    void try_loading(error_code& ec)
+    {
+        auto* original = &members_;
+        auto const load = [&](byte_source& partition) {
+            context_of(partition).original = std::exchange(original, nullptr);
+            trial_(partition);
+        };
+        why_ = state_->catalogue.trial(info_.id, load, ec);
+    }
     void tried(error_code ec)
     {
         refused_ = ec;

@@ -6,7 +6,7 @@
 
 #include <perdure/detail/fifo.hpp>
 #include <perdure/snapshot/archive_io.hpp>
-#include <perdure/snapshot/detail/archive/shape_watch.hpp>
+#include <perdure/snapshot/detail/archive/save_notes.hpp>
 #include <perdure/snapshot/detail/store/snapshot_engine.hpp>
 
 #include <algorithm>
@@ -23,10 +23,11 @@ namespace perdure::detail {
 /// the store the same bytes, or the same failure, once.
 class encoded_value final : public snapshot_value, private byte_sink {
 public:
-    explicit encoded_value(snapshot_value const& value)
+    /// @param readers  see portable_oarchive::write_for
+    encoded_value(snapshot_value const& value, class_versions const* readers)
     {
         try {
-            shapes_ = record_shapes(*this, [&] { value.encode(*this); });
+            notes_.record(*this, readers, [&] { value.encode(*this); });
         } catch (...) {
             thrown_ = std::current_exception();
         }
@@ -40,7 +41,7 @@ public:
             sink.failed(where_);
             std::rethrow_exception(thrown_);
         }
-        pass_shapes(shapes_, sink);
+        notes_.pass_to(sink);
         auto room = sink.exchange(0);
         for (; !pieces_.empty(); pieces_.pop_front())
             for (std::span<std::byte const> rest = pieces_.front(); !rest.empty();) {
@@ -68,7 +69,7 @@ private:
     /// Each is freed when the store has it, so that a large value is not in memory twice.
     mutable fifo<std::vector<std::byte>> pieces_;
     std::size_t used_ = 0; ///< Of the last piece.
-    std::vector<std::byte> shapes_;
+    save_notes notes_;
     std::exception_ptr thrown_;
     std::string where_;
 };

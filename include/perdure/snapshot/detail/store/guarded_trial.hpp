@@ -5,6 +5,7 @@
 #define PERDURE_SNAPSHOT_DETAIL_STORE_GUARDED_TRIAL_HPP
 
 #include <perdure/snapshot/archive_io.hpp>
+#include <perdure/snapshot/detail/archive/trial_watch.hpp>
 #include <perdure/snapshot/detail/store/process_memory.hpp>
 #include <perdure/snapshot/detail/store/watched_source.hpp>
 
@@ -21,7 +22,8 @@ inline constexpr std::uint64_t large_trial_bytes = 4 << 20;
 /* Calls `load(byte_source&)`, which builds a second state and forgets it, and gives that memory back
  * to the system. It blocks, and throws the exceptions of `load` that no lack of memory explains.
  *
- * Returns why it gave up before memory ran out; empty if the state has loaded.
+ * Returns why it gave up before memory ran out, or before it would have written to a variable that
+ * the live process shares; empty if the state has loaded.
  */
 template <class Load, class Files>
 std::string guarded_trial(Load const& load, byte_source& source, Files files)
@@ -47,9 +49,11 @@ std::string guarded_trial(Load const& load, byte_source& source, Files files)
     memory_guard const guard{room || bytes >= large_trial_bytes};
     watched_source watched(source, files, room.value_or(0) / 4); // Commands continue meanwhile.
     try {
-        load(room ? watched : source);
+        context_of(watched) = context_of(source);
+        byte_source& from = room ? watched : source;
+        auto given_up = watched_trial(from, [&] { load(from); });
         if (!watched.has_stopped())
-            return {};
+            return given_up;
     } catch (std::bad_alloc const&) {
         room = room ? room : scarce_room();
         if (!room)

@@ -101,6 +101,7 @@ std::string decode_snapshot(snapshot_inventory<Backend>& store, std::uint64_t id
     std::uint32_t ended = 0, first_failed = count;
     auto const decode = [&](std::uint32_t partition) {
         partition_source source(chunks, frame, partition, &turns);
+        context_of(source).held = store.held.get();
         if (watch && partition == 0)
             shape_watch_of(source) = &*watch;
         error_code failed;

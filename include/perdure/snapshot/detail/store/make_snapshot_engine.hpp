@@ -52,6 +52,10 @@ public:
     void cancel_all() override { state_->cancel_all(); }
 
     void share_nothing() override { state_->shares_nothing = true; }
+    class_versions const* written_versions() const noexcept override
+    {
+        return state_->inventory().held->for_saving();
+    }
     std::shared_ptr<snapshot_save> save(snapshot_value const& value) override
     {
         auto op = new_shared<save_operation<state>>(state_, state_->catalogue.options().trial_load);

@@ -33,7 +33,7 @@ public:
     {
         BOOST_ASSERT(!whole_ && this->chunks_.empty());
         std::string said;
-        shape_watch_of(sink_) = &this->shapes_;
+        this->prepare(sink_);
         translate_encode(
             [&] {
                 value.encode(sink_);

@@ -23,8 +23,10 @@ namespace perdure::detail {
 // Turns one source into chunks. Used by one slice at a time, on the loop or elsewhere.
 class slice_producer {
 public:
-    slice_producer(std::unique_ptr<slice_source> source, archive_limits limits, shape_watch* watch)
-        : source_(std::move(source)), sink_(take_chunk{&chunks_}), archive_(watched(sink_, watch), limits)
+    // `prepare(byte_sink&)` sees the sink before the archive does.
+    template <class Prepare>
+    slice_producer(std::unique_ptr<slice_source> source, archive_limits limits, Prepare prepare)
+        : source_(std::move(source)), sink_(take_chunk{&chunks_}), archive_((prepare(sink_), sink_), limits)
     {
     }
     slice_producer(slice_producer const&) = delete;
@@ -55,12 +57,6 @@ public:
     fifo<chunk_buffer> take() { return chunks_.take_all(); }
 
 private:
-    static byte_sink& watched(byte_sink& sink, shape_watch* watch) noexcept
-    {
-        shape_watch_of(sink) = watch;
-        return sink;
-    }
-
     struct take_chunk {
         fifo<chunk_buffer>* to;
         chunk_buffer operator()(chunk_buffer b) const
@@ -101,21 +97,20 @@ public:
           elsewhere_(std::move(elsewhere))
     {
         std::uint16_t partition = 0;
-        auto* watch = &this->shapes_;
         for (auto& s : sources)
-            parts_.emplace_back(std::move(s), options_.archive, std::exchange(watch, nullptr)).partition =
-                partition++;
+            parts_.emplace_back(std::move(s), *this, partition++);
     }
     ~sliced_save() override { this->leave(); }
 
 private:
     struct part {
-        part(std::unique_ptr<slice_source> s, archive_limits limits, shape_watch* watch)
-            : producer(std::move(s), limits, watch)
+        part(std::unique_ptr<slice_source> s, sliced_save& save, std::uint16_t number)
+            : producer(std::move(s), save.options_.archive, [&](byte_sink& sink) { save.prepare(sink, number); }),
+              partition(number)
         {
         }
         slice_producer producer;
-        std::uint16_t partition = 0;
+        std::uint16_t partition;
         std::uint32_t waiting = 0; // chunks
         bool running = false;
     };

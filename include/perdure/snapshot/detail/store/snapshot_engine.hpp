@@ -86,6 +86,8 @@ public:
 
     /// The next save shares no chunk with older snapshots, because one of these is damaged.
     virtual void share_nothing() = 0;
+    /// The class versions in which to encode a value now; null: the newest. Any thread may call it.
+    virtual class_versions const* written_versions() const noexcept = 0;
     /// Encodes the value before it returns.
     virtual std::shared_ptr<snapshot_save> save(snapshot_value const&) = 0;
     /// One source a partition; on the loop, or on `elsewhere`. If that is empty, in file jobs of their own.

@@ -8,6 +8,7 @@
 #include <perdure/detail/invariant.hpp>
 #include <perdure/error.hpp>
 #include <perdure/snapshot/backend.hpp>
+#include <perdure/snapshot/detail/archive/held_versions.hpp>
 #include <perdure/snapshot/detail/store/chunk_sharing.hpp>
 #include <perdure/snapshot/detail/store/reader.hpp>
 #include <perdure/snapshot/detail/store/snapshot_listing.hpp>
@@ -53,6 +54,9 @@ public:
 
     Backend backend;
     snapshot_options options;
+    /// Any thread may use it.
+    std::shared_ptr<held_versions> held = std::make_shared<held_versions>(
+        options.written_versions, "snapshot_options::written_versions");
     std::vector<compressor> known;
     chunk_sharing sharing;
     std::set<std::uint64_t> unusable; ///< Passed over by a load, and still there.

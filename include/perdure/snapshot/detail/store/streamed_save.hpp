@@ -34,7 +34,7 @@ public:
           encode_(std::move(encode)),
           encoded_(std::move(encoded))
     {
-        shape_watch_of(pipe_) = &this->shapes_;
+        this->prepare(pipe_);
     }
     ~streamed_save() override { this->leave(); }
 
