@@ -142,6 +142,33 @@ TEST_CASE("retry: R14 what may have taken effect is done again only if that is d
     CHECK(twice->ec == error_code());
 }
 
+TEST_CASE("retry: an unknown outcome stays unknown, unless a later attempt succeeds",
+          "[retry][sim]")
+{
+    error_code const reset = asio::error::connection_reset,
+                     refused = asio::error::connection_refused;
+    service s;
+    sim_retry bank(*s.here, s.options({.attempts = 3,
+                                       .attempt_longest = 1s,
+                                       .idempotent = true,
+                                       .budget = {.reserve = 100},
+                                       .breaker = {.failures = 2}}));
+    auto const end_of = [&](std::vector<reply> replies) {
+        s.replies = std::move(replies);
+        s.begun.clear();
+        auto const r = call(s, bank);
+        s.machines.run_for(1min);
+        return r->ec.value();
+    };
+    CHECK(end_of({{1ms, reset}, {1ms, refused}}) == reset);
+    CHECK(end_of({{1ms, refused}, {1ms, reset}, {1ms, errc::overloaded}}) == reset);
+    CHECK(end_of({{1ms, reset}, {1ms, asio::error::host_not_found}}) == reset);
+    CHECK(s.calls() == 2);
+    CHECK(end_of({{2s}, {1ms, refused}}) == errc::timed_out);
+    CHECK(end_of({{1ms, reset}, {1ms, refused}, {1ms}}) == error_code());
+    CHECK(end_of({{1ms, refused}}) == refused);
+}
+
 TEST_CASE("retry: R9 R10 R17 R18 time runs out", "[retry][sim]")
 {
     service s;

@@ -77,7 +77,8 @@ public:
      *                                   operation. A completion token may follow the arguments
      *                                   instead, unless `f` would take it.
      *  @par Completion signature        that of `f`
-     *  @par Errors                      those of the last attempt; on_event reports why no retry
+     *  @par Errors                      those of the last attempt whose outcome is unknown, or else
+     *                                   of the last attempt; on_event reports why no retry
      *                                   followed. timed_out: the deadline came. circuit_open,
      *                                   overloaded: no attempt was made.
      *  @par Per-operation cancellation  terminal, partial, total: reaches the attempt, or ends the pause.

@@ -331,6 +331,10 @@ private:
             c.late = a.late;
             c.asked = (std::max)(c.asked, a.asked);
         }
+        if (!unwanted && means == verdict::unknown) {
+            c.is_in_doubt = true;
+            a.late ? c.fail(ec) : c.keep(a.place);
+        }
         if (runs(c)) {
             if (means == verdict::final && !unwanted) {
                 emit_event({kind::final, c.made, ec, {}});
@@ -418,7 +422,7 @@ private:
 
     // -- ends
 
-    /// Ends the call with the error of its last attempt.
+    /// Ends the call with the error of its last attempt, unless it is in doubt.
     void give_up(retry_call& c, retry_event_kind why)
     {
         emit_event({why, c.made, c.cause, {}});
@@ -449,7 +453,8 @@ private:
     }
     void finish(retry_call& c)
     {
-        c.keep(c.winner);
+        if (c.succeeded || !c.is_in_doubt)
+            c.keep(c.winner);
         complete(c, true);
     }
 

@@ -81,6 +81,8 @@ public:
     bool cancelled = false;
     bool waits_for_rate = false; ///< The pause is due to the rate limit.
     bool succeeded = false;
+    /// A failed attempt may have taken effect. Its error is the result, and no later error replaces it.
+    bool is_in_doubt = false;
     bool ends = false; ///< The call ends as soon as its attempts have ended.
 
 protected:
