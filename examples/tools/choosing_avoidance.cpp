@@ -149,6 +149,7 @@ int main(int argc, char** argv)
     one.copies = 1;
     two.copies = 2;
     two.at_most_per_zone = zoned.at_most_per_zone = 1;
+    free.at_most_per_zone = free.copies;
     with_map("hashing, no replica", one, q);
     with_map("2 replicas, zones", two, q);
     with_map("3 replicas", free, q);

@@ -177,7 +177,7 @@ void placement_seeds()
     for (std::uint32_t kind = 0; kind != 4; ++kind) {
         placement_rules rules;
         rules.copies = 2 + kind % 2;
-        rules.at_most_per_zone = kind == 3 ? 0 : 1;
+        rules.at_most_per_zone = kind == 3 ? 3 : 1;
         rules.slots = 4u << kind;
         rules.scatter_width = kind == 2 ? 4 : 0;
         placement_map map(rules);

@@ -13,6 +13,7 @@ using Catch::Matchers::WithinRel;
 TEST_CASE("measure_load: balance, zones, traffic", "[placement]")
 {
     placement_rules rules;
+    rules.at_most_per_zone = placement_rules::copies_max;
     rules.slots = 1024;
     auto nodes = cluster(8, 2);
     for (std::size_t i = 0; i != 8; i += 2)

@@ -232,6 +232,7 @@ TEST_CASE("movement_queue: limits hold, danger goes first, nothing twice", "[pla
         INFO(replay(seed));
         generator random(seed);
         placement_rules rules;
+        rules.at_most_per_zone = placement_rules::copies_max;
         rules.slots = 256;
         placement_map const before(rules, cluster(9, 3));
         auto after = before;
@@ -473,6 +474,7 @@ TEST_CASE("plan_repair: surplus copies, lost nodes, bad slots", "[placement]")
 TEST_CASE("movement_svg: a complete document that escapes names", "[placement]")
 {
     placement_rules rules;
+    rules.at_most_per_zone = placement_rules::copies_max;
     rules.slots = 256;
     placement_map const before(rules, cluster(5, 2));
     auto after = before;

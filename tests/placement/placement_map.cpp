@@ -328,6 +328,7 @@ TEST_CASE("placement_map: a scatter width bounds with whom a node shares data", 
 TEST_CASE("placement_map: pinned slots", "[placement]")
 {
     placement_rules rules;
+    rules.at_most_per_zone = placement_rules::copies_max;
     rules.slots = 256;
     placement_map map(rules, cluster(8, 4));
     auto const before = map;
@@ -520,4 +521,26 @@ TEST_CASE("survival: pinned and held slots can break the rules", "[placement]")
     map.pin(1, {"a1x", "a2x", "a3x"});
     map.pin(2, {"a1x", "a1y", "a2x"});
     CHECK(survival(map).weakest_slot == 2);
+}
+
+TEST_CASE("placement_map: named zones are used, or ignored by choice", "[placement]")
+{
+    auto const choices = Catch::Contains("= 1` to spread the copies over them, or `.at_most_per_zone = 3`");
+    placement_map map({.slots = 64}, cluster(3));
+    map.join({.name = "nowhere"});
+    auto const before = map;
+    CHECK_THROWS_WITH(map.join({.name = "far", .zone = "paris"}), choices);
+    CHECK(map == before);
+    CHECK_THROWS_WITH(placement_map({}, cluster(6, 3)), choices);
+
+    placement_map single({.copies = 1, .slots = 64}, cluster(6, 3));
+    CHECK_THROWS_WITH(single.set_rules({.slots = 64}), choices);
+
+    // A map that 0.7.0 has stored keeps its owners, and takes nodes. The second choice moves nothing.
+    placement_map const ignoring({.at_most_per_zone = 3, .slots = 64}, cluster(6, 3));
+    auto spec = ignoring.spec();
+    spec.rules.at_most_per_zone = 0;
+    placement_map stored(spec);
+    CHECK(stored.fingerprint() == ignoring.fingerprint());
+    CHECK_NOTHROW(stored.join({.name = "far", .zone = "paris"}));
 }

@@ -110,7 +110,8 @@ inline placement_rules random_rules(generator& random)
 {
     placement_rules r;
     r.copies = 1 + random.below(5);
-    r.at_most_per_zone = random.below(4);
+    auto const per_zone = random.below(4);
+    r.at_most_per_zone = per_zone != 0 ? per_zone : placement_rules::copies_max;
     r.at_most_per_rack = random.below(3);
     r.at_most_per_host = random.below(2);
     r.shortage = random.below(3) == 0 ? perdure::when_short::fewer_copies

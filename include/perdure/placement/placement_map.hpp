@@ -82,17 +82,16 @@ public:
     explicit placement_map(placement_rules const& rules = {},
                            std::span<cluster_node const> nodes = {})
     {
-        check(rules);
-        rules_ = rules;
-        for (auto const& n : nodes)
-            put(n);
-        refresh(change::all);
+        set_up(rules, nodes);
+        refuse_ignored_zones();
     }
 
     /// From what another map's spec() gave, or decode_placement. Throws std::invalid_argument as
     /// the constructor from nodes and as pin does, and if the result has another fingerprint.
-    explicit placement_map(placement_spec const& spec) : placement_map(spec.rules, spec.nodes)
+    /// It may ignore its zones, and then keeps accepting nodes.
+    explicit placement_map(placement_spec const& spec)
     {
+        set_up(spec.rules, spec.nodes);
         epoch_ = spec.epoch;
         for (auto const& p : spec.pins) {
             (p.held ? holds_ : pins_)[p.slot] = checked_owners(p.slot, p.owners);
@@ -110,11 +109,14 @@ public:
 
     /// Adds a node. Throws std::invalid_argument if its name is empty, longer than 255 bytes or
     /// there already, a place is longer than 255 bytes, its weight is not from 1e-9 to 1e18, or
-    /// there are nodes_max nodes.
+    /// there are nodes_max nodes. It also refuses a second named zone while
+    /// placement_rules::at_most_per_zone is 0, because all copies could then be in one zone.
     node_index join(cluster_node node)
     {
         auto changed = draft();
         auto const index = changed.put(std::move(node));
+        if (!ignores_zones())
+            changed.refuse_ignored_zones();
         changed.refresh(may_own(changed.node(index).state) ? change::gained : change::none, index);
         take(std::move(changed));
         return index;
@@ -178,7 +180,8 @@ public:
     }
 
     /// Other rules. With fewer copies, pinned slots keep their first owners. The number of slots may change only while
-    /// no slot is pinned, and the seed while none is held; std::invalid_argument otherwise, and if the rules are none.
+    /// no slot is pinned, and the seed while none is held; std::invalid_argument otherwise, and if the rules are none,
+    /// or would begin to ignore the zones: see join.
     void set_rules(placement_rules const& rules)
     {
         check(rules);
@@ -190,6 +193,8 @@ public:
                                     "it cannot change while slots are held");
         auto changed = draft();
         changed.rules_ = rules;
+        if (!ignores_zones())
+            changed.refuse_ignored_zones();
         for (auto* all : {&changed.pins_, &changed.holds_})
             for (auto& [slot, owners] : *all)
                 if (owners.size() > rules.copies)
@@ -422,6 +427,41 @@ private:
         return std::lower_bound(
             by_name_.begin(), by_name_.end(), name,
             [&](owner_index i, std::string_view n) { return node(i).name < n; });
+    }
+
+    void set_up(placement_rules const& rules, std::span<cluster_node const> nodes)
+    {
+        check(rules);
+        rules_ = rules;
+        for (auto const& n : nodes)
+            put(n);
+        refresh(change::all);
+    }
+
+    /// Whether the nodes name several zones, and the rules say nothing of zones.
+    bool ignores_zones() const noexcept
+    {
+        if (rules_.at_most_per_zone != 0 || rules_.copies == 1)
+            return false;
+        std::string_view first;
+        for (auto const& e : entries_) {
+            if (first.empty())
+                first = e.node.zone;
+            if (!e.node.zone.empty() && e.node.zone != first)
+                return true;
+        }
+        return false;
+    }
+
+    void refuse_ignored_zones() const
+    {
+        if (ignores_zones())
+            detail::throw_bad_value(
+                "placement_rules", "at_most_per_zone", "0",
+                ("the nodes name several zones, so set `.at_most_per_zone = 1` to spread the "
+                 "copies over them, or `.at_most_per_zone = " +
+                 std::to_string(rules_.copies) + "` to ignore them")
+                    .c_str());
     }
 
     node_index put(cluster_node node)

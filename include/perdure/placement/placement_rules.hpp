@@ -25,7 +25,8 @@ enum class when_short : std::uint8_t {
 struct placement_rules {
     /// Copies of everything, each on another node. From 1 to copies_max.
     std::uint32_t copies = 3;
-    /// At most so many copies of a slot in one zone, rack or host; 0 for no limit.
+    /// At most so many copies of a slot in one zone. 0 is no limit, and a map then refuses a second
+    /// named zone. To name zones without using them, set it to `copies`.
     std::uint32_t at_most_per_zone = 0;
     std::uint32_t at_most_per_rack = 0; ///< of one rack; 0 for no limit
     std::uint32_t at_most_per_host = 1; ///< of one host; 0 for no limit
