@@ -243,6 +243,7 @@ private:
             [this, &b, &t, waits, call = transfer_model::begin_call(t),
              of = b.generation](error_code ec, perdure::transaction_result const& result) {
                 *waits = false;
+                require(ec != errc::key_reused, "a true repetition is refused");
                 handle(b, of, ec ? ec : result.reason);
                 require(result.aborted == (!ec && !result), "a result is wrongly called ", result);
                 if (ec)

@@ -293,9 +293,13 @@ TEST_CASE(
         CHECK(t.report.aborted == 0);
         CHECK(t.a.in_doubt().empty());
         CHECK((t.a.state().cents & before) == before);
-        for (int i = 0; i != 6; ++i) // With others, too.
-            CHECK(city.commit(std::to_string(i),
-                              {city.now()->a.change(1L << i), city.now()->b.change(0)}));
+        for (int i = 0; i != 6; ++i) { // With others, too.
+            auto& now = *city.now();
+            bool const was_made = (t.a.state().cents & 1L << i) != 0;
+            CHECK(outcome(city, now.money.async_commit(std::to_string(i), now.a.change(1L << i),
+                                                       now.b.change(0)))
+                      .first == (was_made ? errc::key_reused : error_code()));
+        }
         CHECK(t.a.state().cents == 63);
         city.until([&t] { return t.money.untold().empty() && t.a.in_doubt().empty(); });
     }
@@ -474,7 +478,7 @@ TEST_CASE("transaction: G1 and G2 who refuses or is silent stops it everywhere",
     // Parts of one participant see each other.
     CHECK_FALSE(city.commit("1", {t.a.change(-6), t.a.change(-6), t.b.change(12)}));
     CHECK(city.commit("1", {t.a.change(-5), t.a.change(-5), t.b.change(10)}));
-    CHECK(city.commit("1", {t.a.change(-5)})); // It happened.
+    CHECK(city.commit("1", {t.a.change(-5), t.b.change(10), t.a.change(-5)})); // It happened.
     CHECK(t.b.state().cents == 20);
 
     city.there.hears_prepare = false;
@@ -523,7 +527,7 @@ TEST_CASE("transaction: G5 to G7 and G13 who was away learns of the commit, howe
     CHECK(report.untold == 0);
     CHECK(city.there.made == 1);
     city.until([&] { return city.now()->money.untold().empty(); });
-    CHECK(city.commit("1", {{city.now()->far, {}}}));
+    CHECK(city.commit("1", {{city.now()->far, {}}, city.now()->a.change(5)}));
     CHECK(city.there.made == 1);
 }
 
@@ -836,4 +840,67 @@ TEST_CASE("transaction: a failed opening holds nothing", "[transaction][sim]")
     }
     CHECK(failed > failed_to_settle);
     CHECK(failed_to_settle != 0);
+}
+
+TEST_CASE("transaction: an id that comes with other changes is refused", "[transaction][sim]")
+{
+    bank city;
+    auto const move = [&](std::string const& id, long cents) {
+        auto& t = *city.now();
+        return t.money.async_commit(id, t.a.change(1), t.b.change(cents));
+    };
+    auto const alone = [&](long cents) {
+        return city.now()->money.async_commit("alone", city.now()->a.change(cents));
+    };
+    move("17", 5)([](error_code, auto const&) {});
+    CHECK(outcome(city, move("17", 700)).first == errc::key_reused); // The first one was running.
+
+    // Only the participant knows of this one when the power fails.
+    REQUIRE(outcome(city, alone(10)).second == "committed");
+    for (int restarts = 0; restarts != 2; ++restarts) {
+        city.machines.crash("bank");
+        city.machines.restart("bank");
+        city.until([&] { return city.now()->open; });
+        auto& t = *city.now();
+        CHECK(outcome(city, alone(11)).first == errc::key_reused);
+        CHECK(outcome(city, alone(10)).second == "committed");
+        CHECK(outcome(city, move("17", 700)).first == errc::key_reused);
+        CHECK(outcome(city, t.money.async_commit("17", t.b.change(1), t.a.change(5))).first ==
+              errc::key_reused);
+        CHECK(outcome(city, t.money.async_commit("17", t.b.change(5), t.a.change(1))).second ==
+              "committed");
+        city.machines.run_for(1s);
+    }
+
+    move("18", -700)([](error_code, auto const&) {}); // It aborts, so the id is free.
+    CHECK(outcome(city, move("18", 2)).second == "committed");
+    CHECK(city.now()->a.state().cents == 12);
+    CHECK(city.now()->b.state().cents == 7);
+}
+
+TEST_CASE("transaction: fingerprints survive snapshots, and refuse no retry after an upgrade",
+          "[transaction]")
+{
+    using notes = detail::decision_notes;
+    using kind = commit_command::kind;
+    auto const changes = [](std::uint32_t scheme, std::uint64_t hash) {
+        return detail::transaction_fingerprint::of({{"a", {scheme, hash}}});
+    };
+    commit_log log;
+    auto const commit = [&](std::string const& key) {
+        log.apply({kind::commit, key, {"a"}, commit_log::alone});
+        log.apply(notes::finishing(kind::end, key, 20'000));
+    };
+    commit(notes::key(log, "of 0.7.0", {}, 1));
+    for (std::uint64_t n = 0; n != 10'002; ++n) // The first ids become hashes.
+        commit(notes::key(log, std::to_string(n), {}, 2 + n, false, changes(0, n)));
+    auto const loaded =
+        archive_command_codec<commit_log>::decode(archive_command_codec<commit_log>::encode(log));
+    REQUIRE(loaded);
+    for (std::uint64_t const n : {0U, 10'001U}) {
+        CHECK_FALSE(notes::is_reused(*loaded, std::to_string(n), changes(0, n)));
+        CHECK(notes::is_reused(*loaded, std::to_string(n), changes(0, 7)));
+        CHECK_FALSE(notes::is_reused(*loaded, std::to_string(n), changes(1, 7)));
+    }
+    CHECK_FALSE(notes::is_reused(*loaded, "of 0.7.0", changes(0, 7)));
 }

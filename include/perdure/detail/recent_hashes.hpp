@@ -23,6 +23,15 @@ public:
         return std::ranges::binary_search(newest_, hash) ||
                std::ranges::binary_search(young_, hash) || std::ranges::binary_search(old_, hash);
     }
+    /// Whether it has one from `low` to `high`.
+    bool contains_any(std::uint64_t low, std::uint64_t high) const
+    {
+        for (auto const* const some : {&newest_, &young_, &old_})
+            if (auto const at = std::ranges::lower_bound(*some, low);
+                at != some->end() && *at <= high)
+                return true;
+        return false;
+    }
 
     /// Whether more hashes were added than it promises to remember.
     bool may_have_forgotten() const noexcept { return !old_.empty(); }

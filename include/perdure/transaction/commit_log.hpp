@@ -7,6 +7,7 @@
 #include <perdure/bytes/hash.hpp>
 #include <perdure/detail/invariant.hpp>
 #include <perdure/detail/recent_hashes.hpp>
+#include <perdure/transaction/detail/change_fingerprint.hpp>
 
 #include <algorithm>
 #include <charconv>
@@ -177,8 +178,10 @@ public:
                     who.fence = (std::max)(who.fence, number);
             break;
         case kind::end:
-            if (untold_.erase(c.key) != 0)
+            if (untold_.erase(c.key) != 0) {
+                keep_fingerprint(c);
                 forget(id, c);
+            }
             break;
         }
         PERDURE_COSTLY_ASSERT(check_invariants(c.key) == 0);
@@ -239,22 +242,12 @@ public:
     {
         // The hashes travel as coordinators that never lived, because version 1.0 has no field for them.
         auto coordinators = coordinators_;
-        for (std::size_t g = 0; g != detail::recent_hashes::generations && !hashes_.empty(); ++g) {
-            auto name = hashes_name(g);
-            hashes_.save(g, name);
-            coordinators.try_emplace(std::move(name));
-        }
+        save_hashes(hashes_, "ids", coordinators);
+        save_hashes(fingerprints_, "fingerprints", coordinators);
         ar& name_& last_life_& coordinators& untold_& known_& ended_& decisions_& forgotten_;
         if constexpr (requires { requires Archive::is_loading::value; }) {
-            hashes_ = {};
-            for (std::size_t g = 0; g != detail::recent_hashes::generations; ++g) {
-                auto const name = hashes_name(g);
-                auto const at = coordinators.lower_bound(name);
-                if (at == coordinators.end() || !at->first.starts_with(name))
-                    continue;
-                hashes_.load(g, std::string_view(at->first).substr(name.size()));
-                coordinators.erase(at);
-            }
+            hashes_ = take_hashes("ids", coordinators);
+            fingerprints_ = take_hashes("fingerprints", coordinators);
             coordinators_ = std::move(coordinators);
         }
     }
@@ -303,9 +296,48 @@ private:
     }
 
     static std::uint64_t hash(std::string_view id) { return xxh3_64(id.data(), id.size()) | 1; }
-    static std::string hashes_name(std::size_t generation)
+    static std::string hashes_name(char const* kind, std::size_t generation)
     {
-        return std::string("\0ids ", 5) + std::to_string(generation) + ' ';
+        return std::string(1, '\0') + kind + ' ' + std::to_string(generation) + ' ';
+    }
+    static void save_hashes(detail::recent_hashes const& all, char const* kind,
+                            std::map<std::string, coordinator>& to)
+    {
+        for (std::size_t g = 0; g != detail::recent_hashes::generations && !all.empty(); ++g) {
+            auto name = hashes_name(kind, g);
+            all.save(g, name);
+            to.try_emplace(std::move(name));
+        }
+    }
+    static detail::recent_hashes take_hashes(char const* kind,
+                                             std::map<std::string, coordinator>& from)
+    {
+        detail::recent_hashes all;
+        for (std::size_t g = 0; g != detail::recent_hashes::generations; ++g) {
+            auto const name = hashes_name(kind, g);
+            auto const at = from.lower_bound(name);
+            if (at == from.end() || !at->first.starts_with(name))
+                continue;
+            all.load(g, std::string_view(at->first).substr(name.size()));
+            from.erase(at);
+        }
+        return all;
+    }
+    /// The number of ids that an `end` or `abort` keeps as hashes.
+    static std::uint64_t hashes_limit(commit_command const& c)
+    {
+        std::uint64_t limit = 0;
+        if (!c.participants.empty()) {
+            auto const& text = c.participants.front();
+            std::from_chars(text.data(), text.data() + text.size(), limit);
+        }
+        return limit;
+    }
+
+    void keep_fingerprint(commit_command const& end)
+    {
+        if (auto const f = detail::transaction_fingerprint::in_key(end.key); f && end.number != 0)
+            fingerprints_.add(f->with_id(id_of(end.key)), end.number + hashes_limit(end));
     }
 
     /// Decisions must not depend on the hashes, because a stored log may lack them. They
@@ -337,10 +369,7 @@ private:
             auto const& [number, oldest] = *ended_.begin();
             forgotten_ = (std::max)(forgotten_, number);
             if (!c.participants.empty() && has_commit(oldest)) {
-                auto const& text = c.participants.front();
-                std::uint64_t limit = 0;
-                std::from_chars(text.data(), text.data() + text.size(), limit);
-                if (limit == 0)
+                if (auto const limit = hashes_limit(c); limit == 0)
                     hashes_ = {};
                 else
                     hashes_.add(hash(oldest), limit);
@@ -368,6 +397,8 @@ private:
     std::uint64_t decisions_ = 0;
     std::uint64_t forgotten_ = 0;  // the last of those decisions
     detail::recent_hashes hashes_; // the ids of forgotten commits
+    /// Of finished commits. No answer depends on them, because a member of perdure 0.7 adds none.
+    detail::recent_hashes fingerprints_;
 };
 
 } // namespace perdure

@@ -41,7 +41,7 @@ struct transaction_options {
     std::chrono::nanoseconds silence_max = std::chrono::seconds(10);
     /// How many committed transactions are remembered by id after all participants have confirmed
     /// them, so that they do not happen twice. The last 10 000 are kept as texts, and older ones as
-    /// hashes, in 8 to 24 bytes each. In a group, the texts include aborted ids, and a transaction
+    /// hashes. With its fingerprint, a hash takes 16 to 48 bytes. In a group, the texts include aborted ids, and a transaction
     /// is aborted if all texts are replaced while it runs.
     std::uint64_t ids_kept = 1'000'000;
     durable_options storage{}; ///< How decisions are kept; its directory is filled in.

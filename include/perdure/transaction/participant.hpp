@@ -6,6 +6,7 @@
 
 #include <perdure/error.hpp>
 #include <perdure/transaction/commit_log.hpp>
+#include <perdure/transaction/detail/change_fingerprint.hpp>
 
 #include <any>
 #include <cstddef>
@@ -88,6 +89,7 @@ private:
     friend class detail::participant_links;
     /// See detail::surplus_reservations.
     virtual std::uint64_t doubtful_refusals() const { return 0; }
+    virtual detail::change_fingerprint fingerprint_of_change(std::any const&) const { return {}; }
     virtual detail::server_places places_of_server() const { return {}; }
     /// Explains the vote against a transaction whose callback is running.
     virtual detail::refusal_details details_of_refusal() const { return {}; }

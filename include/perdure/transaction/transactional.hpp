@@ -4,10 +4,13 @@
 #ifndef PERDURE_TRANSACTION_TRANSACTIONAL_HPP
 #define PERDURE_TRANSACTION_TRANSACTIONAL_HPP
 
+#include <perdure/bytes/hash.hpp>
+#include <perdure/durable/detail/commands/command_fingerprint.hpp>
 #include <perdure/durable/detail/commands/made_command.hpp>
 #include <perdure/durable/detail/log/command_log.hpp>
 #include <perdure/durable/durable.hpp>
 #include <perdure/fwd.hpp>
+#include <perdure/snapshot/portable_oarchive.hpp>
 #include <perdure/transaction/commit_log.hpp>
 #include <perdure/transaction/participant.hpp>
 #include <perdure/transaction/prepared_state.hpp>
@@ -160,6 +163,24 @@ private:
                 return keys;
             },
             std::move(told));
+    }
+    change_fingerprint fingerprint_of_change(std::any const& erased) const override
+    {
+        [[maybe_unused]] auto const& made = std::any_cast<Change const&>(erased);
+        if constexpr (requires { requires !State::compares_commands; }) {
+            return {};
+        } else if constexpr (requires { State::fingerprint(made); }) {
+            std::string const text = State::fingerprint(made);
+            return {own_scheme, xxh3_64(text.data(), text.size())};
+        } else {
+            memory_sink sink;
+            portable_oarchive archive(sink);
+            archive << made;
+            archive.flush();
+            // Changes whose versions were never raised are comparable with those of all participants.
+            return {sum_of_versions(raised_classes(archive)) + version_of<Change>() - 1U,
+                    xxh3_64(sink.bytes().data(), sink.bytes().size())};
+        }
     }
     std::uint64_t doubtful_refusals() const override
     {

@@ -109,13 +109,15 @@ public:
      *
      *  @param id      the idempotency key. For an id that was committed, this completes at once, so
      *                 you can retry after an error or a crash. An id that was aborted begins anew.
-     *                 If a transaction with this id is running, this call waits for it, and ignores
-     *                 `parts`.
+     *                 If a transaction with this id is running, this call waits for it. A repetition
+     *                 must have the same parts, or none: see the concept `prepares`. For your own
+     *                 transaction_participant, only its name and the number of changes are compared.
      *  @returns       a deferred operation
      *  @par Completion signature        void(error_code, transaction_result). It completes when the
      *                                   participants know, or were silent for too long.
      *  @par Errors                      errc::closed, asio::error::invalid_argument (a participant
-     *                                   was not added): it had no effect. The disk's errors: the
+     *                                   was not added), errc::key_reused (the id was committed with
+     *                                   other changes): it had no effect. The disk's errors: the
      *                                   outcome is unknown until a new object is opened, and this
      *                                   object accepts no more transactions. A disk error of a
      *                                   transaction's only participant also leaves the outcome

@@ -70,7 +70,8 @@ struct kind {
         // Those that were committed are not done again, and the other one is.
         for (int i = 0; i <= done; ++i) {
             auto const id = i == done ? "order in doubt" : "order " + std::to_string(i);
-            auto const result = co_await money.async_commit(id, a.change(-10), b.change(10));
+            long const cents = i == done ? 10 : 1;
+            auto const result = co_await money.async_commit(id, a.change(-cents), b.change(cents));
             expect(static_cast<bool>(result), id + " was refused");
         }
         expect(a.in_doubt().empty() && b.in_doubt().empty(), "a promise is left");

@@ -72,7 +72,7 @@ asio::awaitable<void> begin(asio::io_context& io, std::string directory)
         co_await all.transfer(order(self, i), 1);
     co_await meet(directory, "decided", {});
     for (int i = 0; i != decided; ++i) // Members of the other build know these decisions.
-        co_await all.transfer(order(self + 1, i), 7);
+        co_await all.transfer(order(self + 1, i), 1);
     co_await meet(directory, "repeated", {});
 
     // Each process ends as by a crash when it sees a promise. The last one may have no majority.
@@ -89,7 +89,7 @@ asio::awaitable<void> end(asio::io_context& io, std::string directory)
     co_await all.open();
     // Those that were committed are not done again, and the others are.
     for (int i = 0; i <= decided; ++i)
-        co_await all.transfer(order(this_member().self + 1, i), 100);
+        co_await all.transfer(order(this_member().self + 1, i), i == decided ? 100 : 1);
     co_await meet(directory, "ended", {});
 
     long const moved = static_cast<long>(members) * (decided + 100);

@@ -5,11 +5,13 @@
 #define PERDURE_TRANSACTION_DETAIL_DECISION_NOTES_HPP
 
 #include <perdure/transaction/commit_log.hpp>
+#include <perdure/transaction/detail/change_fingerprint.hpp>
 
 #include <algorithm>
 #include <charconv>
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -101,13 +103,15 @@ struct decision_notes {
         return precedes_restore(log, log.birth(key).first);
     }
 
-    /// As commit_log::key, with the evidence that is_lost() needs.
+    /// As commit_log::key, with the evidence that is_lost() and is_reused() need.
     static std::string key(commit_log const& log, std::string_view id, start s,
-                           std::uint64_t number, bool single = false)
+                           std::uint64_t number, bool single = false,
+                           std::optional<transaction_fingerprint> changes = {})
     {
         auto made = log.key(id, s.life, number, single);
-        made.insert(made.find_first_of("!/"),
-                    '.' + std::to_string(s.stamp) + '.' + std::to_string(log.decisions()));
+        made.insert(made.find_first_of("!/"), '.' + std::to_string(s.stamp) + '.' +
+                                                  std::to_string(log.decisions()) +
+                                                  (changes ? changes->text() : std::string()));
         return made;
     }
 
@@ -170,6 +174,23 @@ struct decision_notes {
     {
         auto const at = log.known_.find(id);
         return at != log.known_.end() && !log.ended_.contains(at->second.number);
+    }
+
+    /// Whether this id is known to be committed with other changes.
+    static bool is_reused(commit_log const& log, std::string const& id,
+                          transaction_fingerprint changes)
+    {
+        if (!log.committed(id))
+            return false;
+        if (is_untold(log, id))
+            for (auto const& [key, names] : log.untold())
+                if (commit_log::id_of(key) == id)
+                    return changes.differs_from(
+                        transaction_fingerprint::in_key(key).value_or(changes));
+        constexpr auto mask = transaction_fingerprint::hash_mask;
+        auto const own = changes.with_id(id);
+        return !log.fingerprints_.contains(own) &&
+               log.fingerprints_.contains_any(own & ~mask, own | mask);
     }
 
 private:

@@ -94,6 +94,12 @@ public:
     {
         return all_.at(name).to->places_of_server();
     }
+    static change_fingerprint fingerprint_of(transaction_part const& part)
+    try {
+        return part.by().fingerprint_of_change(part.change());
+    } catch (...) { // Its prepare reports a change that cannot be encoded.
+        return {};
+    }
     refusal_details refusal(std::string const& name) const
     {
         return all_.at(name).to->details_of_refusal();

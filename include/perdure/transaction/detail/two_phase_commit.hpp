@@ -11,6 +11,7 @@
 #include <perdure/error.hpp>
 #include <perdure/time.hpp>
 #include <perdure/transaction/commit_log.hpp>
+#include <perdure/transaction/detail/change_fingerprint.hpp>
 #include <perdure/transaction/detail/decision_notes.hpp>
 #include <perdure/transaction/detail/decision_store.hpp>
 #include <perdure/transaction/detail/participant_links.hpp>
@@ -35,6 +36,7 @@
 #include <memory>
 #include <set>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -59,7 +61,8 @@ namespace perdure::detail {
  *   3. a try finishes only when it waits for no participant;
  *   4. all tries of a call count as begun with the call, so a reported abort stops them all;
  *   5. a result is "aborted" only if no earlier try of its id can have taken effect;
- *   6. in a group, a call hears only of an abort that was proposed after it began.
+ *   6. in a group, a call hears only of an abort that was proposed after it began;
+ *   7. a call hears "committed" only if no other changes are known for its id.
  */
 class two_phase_commit : public driver<two_phase_commit, any_world> {
 public:
@@ -126,12 +129,18 @@ public:
     {
         auto const& id = c.id;
         auto const who = c.who;
+        auto const changes = fingerprint_of(c.parts);
+        bool const only_asks = c.parts.empty();
         if (auto const same = running_.find(id); same != running_.end()) {
-            // The group may have that abort already, and it stops no later call elsewhere.
-            if (same->second->has_proposed_abort)
+            // The group may have that abort already, and it stops no later call elsewhere. Other
+            // changes get the id if that try aborts.
+            if (same->second->has_proposed_abort ||
+                (!only_asks && changes.differs_from(same->second->changes)))
                 return same->second->next_calls.push_back(std::move(c));
             return same->second->who->take_all(*who);
         }
+        if (!only_asks && decision_notes::is_reused(decisions(), id, changes))
+            return who->complete_all(reused_id(), {});
         if (decisions().committed(id))
             return who->complete_all({}, known_commit(id));
         // A try could only write another abort, which would stop the next call in turn.
@@ -183,6 +192,7 @@ public:
 
         auto const t = std::make_shared<transaction>(world_, id, std::move(names), who);
         t->parts = std::move(c.parts);
+        t->changes = changes;
         t->began = c.began;
         t->called = world_.now();
         t->meets_leftovers = settler_->has_leftovers();
@@ -222,6 +232,7 @@ private:
         std::string id, key;
         std::vector<std::string> names;
         std::vector<transaction_part> parts;
+        transaction_fingerprint changes{};
         std::uint64_t began = 0; // see commit_command::number
         time_point called{};
         vote_count votes;
@@ -246,7 +257,7 @@ private:
         bool commit = false;                 // once it is decided
         std::set<std::string> untold;        // likewise
         bool has_proposed_abort = false;
-        std::vector<call> next_calls; // They came after that, and begin when this try has ended.
+        std::vector<call> next_calls; // They cannot share this call's result, and begin at its end.
         transaction_result result{};
         waiting<transaction_result> who;
         alarm<any_world> timer;
@@ -254,6 +265,23 @@ private:
     using transaction_ptr = std::shared_ptr<transaction>;
 
     commit_log const& decisions() const { return log_->decisions(); }
+
+    transaction_fingerprint fingerprint_of(std::vector<transaction_part> const& parts) const
+    {
+        std::multimap<std::string_view, change_fingerprint> all;
+        for (auto const& part : parts)
+            if (auto const* const name = participants_->name_of(part.by()))
+                all.emplace(*name, participant_links::fingerprint_of(part));
+        return transaction_fingerprint::of(all);
+    }
+
+    static error_code reused_id()
+    {
+        return explained(errc::key_reused,
+                         "async_commit: an earlier transaction has committed this id with other "
+                         "changes, and this one had no effect; use a new id, or write "
+                         "State::fingerprint if a change holds a time");
+    }
 
     /// Whether one-phase commit is allowed. In a group, another member could get the same id and
     /// not know that the change was made.
@@ -336,7 +364,8 @@ private:
     void prepare(transaction_ptr const& t)
     {
         bool const single = is_single(*t);
-        t->key = decision_notes::key(decisions(), t->id, start_, ++last_number_, single);
+        t->key =
+            decision_notes::key(decisions(), t->id, start_, ++last_number_, single, t->changes);
         t->at = transaction::voting;
         t->result = {};
         t->doubtful_refusals = participants_->doubtful_refusals(t->names);
@@ -525,6 +554,8 @@ private:
         // It needs a key for an abort while it waits.
         t->key = decision_notes::key(decisions(), t->id, start_, ++last_number_);
         t->parts = std::move(last.parts);
+        t->changes = last.changes;
+        t->next_calls = std::exchange(last.next_calls, {});
         t->began = last.began;
         t->called = last.called;
         t->result.refused_by = last.result.refused_by;
@@ -704,9 +735,13 @@ private:
     {
         t->timer.cancel();
         release_places(*t);
-        t->result.aborted = !ec && !t->result.committed;
+        // Another coordinator may have committed the id meanwhile.
+        bool const is_reused = !ec && log_ && t->result.committed && !t->commit &&
+                               decision_notes::is_reused(decisions(), t->id, t->changes);
+        t->result.committed = t->result.committed && !is_reused;
+        t->result.aborted = !ec && !is_reused && !t->result.committed;
         ++(t->result.committed ? counters_.committed : ec ? counters_.unknown : counters_.aborted);
-        t->who->complete_all(ec, t->result);
+        t->who->complete_all(is_reused ? reused_id() : ec, t->result);
         running_.erase(t->id);
         for (auto& next : std::exchange(t->next_calls, {}))
             if (log_)
