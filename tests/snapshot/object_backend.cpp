@@ -361,6 +361,30 @@ TEST_CASE("object back end: closing frees the storage even after a change whose 
     CHECK(!ec);
 }
 
+TEST_CASE("object back end: a refused first write reports its own error", "[snapshot][core]")
+{
+    auto const store = std::make_shared<object_store>();
+    store->refuses_new = true;
+    backend b(local_client(store), {});
+    error_code ec;
+    b.open(ec);
+    CHECK(ec == boost::system::errc::permission_denied);
+}
+
+TEST_CASE("object back end: no change brings back the catalogue of an emptied store",
+          "[snapshot][core]")
+{
+    auto const store = std::make_shared<object_store>();
+    store->replaces_missing = GENERATE(false, true);
+    catalogue c(backend(local_client(store)), {});
+    REQUIRE(save(c, 1));
+    for (auto const& [key, object] : store->objects)
+        CHECK(!key.starts_with("probe"));
+    store->objects.clear();
+    CHECK(!save(c, 2));
+    CHECK(!store->objects.contains("catalogue"));
+}
+
 TEST_CASE("object back end: a part size of 0 is refused", "[snapshot][core]")
 {
     auto const store = std::make_shared<object_store>();

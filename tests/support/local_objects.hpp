@@ -38,6 +38,8 @@ struct object_store {
     std::function<void(std::string const& key)> before_read{}; // Of a range.
     std::vector<std::string> removed{};                        // The key of each removal.
     bool ignores_conditions = false;
+    bool replaces_missing = false; // As MinIO before September 2025, despite If-Match.
+    bool refuses_new = false;      // For lack of rights.
     bool quotes_tags = false;      // As Ceph: only in its answers.
     bool is_self_contained = true; // Its clients may outlive their backup.
     std::function<void()> after_call{};
@@ -88,7 +90,9 @@ public:
     {
         put_outcome result;
         run(ec, [&] {
-            if (store_->ignores_conditions || !store_->objects.contains(key))
+            if (store_->refuses_new)
+                ec = make_error_code(boost::system::errc::permission_denied);
+            else if (store_->ignores_conditions || !store_->objects.contains(key))
                 result = put(key, bytes);
         });
         return ec ? put_outcome() : result;
@@ -100,7 +104,8 @@ public:
         run(ec, [&] {
             auto const at = store_->objects.find(key);
             if (store_->ignores_conditions ||
-                (at != store_->objects.end() && std::to_string(at->second.version) == tag))
+                (at == store_->objects.end() ? store_->replaces_missing
+                                             : std::to_string(at->second.version) == tag))
                 result = put(key, bytes);
         });
         return ec ? put_outcome() : result;

@@ -358,8 +358,11 @@ public:
             auto const put =
                 client().put_new(catalogue_key(), encode_object_catalogue(catalogue), ec);
             tag = put.tag;
+            auto const failed = ec;
             if (ec || !put.stored || put.tag.empty())
                 read(ec);
+            if (ec && failed)
+                ec = failed;
         }
         if (!ec && std::ranges::count(replaceable, catalogue.owner) == 0 && !options.take_over)
             ec = errc::locked;
@@ -369,7 +372,7 @@ public:
         reserved_id = 0;
         abandoned_.clear();
         uploading.clear(); // They are pending, so their parts go.
-        checks_owner_ = false;
+        checks_owner_ = checks_presence_ = false;
         std::string stale_tag;
         update(
             [&](object_catalogue& c, error_code& refused) {
@@ -432,7 +435,7 @@ private:
     }
 
     // Somebody may have emptied the store. Only a conditional write proves that, and it keeps the lock.
-    void replace_missing(error_code const& why)
+    void replace_missing(error_code& why)
     {
         if (checks_owner_ && why != boost::system::errc::no_such_file_or_directory)
             return;
@@ -444,6 +447,8 @@ private:
         auto const put = client().put_new(catalogue_key(), encode_object_catalogue(empty), ec);
         if (ec ? !is_missing(ec) : put.stored)
             was_emptied = outcome_unknown_ = true;
+        else if (ec)
+            why = ec;
     }
 
     // Sends two writes that the store must refuse. They repeat the catalogue, so they change nothing.
@@ -454,13 +459,26 @@ private:
         ignores_conditions = replace(catalogue_key(), stale_tag, bytes, ec).stored ||
                              (!ec && client().put_new(catalogue_key(), bytes, ec).stored);
         checks_owner_ = ignores_conditions || ec;
+        checks_presence_ = !checks_owner_ && may_replace_missing(stale_tag);
+    }
+
+    // MinIO before September 2025 does. A change would then restore a catalogue without its parts.
+    bool may_replace_missing(std::string const& any_tag)
+    {
+        auto const key = options.prefix + "probe-" + std::to_string(owner);
+        std::byte const content{};
+        error_code ec;
+        if (!replace(key, any_tag, {&content, 1}, ec).stored && (!ec || is_missing(ec)))
+            return false;
+        client().remove(key, ec);
+        return true;
     }
 
     // Stands in for conditions that were not proved. Another owner may still come before the write.
     void check_owner(error_code& ec)
     {
         ec = {};
-        if (checks_owner_ && owner != 0)
+        if ((checks_owner_ || checks_presence_) && owner != 0)
             read_own(ec);
         if (ec ==
             boost::system::errc::resource_unavailable_try_again) // An older one of this owner.
@@ -547,7 +565,7 @@ private:
 
     Client client_;
     std::atomic<std::uint64_t> owner_id_{0};
-    bool wants_bare_tags_ = false, checks_owner_ = false;
+    bool wants_bare_tags_ = false, checks_owner_ = false, checks_presence_ = false;
     bool outcome_unknown_ = false; // The stored catalogue may differ from the last one read.
     std::vector<object_catalogue::upload> leftovers_; // Pending, and their parts must go.
     std::vector<object_catalogue::upload> unlisted_;  // The same, but no longer in the catalogue.
