@@ -24,6 +24,7 @@ released | stored data, the last release's examples, and upgrades from it | test
 compilers | Debian's compilers | tests/compilers.sh
 compilers | the newest GCC and Boost | tests/run.sh --compiler newest-gcc --with large
 compilers | GCC 13 and Boost 1.83, as in Ubuntu 24.04 | tests/run.sh --compiler lts-gcc --without extended
+services durable | states in SQLite 3.55 | tests/databases/newest_sqlite.sh
 foreign | formats on a big-endian and on a 32-bit machine | tests/foreign.sh
 foreign | a counter on aarch64 with musl survives two kills | tests/musl.sh
 windows | Windows, by MinGW-w64 and Wine | tests/windows.sh

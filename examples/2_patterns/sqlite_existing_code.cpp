@@ -85,7 +85,7 @@ struct accounts : perdure::sqlite_state {
         cache->run("UPDATE accounts SET cents = cents - ? WHERE name = ?", t.cents, t.from);
         return "paid";
     } catch (violated_check const&) {
-        roll_back_command(); // Without this call, the payee would keep the money.
+        roll_back_command(); // Without this call, the caller gets the error.
         return t.from + " has too little";
     }
     //]

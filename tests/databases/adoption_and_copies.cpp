@@ -45,6 +45,7 @@ using boost::asio::use_future;
 struct text {
     static constexpr bool exactly_once = true;
     static inline bool is_in_sqlite = true;
+    static inline char const* sql_of_module = ""; ///< It stands for that of a version of SQLite.
 
     perdure::embedded_database& database()
     {
@@ -53,6 +54,17 @@ struct text {
 
     std::string apply(std::string const& more)
     {
+        if (more == "module") {
+            auto const run = [](sqlite3_context* c, int, sqlite3_value**) {
+                sqlite3_exec(sqlite3_context_db_handle(c), sql_of_module, nullptr, nullptr,
+                             nullptr);
+            };
+            sqlite3_create_function(sql.db(), "module", 0, SQLITE_UTF8, nullptr, run, nullptr,
+                                    nullptr);
+            sql.execute("SELECT module()");
+        }
+        if (more == "careless")
+            sqlite3_exec(sql.db(), "UPDATE t SET v = 'half'; mistake", nullptr, nullptr, nullptr);
         if (more == "limited")
             sqlite3_progress_handler(
                 sql.db(), 1, [](void*) { return 1; }, nullptr);
@@ -244,6 +256,23 @@ TEST_CASE("After an upgrade, a replay refuses the same SQL and draws the same va
 
     fs::remove_all(s.work / "new/database");
     CHECK(append(s.open<single>(s.in("new")), "c") == drawn + 'c');
+}
+
+TEST_CASE("A replay fails if another SQLite runs a refused pragma, and repeats other failures")
+{
+    service s(true);
+    text::sql_of_module = "";
+    auto& first = s.open<single>(s.in("new"));
+    CHECK_THROWS(append(first, "SQL PRAGMA CACHE_SPILL = 0"));
+    CHECK_THROWS_WITH(append(first, "careless"), Catch::Contains("keep_writes()"));
+    CHECK(append(first, "module") == "amodule");
+    first.async_close(use_future).get();
+
+    fs::remove_all(s.work / "new/database");
+    text::sql_of_module = "PRAGMA cache_spill = 0";
+    CHECK_THROWS_WITH(s.open<single>(s.in("new")), Catch::Contains("another version of SQLite"));
+    text::sql_of_module = "PRAGMA cache_spill";
+    CHECK(append(s.open<single>(s.in("new")), "b") == "amoduleb");
 }
 
 TEST_CASE("A command that rolls back keeps its result, and leaves the rest of its batch")

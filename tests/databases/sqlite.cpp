@@ -314,7 +314,7 @@ TEST_CASE("SQLite: errors that quote their input leave room for the texts of oth
     for (int i = 0; i != 1100; ++i)
         thrown const ignored([&] { s.execute("SELECT c" + std::to_string(i)); });
     CHECK(thrown([&] { s.execute("SELECT unknown"); }) % "no such column: unknown");
-    CHECK(thrown([&] { s.execute("PRAGMA cache_spill"); }) % "cache_spill is refused");
+    CHECK(thrown([&] { s.execute("PRAGMA cache_spill = 0"); }) % "cache_spill is refused");
 }
 
 TEST_CASE("SQLite: migrations, dates and virtual tables work")
@@ -647,6 +647,83 @@ TEST_CASE("SQLite: transactions and savepoints work inside a command")
         }),
                    Contains("in progress"));
     CHECK(s.all("id") == "1,3");
+}
+
+TEST_CASE("SQLite: a caught error after a write fails the command, unless it is rolled back")
+{
+    bool const is_raw = GENERATE(false, true);
+    shop s;
+    s.run(
+        "INSERT INTO t VALUES (9, 0); CREATE VIRTUAL TABLE w USING fts4 (v);"
+        "CREATE TABLE u (v UNIQUE); INSERT INTO u VALUES (0); CREATE TRIGGER g BEFORE INSERT ON u "
+        "BEGIN INSERT INTO t VALUES (8, 0); END; INSERT INTO w (rowid, v) VALUES (1, 'a')");
+    s.base.commit();
+    s.base.begin();
+    // Returns the rows that stay, or "failed".
+    auto const careless = [&](std::vector<std::string> const& steps) {
+        s.stamps.set_stamp(s.stamp);
+        auto const result = s.command([&] {
+            for (auto const& step : steps) {
+                auto const sql = step.size() == 1 ? "INSERT INTO t VALUES (" + step + ", 0)" : step;
+                if (step == "keep")
+                    s.keep_writes();
+                else if (step == "undo")
+                    s.roll_back_command();
+                else if (is_raw)
+                    sqlite3_exec(s.db(), sql.c_str(), nullptr, nullptr, nullptr);
+                else
+                    thrown([&] { s.execute(sql); });
+            }
+        });
+        if (!s.has_kept_batch)
+            s.base.begin();
+        auto const rows = s.all("id");
+        s.run("DELETE FROM t WHERE id != 9");
+        if (result == "ok")
+            return rows;
+        CHECK_THAT(result, Contains("roll_back_command() or keep_writes()"));
+        CHECK(rows == "9");
+        return std::string("failed");
+    };
+    CHECK(careless({"1", "9"}) == "1,9"); // An old record.
+    s.stamp->ask_for_rules_of_0_8();
+    CHECK(careless({"1", "9"}) == "failed");
+    CHECK(careless({"1", "mistake", "2"}) == "failed");
+    CHECK(careless({"1", "SELECT abs(-9223372036854775807 - 1)"}) == "failed");
+    CHECK(careless({"9", "1"}) == "1,9");
+    CHECK(careless({"DELETE FROM t WHERE 0", "9", "1"}) == "1,9");
+    CHECK(careless({"1", "9", "undo"}) == "9");
+    CHECK(careless({"1", "9", "keep", "9", "2"}) == "1,2,9");
+    CHECK(careless({"1", "INSERT OR IGNORE INTO w (rowid, v) VALUES (1, 'b')"}) == "1,9");
+    CHECK(careless({"1", "SAVEPOINT a", "2", "9", "ROLLBACK TO a", "3", "RELEASE a"}) == "1,3,9");
+    CHECK(careless({"BEGIN", "1", "9", "ROLLBACK", "9", "2"}) == "2,9");
+    CHECK(careless({"BEGIN", "1", "9", "COMMIT"}) == "failed");
+    CHECK(careless({"1", "9", "BEGIN", "ROLLBACK"}) == "failed");
+    CHECK(careless({"BEGIN", "1", "9", "COMMIT", "BEGIN", "ROLLBACK"}) == "failed");
+    CHECK(careless({"BEGIN", "1", "SAVEPOINT a", "9", "RELEASE a", "ROLLBACK"}) == "9");
+    if (is_raw)
+        return;
+    CHECK(careless({"INSERT INTO u VALUES (0)", "9", "1"}) == "1,9");
+    CHECK(careless({"CREATE TABLE half (v)", "9"}) == "failed");
+    CHECK(thrown([&] { s.keep_writes(); }) % "only in apply");
+}
+
+TEST_CASE("SQLite: pragmas that only read are allowed, and old records refuse them as before")
+{
+    shop s;
+    CHECK(s.run("CREATE VIRTUAL TABLE w USING fts5 (v); INSERT INTO w VALUES ('a b');"
+                "CREATE VIRTUAL TABLE terms USING fts5vocab (w, row); PRAGMA encoding;"
+                "INSERT INTO t (v) SELECT term FROM terms ORDER BY term") == "ok");
+    CHECK(s.all("v") == "a,b");
+    CHECK_THAT(s.run("PRAGMA auto_vacuum"), Contains("is refused"));
+    s.stamp->ask_for_rules_of_0_8();
+    CHECK(s.run("PRAGMA auto_vacuum") == "ok");
+    for (auto const* sql : {"PRAGMA encoding = 'UTF-16'", "PRAGMA incremental_vacuum"})
+        CHECK_THAT(s.run(sql), Contains("is refused"));
+    for (auto const* sql : {"PRAGMA freelist_count", "SELECT * FROM pragma_page_count"}) {
+        CHECK(s.value<long>(sql));
+        CHECK_THAT(s.command([&] { s.execute(sql); }), Contains("is refused"));
+    }
 }
 
 TEST_CASE("SQLite: a table is rebuilt with its children, and the command leaves only its rows")

@@ -95,6 +95,16 @@ public:
      */
     void roll_back_command() { database_.roll_back_command(); }
 
+    /** Lets the running command commit, although `apply` has caught an SQL error after a write.
+     *
+     *  Otherwise such a command fails with that error, unless `apply` calls roll_back_command(), or
+     *  rolls back to a `BEGIN` or `SAVEPOINT` from before the error. If you write through db(),
+     *  changes of the schema do not count as writes, and the triggers of a failed statement do.
+     *
+     *  @throws boost::system::system_error  with `SQLITE_MISUSE` outside `apply`.
+     */
+    void keep_writes() { database_.keep_writes(); }
+
     /// The only column of the first row. Empty if that is NULL, or there is no row.
     template <class T, class... Arguments>
     std::optional<T> value(std::string_view sql, Arguments const&... arguments) const

@@ -13,6 +13,7 @@
 #include <optional>
 #include <span>
 #include <string>
+#include <string_view>
 #include <vector>
 
 namespace perdure::detail {
@@ -24,9 +25,8 @@ using random_seed = std::array<std::byte, 16>;
 struct command_stamp {
     static constexpr std::uint8_t kind = 15;
     static constexpr std::size_t size = 28;
-    /// It ends the seed.
-    static constexpr std::array statistics_mark{std::byte{'P'}, std::byte{'L'}, std::byte{'A'},
-                                                std::byte{'N'}};
+    /// One of these ends the seed, where older programs take any bytes. Each includes those before it.
+    static constexpr std::string_view statistics_mark = "PLAN", mark_of_0_8 = "PLN2";
 
     std::uint64_t time = 0; ///< In milliseconds since 1970.
     random_seed seed{};
@@ -35,11 +35,18 @@ struct command_stamp {
     /// Whether the database's statistics are loaded before the command, so that they decide its plans.
     bool has_fresh_statistics() const noexcept
     {
-        return std::ranges::equal(std::span(seed).last<statistics_mark.size()>(), statistics_mark);
+        return mark() == statistics_mark || has_rules_of_0_8();
     }
-    void ask_for_fresh_statistics() noexcept
+    void ask_for_fresh_statistics() noexcept { set_mark(statistics_mark); }
+
+    /// Whether a caught error after a write fails the command, and whether it may read pragmas.
+    bool has_rules_of_0_8() const noexcept { return mark() == mark_of_0_8; }
+    void ask_for_rules_of_0_8() noexcept { set_mark(mark_of_0_8); }
+
+    std::string_view mark() const noexcept { return as_text(std::span(seed).last<4>()); }
+    void set_mark(std::string_view text) noexcept
     {
-        std::ranges::copy(statistics_mark, std::span(seed).last<statistics_mark.size()>().begin());
+        std::ranges::copy(as_bytes(text), std::span(seed).last<4>().begin());
     }
 
     void prepend_to(std::vector<std::byte>& record) const
@@ -72,6 +79,9 @@ public:
     virtual void set_stamp(std::optional<command_stamp> const&) = 0;
     /// Whether the last command has left something that only the end of the transaction clears.
     virtual bool must_commit() const noexcept = 0;
+    /// Why a command since the last call has failed, if another version of the database's library
+    /// may have applied it. Otherwise empty.
+    virtual std::string take_doubtful_refusal() = 0;
     /// See durable_report::warnings. It follows open().
     virtual std::vector<std::string> warnings() const = 0;
     /// SQL in the committed schema that fails each command that runs it, and why. Empty: none.

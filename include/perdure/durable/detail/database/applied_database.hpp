@@ -319,6 +319,10 @@ private:
         if (refused)
             throw unreadable_record(refused, "record " + std::to_string(c.at) + " of the log " +
                                                  reason + unreadable);
+        auto* const sql = command_.stamped();
+        if (auto const why = sql ? sql->take_doubtful_refusal() : ""; is_replay && !why.empty())
+            throw unreadable_record(errc::unsupported_version,
+                                    "record " + std::to_string(c.at) + " of the log " + why);
         return ec;
     }
 

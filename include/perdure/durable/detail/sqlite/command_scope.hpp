@@ -4,6 +4,7 @@
 #ifndef PERDURE_DURABLE_DETAIL_SQLITE_COMMAND_SCOPE_HPP
 #define PERDURE_DURABLE_DETAIL_SQLITE_COMMAND_SCOPE_HPP
 
+#include <perdure/durable/detail/sqlite/caught_errors.hpp>
 #include <perdure/durable/detail/sqlite/errors.hpp>
 #include <perdure/durable/detail/sqlite/guard.hpp>
 #include <perdure/durable/detail/sqlite/optional_calls.hpp>
@@ -32,7 +33,7 @@ namespace perdure::detail::sqlite {
  */
 class command_scope {
 public:
-    explicit command_scope(guard& g) : guard_(g) {}
+    command_scope(guard& g, caught_errors& caught) : guard_(g), caught_(caught) {}
 
     void open(sqlite3* db)
     {
@@ -71,6 +72,7 @@ public:
         if (!levels_.empty())
             fail(SQLITE_ERROR,
                  "the command has ended inside its BEGIN or SAVEPOINT; add COMMIT or RELEASE");
+        caught_.check();
         if (guard_.may_have_temporaries)
             drop_temporaries();
         restore_pragmas();
@@ -175,6 +177,7 @@ private:
             has_suspended_keys_ = false;
         run("SAVEPOINT level" + std::to_string(levels_.size()));
         levels_.push_back(std::move(name));
+        caught_.on_savepoint();
     }
 
     void release_from(std::size_t index)
@@ -182,6 +185,7 @@ private:
         refuse_unfinished(false);
         run("RELEASE level" + std::to_string(index));
         levels_.resize(index);
+        caught_.on_release(index);
     }
 
     void roll_back_to(std::size_t index)
@@ -193,6 +197,7 @@ private:
             guard_.hash->on_rollback();
         run("ROLLBACK TO level" + std::to_string(index));
         levels_.resize(index + 1);
+        caught_.on_rollback(index);
     }
 
     /// For a write, SQLite would report SQLITE_BUSY, which stops a member. A rollback ends a read
@@ -272,6 +277,7 @@ private:
     }
 
     guard& guard_;
+    caught_errors& caught_;
     sqlite3* db_ = nullptr;
     statement_cache statements_;
     std::vector<level> levels_;

@@ -5,6 +5,7 @@
 #define PERDURE_DURABLE_DETAIL_SQLITE_DATABASE_HPP
 
 #include <perdure/durable/detail/commands/command_stamp.hpp>
+#include <perdure/durable/detail/sqlite/caught_errors.hpp>
 #include <perdure/durable/detail/sqlite/command_scope.hpp>
 #include <perdure/durable/detail/sqlite/disk_watch.hpp>
 #include <perdure/durable/detail/sqlite/errors.hpp>
@@ -72,8 +73,10 @@ public:
     {
         if (guard_.running != author::command)
             guard_.forget();
+        refusal_source const source(*this, sql);
         try {
-            return users_.run<Columns...>(handle(), rows_max, sql, arguments...);
+            return caught_.watch(
+                sql, [&] { return users_.run<Columns...>(handle(), rows_max, sql, arguments...); });
         } catch (boost::system::system_error const&) {
             guard_.throw_if_refused(); // SQLite only reports "not authorized".
             if (guard_.running == author::command)
@@ -89,19 +92,9 @@ public:
             guard_.forget();
         if (sql.find('\0') != std::string::npos)
             fail(SQLITE_MISUSE, "the script has a zero byte; it must be text in UTF-8");
-        for (char const* rest = sql.c_str(); *rest != '\0';) {
-            sqlite3_stmt* next = nullptr;
-            int result = sqlite3_prepare_v2(handle(), rest, -1, &next, &rest);
-            statement const owned(next);
-            if (next && !is_plain_vacuum(words(sqlite3_sql(next))))
-                do
-                    result = sqlite3_step(next);
-                while (result == SQLITE_ROW);
-            guard_.throw_if_refused();
-            if (guard_.running == author::command)
-                refuse_missing_id();
-            check(db_.get(), result == SQLITE_DONE ? SQLITE_OK : result);
-        }
+        refusal_source const source(*this, sql);
+        for (std::string_view rest = sql; !rest.empty();)
+            rest.remove_prefix(caught_.watch(rest, [&] { return run_first(rest.data()); }));
     }
 
     void roll_back_command()
@@ -109,6 +102,12 @@ public:
         if (guard_.running != author::command)
             fail(SQLITE_MISUSE, "roll_back_command() works only in apply");
         is_rolled_back_ = true;
+    }
+    void keep_writes()
+    {
+        if (guard_.running != author::command)
+            fail(SQLITE_MISUSE, "keep_writes() works only in apply");
+        caught_.end_command();
     }
     bool is_command_rolled_back() const noexcept override { return is_rolled_back_; }
 
@@ -118,6 +117,7 @@ public:
         has_stamps_ = stamp.has_value();
     }
     bool must_commit() const noexcept override { return must_commit_; }
+    std::string take_doubtful_refusal() override { return std::exchange(doubtful_refusal_, {}); }
     std::vector<std::string> warnings() const override { return warnings_; }
     std::string const& refused_sql() const noexcept override { return refused_sql_; }
 
@@ -214,6 +214,7 @@ public:
         thread_errors::first_local = SQLITE_OK;
         thread_errors::suspects_index = false;
         is_rolled_back_ = false;
+        names_refused_pragma_.reset();
         if (stamp_ && stamp_->has_fresh_statistics())
             statistics_.refresh();
         with_hash(&row_hash::on_command);
@@ -221,6 +222,8 @@ public:
                              : stamp_->is_in_group ? rules::group
                                                    : rules::alone,
                              stamp_);
+        if (stamp_ && stamp_->has_rules_of_0_8())
+            caught_.begin_command(db_.get());
     }
 
     void check_command() override
@@ -250,6 +253,7 @@ public:
     bool end_command(bool keep) override
     {
         finish_command();
+        caught_.end_command();
         if (has_missed_id() && is_far_from_page_limit())
             thread_errors::first_local = SQLITE_OK;
         // Members that have installed no copy get another result, so this one must stop.
@@ -258,6 +262,7 @@ public:
                                 "kept statements in sqlite_options::on_close");
         if (thread_errors::first_local != SQLITE_OK)
             fail_locally(thread_errors::first_local);
+        note_doubtful_refusal();
         savepoints_left_ = keep ? (std::max)(savepoints_left_ - 1, 0) : savepoints_after_failure;
         must_commit_ = keep && scope_.has_changed_keys();
         scope_.end();
@@ -326,10 +331,12 @@ public:
     /// A progress handler counts steps or time, which differ between members.
     bool recover_from_interruption() override
     {
+        caught_.stop_listening(); // Every exception comes here, on the command's thread.
         if (thread_errors::first_local != SQLITE_INTERRUPT)
             return false;
         scope_.remove_progress_handler();
         finish_command();
+        caught_.end_command();
         thread_errors::first_local = SQLITE_OK;
         scope_.end();
         stored_calls_version_.reset();
@@ -377,6 +384,43 @@ private:
     /// No transaction has more commands, so none is repeated twice for the lack of a savepoint.
     static constexpr int savepoints_after_failure = 4096;
 
+    /// Notes whether the program's SQL names the pragma that is refused while it runs.
+    struct refusal_source {
+        refusal_source(database& d, std::string_view text) : owner(d), sql(text) {}
+        refusal_source(refusal_source const&) = delete;
+        refusal_source& operator=(refusal_source const&) = delete;
+        ~refusal_source()
+        {
+            if (!had_refused && owner.guard_.has_refused())
+                owner.names_refused_pragma_ = has_word(sql, owner.guard_.refused_pragma.data());
+        }
+        database& owner;
+        std::string_view sql;
+        bool had_refused = owner.guard_.has_refused();
+    };
+
+    static bool has_word(std::string_view sql, std::string_view word) noexcept
+    {
+        return !std::ranges::search(sql, word, [](char a, char b) {
+                    return (a | 0x20) == (b | 0x20);
+                }).empty();
+    }
+
+    /// The rules refuse the program's own SQL alike in every replay. But SQLite's modules run pragmas
+    /// too, and other ones in each version.
+    void note_doubtful_refusal()
+    {
+        std::string_view const name = guard_.refused_pragma.data();
+        if (name.empty() || names_refused_pragma_.value_or(!guard_.may_have_virtual_tables) ||
+            !own<int>("SELECT 1 FROM sqlite_schema WHERE instr(lower(sql), 'pragma_' || lower(?))",
+                      name)
+                 .empty())
+            return;
+        doubtful_refusal_ = "may have succeeded with another version of SQLite, but " +
+                            std::string(sqlite3_libversion()) + " runs the refused PRAGMA " +
+                            std::string(name) + " for it; replay it with the version that wrote it";
+    }
+
     template <class... Columns>
     std::vector<std::tuple<Columns...>> own(std::string_view sql, auto const&... arguments)
     {
@@ -404,6 +448,24 @@ private:
         int const result = sqlite3_exec(db_.get(), sql, nullptr, nullptr, nullptr);
         guard_.throw_if_refused();
         check(db_.get(), result);
+    }
+
+    /// Runs the first statement of a script, and returns its length.
+    std::size_t run_first(char const* sql)
+    {
+        sqlite3_stmt* first = nullptr;
+        char const* rest = nullptr;
+        int result = sqlite3_prepare_v2(handle(), sql, -1, &first, &rest);
+        statement const owned(first);
+        if (first && !is_plain_vacuum(words(sqlite3_sql(first))))
+            do
+                result = sqlite3_step(first);
+            while (result == SQLITE_ROW);
+        guard_.throw_if_refused();
+        if (guard_.running == author::command)
+            refuse_missing_id();
+        check(db_.get(), result == SQLITE_DONE ? SQLITE_OK : result);
+        return static_cast<std::size_t>(rest - sql);
     }
 
     static bool is_plain_vacuum(words w) noexcept { return w.skip("vacuum") && w.empty(); }
@@ -689,6 +751,7 @@ private:
     {
         if (guard_.running != author::command)
             return;
+        caught_.stop_listening(); // A rollback may have made up for the connection's last error.
         thread_errors::note(sqlite3_errcode(db_.get()));
         reset_statements();
         guard_.running = author::query;
@@ -704,6 +767,7 @@ private:
 
     void release() noexcept
     {
+        caught_.end_command();
         guard_.hash = nullptr;
         hash_.reset();
         users_.clear();
@@ -761,7 +825,8 @@ private:
     connection db_;
     statement_cache users_;
     statement_cache own_; ///< Apart, because the guard checks a statement only when it is prepared.
-    command_scope scope_{guard_};
+    caught_errors caught_;
+    command_scope scope_{guard_, caught_};
     planner_statistics statistics_{guard_};
     std::optional<row_hash> hash_;
     bool is_query_interrupted_ = false;
@@ -772,6 +837,8 @@ private:
     std::map<std::string, std::string>
         stored_calls_; ///< For each function, an object that stores it.
     std::optional<std::int64_t> stored_calls_version_;
+    std::optional<bool> names_refused_pragma_; ///< Empty for SQL that runs through db().
+    std::string doubtful_refusal_;
     std::string refused_sql_;
     std::optional<std::int64_t> refused_sql_version_;
     std::vector<std::string> warnings_;

@@ -51,6 +51,14 @@ constexpr bool is_local(int result) noexcept
     return false;
 }
 
+class error_listener {
+public:
+    virtual void on_error(int result) noexcept = 0;
+
+protected:
+    ~error_listener() = default;
+};
+
 /** The errors that SQLite has met on this thread.
  *
  *  `apply` may ignore a result of SQLite's C functions, and the next call overwrites the error of
@@ -63,10 +71,13 @@ struct BOOST_SYMBOL_VISIBLE thread_errors {
     /// A virtual table has reported damage, which may also be a mistake of the commands.
     static inline thread_local bool suspects_index = false;
     static inline thread_local bool has_failure = false; ///< Of any kind.
+    static inline thread_local error_listener* listener = nullptr;
 
     static void note(int result) noexcept
     {
         last = result;
+        if (listener)
+            listener->on_error(result);
         if (result != SQLITE_OK && result != SQLITE_ROW && result != SQLITE_DONE)
             has_failure = true;
         if (result == SQLITE_CORRUPT_VTAB)

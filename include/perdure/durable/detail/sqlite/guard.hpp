@@ -55,6 +55,7 @@ public:
     std::set<std::string, std::less<>> lasting_temporaries; ///< Those of sqlite_options::on_open.
     std::set<std::string, std::less<>> attached_shadows; ///< Tables with rowids under virtual ones.
     std::set<std::string_view> clock_readers; ///< The date functions that got 'now' since forget().
+    std::array<char, 64> refused_pragma{}; ///< Its name, if it is the first reason since forget().
     /// See command_scope. It replaces the program's own trace only once a statement needs it.
     std::pair<int (*)(unsigned, void*, void*, void*), void*> trace{};
 
@@ -90,8 +91,12 @@ public:
 
     void begin_command(rules r, std::optional<command_stamp> const& stamp) noexcept
     {
-        if (std::exchange(rules_, r) != r)
+        bool const may_read = stamp && stamp->has_rules_of_0_8();
+        if (rules_ != r || may_read_pragmas_ != may_read || has_pragma_of_query_)
             check_again();
+        rules_ = r;
+        may_read_pragmas_ = may_read;
+        has_pragma_of_query_ = false;
         if (needs_trace_)
             begin_trace();
         stamp_ = stamp;
@@ -103,7 +108,7 @@ public:
     bool has_refused() const noexcept { return reason_[0] != '\0'; }
     void forget() noexcept
     {
-        reason_[0] = '\0';
+        reason_[0] = refused_pragma[0] = '\0';
         creates_virtual_table = false;
         clock_readers.clear();
     }
@@ -200,6 +205,19 @@ private:
         return g.is_read_only(schema) ? g.authorize_attached(action, first, schema) : SQLITE_OK;
     }
 
+    /// For a pragma without a value.
+    static bool only_reads(char const* pragma) noexcept
+    {
+        return !is_among(pragma,
+                         {"optimize", "wal_checkpoint", "incremental_vacuum", "shrink_memory"});
+    }
+    /// Even between members with the same options.
+    static bool always_differs(char const* pragma) noexcept
+    {
+        return is_among(pragma, {"page_count", "freelist_count", "database_list", "compile_options",
+                                 "function_list", "module_list", "pragma_list"});
+    }
+
     int authorize_pragma(char const* name, char const* value, char const* schema) noexcept
     {
         if (is_among(name, {"user_version", "application_id"}))
@@ -209,6 +227,14 @@ private:
                             "index_xinfo", "foreign_key_list", "foreign_key_check",
                             "integrity_check", "quick_check", "data_version", "page_size"}))
             return SQLITE_OK;
+        if (!value && is_among(name, {"encoding"})) // fts5vocab asks for it in newer versions.
+            return SQLITE_OK;
+        if (!value && only_reads(name) && running == author::query) {
+            has_pragma_of_query_ = true;
+            return SQLITE_OK;
+        }
+        if (!value && only_reads(name) && may_read_pragmas_ && !always_differs(name))
+            return SQLITE_OK;
         if (is_scoped_pragma(name))
             return has_scope() && !value ? SQLITE_OK : leave_to_scope("PRAGMA ", name);
         // Migration files often tune the connection, which changes no row.
@@ -217,6 +243,8 @@ private:
              (value && is_among(name, {"journal_mode", "synchronous", "cache_size", "temp_store",
                                        "busy_timeout", "mmap_size", "auto_vacuum"}))))
             return SQLITE_IGNORE;
+        if (!has_refused())
+            std::snprintf(refused_pragma.data(), refused_pragma.size(), "%s", name);
         return refuse("PRAGMA ", name, "it concerns only this member; use sqlite_options::on_open");
     }
 
@@ -383,7 +411,9 @@ private:
     }
 
     sqlite3* db_ = nullptr;
-    rules rules_ = rules::unstamped; ///< Those under which the statements were prepared.
+    rules rules_ = rules::unstamped;   ///< Those under which the statements were prepared.
+    bool may_read_pragmas_ = false;    ///< Likewise.
+    bool has_pragma_of_query_ = false; ///< A command must not reuse its prepared statement.
     bool needs_trace_ = false;
     std::optional<command_stamp> stamp_;
     std::optional<random_stream> random_;
