@@ -293,10 +293,9 @@ TEST_CASE("backup: a snapshot is not sent during its trial load, nor after that 
     CHECK_FALSE(result_of([&](auto closed) { state->async_close(closed); }));
 }
 
-TEST_CASE("backup: a directory that went back is refused, however long its log grows",
+TEST_CASE("backup: without a manifest, a directory that went back is refused, however it grows",
           "[standby][sim]")
 {
-    bool const released = GENERATE(false, true);
     stepped s;
     REQUIRE_FALSE(s.open());
     s.execute(5, 1);
@@ -305,8 +304,7 @@ TEST_CASE("backup: a directory that went back is refused, however long its log g
     s.execute(5, 1);
     REQUIRE_FALSE(s.reach());
     REQUIRE_FALSE(s.open("image"));
-    if (released)
-        s.remove_manifests();
+    s.remove_manifests();
     auto const before = names(s.stored, "");
     for (int const more : {0, 5, 5}) {
         s.execute(more, 2);
@@ -1027,6 +1025,86 @@ TEST_CASE("backup: a copy never writes while its original lives, nor afterwards"
     }
 }
 
+TEST_CASE("backup: a directory that finds its copy's records forks, and both continue",
+          "[standby][sim]")
+{
+    auto const copy = GENERATE(as<std::string>(), "stops", "is killed", "has fewer", "was running");
+    CAPTURE(copy);
+    stepped s;
+    s.how.keep_for = 5s;
+    begin_in_bucket(s);
+    if (copy != "was running") // Otherwise only the records show the difference.
+        s.close();
+    s.copy_directory("state", "clone");
+    if (copy == "has fewer")
+        REQUIRE_FALSE(s.open());
+    s.copy.reset();
+    if (s.state)
+        s.execute(3, 1);
+    REQUIRE_FALSE(start_again(s, "clone"));
+    s.execute(1, 7);
+    REQUIRE_FALSE(s.reach());
+    CHECK(s.problems().empty());
+    if (copy == "is killed")
+        s.kill(false);
+
+    auto const values_of = [&](std::uint32_t history) {
+        auto backend = s.in_bucket();
+        auto const name = "restored " + std::to_string(s.now_ms());
+        error_code ec;
+        restore_backup(backend, name, {.history = history}, 7, ec,
+                       simulation::disk_files(s.disk()));
+        REQUIRE_FALSE(ec);
+        REQUIRE_FALSE(s.open(name));
+        return s.state->state().values;
+    };
+    auto const work_in = [&](std::string const& directory) {
+        start_again(s, directory);
+        s.run_for(100s); // A dead holder's lock expires.
+        s.execute(1, 2);
+        CHECK_FALSE(s.reach());
+        return s.state->state().values;
+    };
+    for (int round = 0; round != 2; ++round) {
+        auto const original = work_in("state");
+        CHECK(s.problems() == "backup_forked");
+        auto const other = work_in("clone");
+        CHECK(s.problems() == "backup_forked");
+        CHECK(values_of(1) == other);
+        CHECK(values_of(2) == original);
+    }
+    auto backend = s.in_bucket();
+    error_code ec;
+    restore_backup(backend, "any", {}, 7, ec, simulation::disk_files(s.disk()));
+    CHECK(ec == errc::wrong_log);
+    CHECK_THAT(ec.what(), Catch::Contains("histories 1 to 2"));
+
+    s.how.history = 3; // The operator decides.
+    auto const original = work_in("state");
+    CHECK(s.problems().empty());
+    CHECK(values_of(0) == original);
+    CHECK(s.from_bucket({.history = 1}) == 0);
+    s.how.history = 1;
+    CHECK(start_again(s, "clone") == errc::wrong_log);
+}
+
+TEST_CASE("backup: a primary that a standby has replaced does not fork", "[standby][sim]")
+{
+    stepped s;
+    begin_in_bucket(s);
+    s.close();
+    s.copy_directory("state", "promoted");
+    detail::epoch_history epochs;
+    epochs.begin({.number = 2, .primary = 2, .life = 1, .first = 2});
+    auto const file = detail::standby_format::encode_file(epochs);
+    s.disk().put("promoted/epochs", std::string(as_text(file)));
+    REQUIRE_FALSE(start_again(s, "promoted"));
+    s.execute(1, 2);
+    REQUIRE_FALSE(s.reach());
+    CHECK(start_again(s) == errc::wrong_log);
+    CHECK(s.from_bucket() == 2);
+}
+
 TEST_CASE("backup: a lock without a lease goes only to the same host and path", "[standby][sim]")
 {
     bool const is_released_version = GENERATE(false, true);
@@ -1304,7 +1382,8 @@ TEST_CASE("backup: it begins again in a bucket that was emptied", "[standby][sim
     bool const is_idle = GENERATE(false, true);
     stepped s;
     s.bucket->hides_missing = GENERATE(false, true);
-    CAPTURE(is_idle, s.bucket->hides_missing);
+    s.bucket->replaces_missing = GENERATE(false, true);
+    CAPTURE(is_idle, s.bucket->hides_missing, s.bucket->replaces_missing);
     begin_in_bucket(s);
     for (int i = 0; i != 3; ++i) { // The log loses its beginning.
         REQUIRE_FALSE(start_again(s));

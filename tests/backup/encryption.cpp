@@ -272,6 +272,52 @@ TEST_CASE("encryption: each member encrypts snapshots with its own key", "[stand
     CHECK(at(3)->needed_keys() == ids{2});
 }
 
+TEST_CASE("encryption: a leader with another key under the same id sends nothing", "[standby][sim]")
+{
+    struct process {
+        process(world const& w, replicated_options o, objects const& stored)
+            : state(w, std::move(o)), copy(w, state, [stored] { return memory_backend(stored); })
+        {
+            state.async_open(
+                [this](error_code, auto const&) { copy.async_open([](error_code) {}); });
+        }
+        basic_replicated<journal, std::uint64_t, world> state;
+        basic_backup<world> copy;
+    };
+    auto const stored = std::make_shared<memory_objects>();
+    simulated_group<> g;
+    g.install(3, [&](world const& w, replicated_options o) {
+        o.storage.log.packing.encryption =
+            std::make_shared<aes_gcm_encryption>(1, key_of(o.self == 3 ? 9 : 1));
+        return std::make_shared<process>(w, std::move(o), stored);
+    });
+    auto const at = [&](member_id id) { return g.process_of<process>(id); };
+    auto const lead = [&](member_id id) {
+        g.error_of([&](auto done) { at(id)->state.async_hand_over(id, done); });
+        g.machines.run_for(3s);
+        REQUIRE_FALSE(g.error_of([&](auto done) { at(id)->state.async_execute(id, done); }));
+        g.machines.run_for(3s);
+        return at(id)->copy.status();
+    };
+    g.machines.run_for(3s);
+    REQUIRE_FALSE(lead(1).cause);
+    CHECK(lead(3).cause == errc::wrong_key);
+    CHECK(kinds_of(at(3)->state.problems()) == "backup_failed");
+    auto const last = lead(2);
+    CHECK_FALSE(last.cause);
+
+    auto const unlocked = std::make_shared<memory_objects>(*stored);
+    unlocked->locked = false;
+    memory_backend from(unlocked);
+    restore_point to;
+    to.packing.encryption = key(1);
+    simulation::disk scratch;
+    error_code ec;
+    CHECK(restore_backup(from, "r", to, 7, ec, simulation::disk_files(scratch)).records.last ==
+          last.last);
+    CHECK_FALSE(ec);
+}
+
 TEST_CASE("encryption: a checkpointer takes the keys of its log", "[standby][sim]")
 {
     snapshot_options options;

@@ -49,11 +49,24 @@ struct backup_store {
     std::shared_ptr<perdure::backend_faults> faults = std::make_shared<perdure::backend_faults>();
     perdure::position last = 0;          ///< The highest position that a backup has confirmed.
     std::vector<command_id> confirmed{}; ///< The history at the latest async_reach that succeeded.
-    bool may_be_ahead = false;           ///< The directory went back, so wrong_log is right.
+    bool may_be_ahead = false;           ///< The directory went back, so it may fork.
     backup_promises promises{};
     std::uint32_t older_histories = 0;
 
     backend connect() const { return {perdure::memory_backend(objects), faults}; }
+
+    /// Those that have not ended. The promises are about the first.
+    std::vector<std::uint32_t> histories() const
+    {
+        namespace names = perdure::detail::backup_names;
+        std::vector<perdure::stored_object> listed;
+        for (auto const& [name, object] : objects->objects)
+            listed.push_back({name});
+        return names::current_histories(names::by_history(listed));
+    }
+    bool has_forked() const { return histories().size() > 1; }
+    /// For restore_point::history.
+    std::uint32_t promised_history() const { return has_forked() ? histories().front() : 0; }
 
     /// The same objects without their lock and their faults.
     backup_store copy() const
@@ -70,7 +83,8 @@ struct backup_store {
     {
         auto next = std::make_shared<backup_store>();
         next->objects = copy().objects;
-        next->older_histories = older_histories + 1;
+        next->older_histories =
+            older_histories + (has_forked() ? static_cast<std::uint32_t>(histories().size()) : 1);
         return next;
     }
 
@@ -211,6 +225,7 @@ private:
                                         perdure::restore_point to, error_code& ec) const
     {
         auto backend = from.connect();
+        to.history = from.promised_history();
         if (storage_.encrypts_copies)
             to.packing = storage_.log.packing;
         auto const salt = static_cast<std::uint64_t>(cluster_.unix_time());

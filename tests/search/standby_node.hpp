@@ -168,6 +168,8 @@ public:
         backup_->async_open(host.handler<>("open the backup", [this, of](error_code ec) {
             if (of != backup_generation_ || !leads_)
                 return;
+            if (!ec && backup_store_->has_forked()) // The operator will give it a new prefix.
+                ec = errc::wrong_log;
             require(ec != errc::wrong_log || backup_store_->may_be_ahead,
                     "a backup refuses its own directory; ", ec.what());
             before_opening_.clear();

@@ -432,8 +432,10 @@ private:
                 model_.compare(state, "a promised state", !store->may_be_ahead);
                 return state;
             };
-            store->promises.check(cluster_, store->objects, settings_.backup,
-                                  {.packing = storage().log.packing}, random, open, sent_ms_);
+            store->promises.check(
+                cluster_, store->objects, settings_.backup,
+                {.packing = storage().log.packing, .history = store->promised_history()}, random,
+                open, sent_ms_);
         });
         cluster_.fault("restore_primary", 1, [this](random_stream& random) {
             auto const state =

@@ -54,6 +54,9 @@ struct backup_options {
      *  Raise it to continue in the same storage with a restored state or a promoted standby. Writers
      *  with a lower number then get errc::wrong_log. Their histories can be restored for `keep_for`.
      *  A higher number from restore_point::continues_backup takes its place.
+     *
+     *  A directory that finds the records of its copy forks: it writes the next history, and ends
+     *  none. A number above all of them ends the fork.
      */
     std::uint32_t history = 1;
 };

@@ -44,7 +44,8 @@ namespace perdure {
  *                    checksum_mismatch and others: an object that it needs is damaged.
  *                    unsupported_version: an object has a newer format; restored_backup::unreadable
  *                    names it. wrong_key: the backup is encrypted, and `to` lacks its key.
- *                    wrong_log: the objects belong to several logs. wrong_type: see restore_point::type.
+ *                    wrong_log: the objects belong to several logs, or the backup has forked, and `to`
+ *                    names no history. wrong_type: see restore_point::type.
  *                    unavailable: the running backup has removed needed objects six times. The errors of the storage and
  *                    the system.
  */

@@ -23,7 +23,7 @@ struct restore_point {
     std::uint64_t unix_ms = ~std::uint64_t{0};
     /// The state's `log.packing`. Its keys decrypt the backup, and encrypt the restored log.
     log_packing packing{};
-    /// See backup_options::history. 0: the newest.
+    /// See backup_options::history. 0: the newest, which is refused if the backup has forked.
     std::uint32_t history = 0;
     /// If not empty, a backup that names another durable_options::type is refused.
     std::string type{};

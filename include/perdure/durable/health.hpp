@@ -54,6 +54,8 @@ enum class problem_kind : std::uint8_t {
     calls_time_out,
     /// This process has not run for a while. The problem stands in for those that the pause explains.
     process_paused,
+    /// Two copies of a directory have written other records to one backup, each in its own history.
+    backup_forked,
 };
 
 /// The enumerator's name, which is also its label in metrics. Empty for any other value.
@@ -108,6 +110,8 @@ constexpr std::string_view to_string(problem_kind k) noexcept
         return "calls_time_out";
     case problem_kind::process_paused:
         return "process_paused";
+    case problem_kind::backup_forked:
+        return "backup_forked";
     }
     return {};
 }

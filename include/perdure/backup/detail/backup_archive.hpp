@@ -47,7 +47,10 @@ namespace perdure::detail {
  *   1. the storage has a manifest before the records and snapshots that it describes;
  *   2. a snapshot is sent only after all records whose effects it may hold;
  *   3. no fault of a snapshot, a merge or a removal stops the records;
- *   4. a state that is refused takes no lock, if the storage can be read without it.
+ *   4. a state that is refused takes no lock, if the storage can be read without it;
+ *   5. a history gets no records of a directory that lacks its last ones. That directory forks,
+ *      because the history may be its copy's;
+ *   6. only a history that has ended expires, and a fork ends none.
  */
 class backup_archive {
 public:
@@ -61,7 +64,8 @@ public:
         bool is_read_only = false; ///< Another process may write in its directory.
         std::string host{};
         bool keeps_whole_log = false; ///< The program wants no regular snapshots.
-        bool has_keys = false;        ///< For its log or for its snapshots.
+        std::shared_ptr<snapshot_keys const> keys_of_snapshots{}; ///< Those of the log by default.
+        bool lacks_last_records = false; ///< An earlier attempt has compared them with the log.
     };
 
     /// The state at the beginning of a job.
@@ -87,6 +91,7 @@ public:
         /// The storage has changed before it was locked. A new archive must inspect it.
         bool has_changed = false;
         bool has_lease = false;
+        std::uint32_t last_fork = 0;       ///< The highest history, if several have not ended.
         shared_function<void()> renewer{}; ///< See backup_storage.
     };
 
@@ -106,6 +111,7 @@ public:
      *
      *  @param next  the log's next position
      *  @par Errors  wrong_log: the storage has another directory's backup, or another history.
+     *               wrong_key: its writer has another key under the same id.
      */
     inspection inspect(any_files& files, moment const& now, position next, error_code& ec)
     {
@@ -138,11 +144,18 @@ public:
         bool const forked =
             ours != 0 && theirs != 0 &&
             std::ranges::count(stored_->state.history, ours, &history_mark::id) == 0;
-        if (forked || last >= next || (stored_ && stored_->state.log != state.log)) {
-            ec = explained(errc::wrong_log,
-                           "the backup has records that the directory has lost or replaced");
-            return {};
+        if (forked || last >= next || (stored_ && stored_->state.log != state.log) ||
+            (source_.lacks_last_records && last != 0)) {
+            if (may_fork(files, state, ec))
+                fork();
+            else if (!ec)
+                ec = explained(errc::wrong_log,
+                               "the backup has records that the directory has lost or replaced");
         }
+        if (!ec)
+            check_snapshot_key(now.key, ec);
+        if (ec)
+            return {};
         auto end = read_end(state.log, ours == 0 || ours != theirs, ec);
         opened_at_ = seen_at_ = now.steady;
         seen_ms_ = time_of_end(end, now.unix_ms);
@@ -157,7 +170,7 @@ public:
         if (!storage_->is_open() && !take_lock(files, ec))
             return {.has_changed = true};
         lock_->on_taken();
-        if (source_.has_keys)
+        if (source_.keys_of_snapshots)
             keys_.found(listed_);
         listed_ = {};
         owner_.claim(files, source_.directory, *storage_, now.random | 1, ec);
@@ -165,8 +178,8 @@ public:
         manifest_.encrypted = source_.encrypts;
         adopt_older_histories(now.unix_ms);
         if (ec || storage_->lock(ec).lease.count() == 0)
-            return {};
-        return {.has_lease = true, .renewer = storage_->renewer()};
+            return {.last_fork = last_fork_};
+        return {.has_lease = true, .last_fork = last_fork_, .renewer = storage_->renewer()};
     }
 
     /// Lets go of the storage and of the state's files.
@@ -358,13 +371,18 @@ private:
         // older history may have been replaced by a copy of itself.
         if (source_.is_member && newest_ > history_ && first_history_of(state.log) == newest_)
             history_ = newest_;
-        if (newest_ > history_)
+        auto const current = backup_names::current_histories(older_);
+        if (current.size() > 1 && current.front() <= history_ && history_ <= newest_) {
+            last_fork_ = newest_;
+            choose_among(files, current);
+        } else if (newest_ > history_) {
             ec = explained(errc::wrong_log, "the storage has history " + std::to_string(newest_) +
                                                 ", but this state writes history " +
                                                 std::to_string(history_) +
                                                 "; see backup_options::history");
-        else if (newest_ < history_)
+        } else if (newest_ < history_) {
             check_ancestor(newest_, state, ec);
+        }
         storage_->select(history_);
         auto objects = std::move(older_[history_]);
         older_.erase(history_);
@@ -372,6 +390,74 @@ private:
             owner_ = source_.is_member ? backup_owner(state.log, objects, ec)
                                        : backup_owner(files, source_.directory, objects, ec);
         return objects;
+    }
+
+    /// Takes the newest history whose owner the directory knows, and leaves the others alone.
+    void choose_among(any_files& files, std::vector<std::uint32_t> const& current)
+    {
+        for (auto const history : current) {
+            error_code foreign; // find_history() reports it.
+            if (history > history_ &&
+                !backup_owner(files, source_.directory, older_.at(history), foreign).name().empty())
+                history_ = history;
+        }
+        for (auto const history : current)
+            if (history != history_)
+                older_.erase(history);
+    }
+
+    /// Only with proof that the records come from a copy of this directory, which does not run.
+    bool may_fork(any_files& files, manifest const& state, error_code& ec)
+    {
+        if (source_.is_member || source_.is_read_only || !stored_ ||
+            stored_->state.log != state.log || verdict_ == verdict::refuse ||
+            (verdict_ == verdict::ask && seen_lock_.holder != 0 && !storage_->is_open()) ||
+            newest_ + 1 == 0)
+            return false;
+        // A higher epoch proves that a standby has replaced this primary.
+        auto const epochs = source_.directory.read_epochs(files, ec);
+        return !ec && epochs.newest().number >= stored_->epochs.newest().number;
+    }
+
+    /// Continues as with an empty history after all others.
+    void fork()
+    {
+        last_fork_ = history_ = newest_ + 1;
+        storage_->select(history_);
+        owner_.fork();
+        contents_ = backup_contents(history_, {});
+        manifest_ = {};
+        stored_.reset();
+        manifests_.clear();
+        number_ = 0;
+    }
+
+    /// No restore could read a history that has two keys under one id.
+    static error_code other_key(std::uint32_t id)
+    {
+        return explained(errc::wrong_key, "the backup was written with another key under the id " +
+                                              std::to_string(id));
+    }
+    void check_snapshot_key(std::optional<std::uint32_t> key, error_code& ec)
+    {
+        if (!key || contents_.snapshots().empty() || contents_.snapshots().back().key != key)
+            return;
+        auto const& newest = contents_.snapshots().back();
+        error_code unread; // contents_ reports it.
+        auto object = storage_->find(newest.name, unread);
+        auto const frame = unread ? snapshot_frame() : read_frame(object, newest.size, unread);
+        if (!unread) [[maybe_unused]]
+            chunk_cipher const cipher(frame.header, source_.keys_of_snapshots.get(), unread);
+        if (unread == errc::wrong_key)
+            ec = other_key(*key);
+    }
+    /// @param part  cannot be decrypted
+    void check_key_id(stored_part const& part, error_code& ec)
+    {
+        stored_object const object{backup_format::name_of({part.first, part.second.last}),
+                                   part.second.size};
+        if (source_.encrypts && key_of(*storage_, object, ec) == source_.keys->key_id())
+            ec = other_key(source_.keys->key_id());
     }
 
     /// A wrong prefix must not end the backup of another service. A restored group has a new identity.
@@ -394,6 +480,8 @@ private:
             error_code unread; // Then that history can only go as a whole.
             all.push_back(backup_reading::sound_manifest(*storage_, objects, unread)
                               .value_or(backup_manifest()));
+            if (backup_names::is_fork(objects)) // Its beginning has ended no history.
+                all.back().began_ms = 0;
         }
         if (!all.empty() && manifest_.began_ms == 0) {
             manifest_.began_ms = now_ms;
@@ -456,8 +544,10 @@ private:
             return end;
         auto const part =
             backup_reading::confirming_damage([&] { return read_part(newest, ec); }, ec);
-        if (ec == condition::corruption || ec == errc::wrong_key) { // A snapshot will replace it.
+        if (ec == condition::corruption) { // A snapshot will replace it.
             ec = {};
+        } else if (ec == errc::wrong_key) {
+            check_key_id(newest, ec = {});
         } else if (!ec && part.log != log) {
             ec = errc::wrong_log;
         } else if (!ec) {
@@ -772,9 +862,10 @@ private:
     std::chrono::seconds keep_for_;
     std::uint64_t keep_bytes_;
     std::uint32_t history_;
-    std::uint32_t newest_ = 0;  ///< The storage's history at the opening.
-    std::uint32_t granted_ = 0; ///< See backup_notes::granted_history.
-    lock_state seen_lock_;      ///< At the opening, and then after each round.
+    std::uint32_t newest_ = 0;    ///< The storage's history at the opening.
+    std::uint32_t last_fork_ = 0; ///< See claim_result.
+    std::uint32_t granted_ = 0;   ///< See backup_notes::granted_history.
+    lock_state seen_lock_;        ///< At the opening, and then after each round.
     verdict verdict_ = verdict::ask;
     bool is_noted_ = false;                      ///< The directory has the own holder.
     object_list listed_;                         ///< During the opening.

@@ -65,13 +65,14 @@ public:
     {
         removed({&name, 1});
         if (key)
-            keys_[name] = *key;
+            ++uses_[keys_[name] = *key];
     }
     void removed(std::span<std::string const> names)
     {
         for (auto const& name : names) {
             unread_.erase(name);
-            keys_.erase(name);
+            if (auto const gone = keys_.extract(name); gone && --uses_[gone.mapped()] == 0)
+                uses_.erase(gone.mapped());
         }
     }
 
@@ -99,7 +100,7 @@ public:
         if (!unread_.empty())
             return std::nullopt;
         std::set<std::uint32_t> all;
-        for (auto const& [name, key] : keys_)
+        for (auto const& [key, count] : uses_)
             all.insert(key);
         return all;
     }
@@ -112,6 +113,7 @@ private:
 
     std::map<std::string, object_in_history> unread_; ///< By their names in the storage.
     std::map<std::string, std::uint32_t> keys_;       ///< Likewise.
+    std::map<std::uint32_t, std::size_t> uses_;       ///< The number of objects, by their key.
 };
 
 } // namespace perdure::detail

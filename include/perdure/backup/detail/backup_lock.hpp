@@ -74,8 +74,6 @@ public:
                 return known.has_host_and_path ? verdict::replace : verdict::ask;
             if (known.is_same_directory)
                 return verdict::replace;
-            if (!known.is_listed) // It has started after the two directories parted.
-                watch_.on_life();
         }
         watch_.on_look(lock.holder, lock.revision, now, unix_ms);
         error_code unsaved; // A full disk must not stop the backup.

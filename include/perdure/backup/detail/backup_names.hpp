@@ -23,6 +23,8 @@ namespace perdure::detail::backup_names {
 /// `perdure-ctl backup` stores this object first, and removes it last.
 inline constexpr std::string_view unfinished = "unfinished";
 inline constexpr std::string_view group_owner_prefix = "owner-group-";
+/// The owner of a history that a directory has begun by itself, beside the one before it.
+inline constexpr std::string_view fork_owner_prefix = "owner-fork-";
 
 /// perdure 0.5 to 0.7 append it to the first history's owner once a newer history has begun.
 inline constexpr std::string_view ended_suffix = "-ended";
@@ -75,6 +77,24 @@ inline bool is_unfinished(std::vector<stored_object> const& objects)
 inline bool is_of_group(std::vector<stored_object> const& objects)
 {
     return any_starts_with(objects, group_owner_prefix);
+}
+
+inline bool is_fork(std::vector<stored_object> const& objects)
+{
+    return any_starts_with(objects, fork_owner_prefix);
+}
+
+/// The histories that have not ended, in rising order: the newest that is no fork, and all after it.
+inline std::vector<std::uint32_t>
+current_histories(std::map<std::uint32_t, std::vector<stored_object>> const& all)
+{
+    std::vector<std::uint32_t> current;
+    for (auto const& [history, objects] : all) {
+        if (!is_fork(objects))
+            current.clear();
+        current.push_back(history);
+    }
+    return current;
 }
 
 /// Each member numbers its own snapshots and packs. So each sender puts a new series before their

@@ -57,7 +57,6 @@ public:
 
     /// The directory's knowledge of a lock's holder.
     struct known_holder {
-        bool is_listed = false; ///< It ran in this directory, or in the original of this copy.
         bool is_same_directory = false; ///< So the directory's own lock proves its end.
         bool has_host_and_path = false; ///< A copy may have the same ones.
     };
@@ -67,7 +66,7 @@ public:
         auto const has = [&](std::string const& rest) {
             return text.find(number_of(holder) + rest) != text.npos;
         };
-        return {has({}), has(identity()), has(host_and_path())};
+        return {has(identity()), has(host_and_path())};
     }
     /// Notes the own number. The present holder stays too, because the opening may fail.
     void add_holder(lock_state const& lock, error_code& ec)

@@ -59,6 +59,14 @@ public:
     /// Before claim(), it is empty if the storage is new.
     std::string const& name() const noexcept { return name_; }
 
+    /// Makes claim() link a new history, which is a fork.
+    void fork()
+    {
+        prefix_ = backup_names::fork_owner_prefix;
+        name_.clear();
+        others_.clear();
+    }
+
     /// Writes the link if the storage is new. @param random  not 0
     void claim(any_files& files, state_directory const& directory, backup_storage& storage,
                std::uint64_t random, error_code& ec)
@@ -68,7 +76,7 @@ public:
             name_ = group_;
             storage.put(name_, as_bytes(name_), ec);
         } else if (name_.empty()) {
-            name_ = "owner-" + std::to_string(random);
+            name_ = prefix_ + std::to_string(random);
             if (known_.size() > known_bytes_max) // The oldest storages were given up.
                 known_.erase(0, known_.size() - known_bytes_max);
             known_ += name_ + '\n';
@@ -102,6 +110,7 @@ private:
 
     std::string group_; ///< The name for a group's storage. Empty for a directory's.
     std::string known_; ///< The text of the file.
+    std::string prefix_ = "owner-";
     std::string name_;
     std::vector<std::string> others_;
 };

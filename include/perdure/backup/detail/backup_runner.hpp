@@ -177,6 +177,7 @@ public:
 
     bool waits_for_lock() const noexcept { return waits_for_lock_; }
     bool has_gap() const noexcept { return has_gap_; }
+    std::uint32_t last_fork() const noexcept { return last_fork_; }
     bool has_ended() const noexcept { return life_.is(phase::closed); }
     bool is_abandoned() const noexcept { return is_abandoned_; }
     bool is_unfenced() const noexcept { return term_ && term_->is_unfenced; }
@@ -371,7 +372,8 @@ private:
                                           o.log.read_only,
                                           host(),
                                           o.snapshot_every_bytes == 0,
-                                          o.snapshots.keys != nullptr};
+                                          o.snapshots.keys,
+                                          lacks_last_records_};
         try {
             if (!storage_) {
                 storage_ = connect_();
@@ -428,7 +430,10 @@ private:
             core.want(term_->closes_at = last_needed());
         auto e = core.step(now, (std::max)(last_needed(), last_in_snapshot()));
         if (auto const ec = core.life().failure()) {
-            term_failed(ec);
+            if (disk_ && ec == errc::wrong_log && !std::exchange(lacks_last_records_, true))
+                begin_term(); // It may fork.
+            else
+                term_failed(ec);
             return false;
         }
         if (e.claim)
@@ -459,6 +464,8 @@ private:
                 if (r.has_changed)
                     return begin_term();
                 has_claimed_ = true;
+                lacks_last_records_ = false;
+                last_fork_ = r.last_fork;
                 waits_for_lock_ = false;
                 outage_ = {};
                 term_->renewer = std::move(r.renewer);
@@ -810,6 +817,8 @@ private:
     std::optional<time_point> unknown_since_;
     error_code outage_; ///< Why the storage has failed in the last attempt.
     bool has_claimed_ = false, waits_for_lock_ = false, is_renewing_ = false;
+    bool lacks_last_records_ = false; ///< See backup_archive::source.
+    std::uint32_t last_fork_ = 0;     ///< See backup_archive::claim_result.
 
     bool has_given_up_ = false; ///< Some held records, which the backup may need.
     bool has_gap_ = false;      ///< It did need them.

@@ -61,6 +61,15 @@ public:
     restored_backup run(std::uint64_t salt, error_code& ec)
     {
         auto histories = backup_names::by_history(from_.list(ec));
+        if (auto const current = backup_names::current_histories(histories);
+            !ec && to_.history == 0 && current.size() > 1) {
+            ec = explained(errc::wrong_log,
+                           "copies of one directory have written the histories " +
+                               std::to_string(current.front()) + " to " +
+                               std::to_string(current.back()) +
+                               "; name one with --history, or with restore_point::history");
+            return {};
+        }
         done_.history =
             to_.history != 0 || histories.empty() ? to_.history : histories.rbegin()->first;
         from_.select(done_.history);

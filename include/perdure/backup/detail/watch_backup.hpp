@@ -10,6 +10,7 @@
 
 #include <chrono>
 #include <memory>
+#include <string>
 #include <vector>
 
 namespace perdure::detail {
@@ -23,6 +24,8 @@ inline char const* backup_remedy(error_code const& cause)
     if (cause == errc::locked)
         return "another writer has its storage, so give a copy its own prefix; to replace that "
                "writer, stop it, and start once with take_over";
+    if (cause == errc::wrong_key)
+        return "give all its writers the same keys, or give a new key a new id";
     return "check the backup's storage";
 }
 
@@ -55,6 +58,12 @@ void watch_backup(state_engine& state, std::weak_ptr<Runner> const& weak,
                 make_problem(problem_kind::backup_shortened,
                              "has a backup that has dropped history before its time",
                              "raise backup_options::keep_bytes, add space, or lower keep_for"));
+        if (auto const last = backup->last_fork(); last != 0)
+            out.push_back(make_problem(
+                problem_kind::backup_forked,
+                "shares its backup with a copy of its directory, so a restore must name a history",
+                "give the copy its own prefix, and then set backup_options::history to " +
+                    std::to_string(std::uint64_t{last} + 1) + " in the original"));
         if (backup->is_unfenced())
             out.push_back(
                 make_problem(problem_kind::backup_unfenced,
