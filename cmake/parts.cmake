@@ -85,9 +85,6 @@ perdure_part(snapshot_protobuf OPTIONAL PARTS snapshot EXTERNAL perdure::protobu
 perdure_part(snapshot_s3 OPTIONAL PARTS snapshot EXTERNAL OpenSSL::SSL OpenSSL::Crypto
   HEADERS snapshot/s3.hpp snapshot/detail/objects/s3_protocol.hpp snapshot/detail/objects/tls_connection.hpp)
 perdure_part(durable PARTS wal snapshot)
-# GCC forgets the pragma that keeps perdure's own warnings from -Werror in a precompiled header, and in link-time optimisation.
-target_compile_options(perdure_durable INTERFACE $<$<COMPILE_LANG_AND_ID:CXX,GNU>:-Wno-error=attribute-warning>)
-target_link_options(perdure_durable INTERFACE $<$<CXX_COMPILER_ID:GNU>:-Wno-error=attribute-warning>)
 perdure_part(durable_sqlite OPTIONAL PARTS durable EXTERNAL perdure::sqlite_library
   HEADERS durable/sqlite.hpp durable/sqlite_options.hpp durable/detail/sqlite)
 perdure_part(durable_rocksdb OPTIONAL PARTS durable EXTERNAL perdure::rocksdb_library

@@ -52,7 +52,7 @@ endif()
 
 perdure_example(replicated_decision.cpp PARTS replicated EXPECT "1 proposes itself: member 1 is in charge.*3 proposes itself: member 1 is in charge")
 perdure_example(replicated_from_durable.cpp PARTS replicated EXPECT "alone: 3.*first member of the group: 4.*with a second member: 5")
-perdure_example(replicated_client.cpp PARTS replicated EXPECT "^3 apples are left")
+perdure_example(replicated_client.cpp PARTS replicated EXPECT "(^|\n)3 apples are left")
 perdure_example(replicated_several.cpp PARTS replicated workflow EXPECT "in stock: [0-9]*[02468]0.*stocktaking: by this process.*order-17: a box of apples")
 foreach(release IN ITEMS 1 2)
   perdure_program(example_2_patterns_replicated_upgrade_${release} SOURCES replicated_upgrade.cpp PARTS replicated)

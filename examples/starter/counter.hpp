@@ -15,9 +15,6 @@ struct add {
 
 /// The state. Replace it with yours.
 struct counter {
-    /// Lets a time limit end the wait for a command.
-    static constexpr bool cancellable_waits = true;
-
     long value = 0;
 
     /// Must be deterministic, because a restart and the other members repeat it.

@@ -30,6 +30,7 @@ constexpr char const* directory = "counter_test.state";
 perdure::durable_options options()
 {
     perdure::durable_options o{.directory = directory};
+    o.snapshot_every_bytes = 0; // A close takes no snapshot, so a command stays in the log.
     o.log.segment_bytes = 8192; // The sample stays small.
     o.log.owner = "sample";
     return o;

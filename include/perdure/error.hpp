@@ -102,7 +102,8 @@ enum class errc {
     apply_threw = 52,
     /// The question threw. It had no effect.
     query_threw = 53,
-    /// The idempotency key came with another command before; see `compares_commands` in state_machine. This one had no effect.
+    /// The idempotency key came with another command before, which took effect unless its `apply` threw. This one had no effect.
+    /// See `fingerprint` in state_machine.
     key_reused = 54,
 
     // -- distributed ----------------------------------------------------------------------------
@@ -213,7 +214,7 @@ public:
         case errc::session_expired: return "the client is not known, and this is not its first command";
         case errc::apply_threw: return "the state's apply threw";
         case errc::query_threw: return "the question to the state threw";
-        case errc::key_reused: return "the idempotency key was used for another command";
+        case errc::key_reused: return "another command has used this idempotency key, and took effect unless it threw; if the two differ only by a time or an id, give the state a fingerprint function";
         case errc::stale_epoch: return "the epoch is stale";
         case errc::quorum_lost: return "too few replicas answered";
         case errc::timed_out: return "no answer came in time";

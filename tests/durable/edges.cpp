@@ -703,29 +703,6 @@ TEST_CASE("durable: the log is kept behind a snapshot that cannot be loaded, and
     CHECK(s.report.loaded.position == 51);
 }
 
-TEST_CASE("durable: snapshots are tried when they are the first, have grown, or now and then", "[durable]")
-{
-    perdure::detail::snapshot_trials trials({.every = 3, .bytes_max = 1000});
-    auto const due = [&](std::uint64_t bytes) {
-        bool const is = trials.due(bytes);
-        if (is)
-            trials.loaded(bytes);
-        return is;
-    };
-    CHECK(due(100));
-    CHECK(!due(199));
-    CHECK(due(200));
-    CHECK(!due(300));
-    CHECK(!due(100));
-    CHECK(due(100)); // The third.
-    CHECK(!due(399)); // As large as any before counts, not as the last.
-    CHECK(!due(1001));
-    trials.due(1000); // Not loaded:
-    CHECK(due(1000)); // the next one is tried too.
-    perdure::detail::snapshot_trials none({.every = 0});
-    CHECK(!none.due(100));
-}
-
 namespace {
 
 struct add {

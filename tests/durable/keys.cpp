@@ -44,7 +44,7 @@ struct put {
 };
 
 /// A command returns what was there, so its result shows whether it was applied again. Snapshots are taken while commands go on.
-struct slots {
+struct compared_slots {
     static constexpr bool exactly_once = true;
     static constexpr bool replay_is_idempotent = true;
     std::map<long, long> all;
@@ -55,9 +55,9 @@ struct slots {
     void load_slices(portable_iarchive& ar) { load_slices_of(ar, all); }
 };
 
-/// The same program, after it has opted in.
-struct compared_slots : slots {
-    static constexpr bool compares_commands = true;
+/// The same program, in which the key alone decides, as it did by default in perdure 0.7.
+struct slots : compared_slots {
+    static constexpr bool compares_commands = false;
 };
 /// Retries may have another value.
 struct fingerprinted_slots : compared_slots {
@@ -303,8 +303,7 @@ TEST_CASE("keys: the bytes of tombstones", "[durable][core][format]")
             Catch::EndsWith("020100000000000008000000070000000000000000000000"));
 }
 
-TEST_CASE("keys: a state that compares commands refuses a key that comes with another one",
-          "[durable][sim]")
+TEST_CASE("keys: a state refuses a key that comes with another one", "[durable][sim]")
 {
     simulation::cluster machines(1);
     machines.add("a", [](simulation::world const&) { return std::make_shared<int>(); });
@@ -312,7 +311,7 @@ TEST_CASE("keys: a state that compares commands refuses a key that comes with an
     // Runs one life of a program. `f` gets a function that executes a command.
     auto const run = [&]<class State>(State const&, auto f) {
         basic_durable<State, put, simulation::world> state(machines.world_of("a"),
-                                                           {.directory = "state"});
+                                                           {.directory = "state", .type = "slots"});
         state.async_open([](error_code ec, durable_report const&) { CHECK(!ec); });
         machines.run_for(1s);
         f([&](std::string const& key, long slot, long value) {

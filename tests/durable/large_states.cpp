@@ -215,7 +215,7 @@ TEST_CASE("large states: a trial measures its memory, and stops before it runs o
         codec.report();
         std::vector<std::byte> const encoded(100'000);
         perdure::memory_source source(encoded);
-        perdure::detail::snapshot_trials trials{perdure::trial_options()};
+        perdure::detail::snapshot_trials trials;
         trials.run(codec, source, disk_files(d));
         CHECK(left > 10'000'000);
         return !trials.take_skipped().empty();
@@ -297,7 +297,8 @@ TEST_CASE("large states: bytes flow to and from the file, and a trial needs memo
     CHECK((state.state().text == text));
 }
 
-TEST_CASE("large states: without trials, a snapshot loads nothing", "[durable]")
+TEST_CASE("large states: each snapshot is tried, unless trials are off or it is too large",
+          "[durable]")
 {
     using world = test::basic_disk_world<disk_files>;
     disk d;
@@ -307,15 +308,19 @@ TEST_CASE("large states: without trials, a snapshot loads nothing", "[durable]")
     bool const is_off = GENERATE(false, true);
     if (!is_off)
         o.trials = {};
+    else if (GENERATE(false, true))
+        o.trials = {.bytes_max = 10};
     int loads = 0;
     book::after = [&](bool saves) { loads += !saves; };
     perdure::basic_durable<book, std::string, world> state(world(io, disk_files(d), 1), o);
     error_code saved = errc::timed_out;
     state.async_open([&](error_code, auto const&) {
-        state.async_snapshot([&](error_code ec, auto const&) { saved = ec; });
+        state.async_snapshot([&](error_code, auto const&) {
+            state.async_snapshot([&](error_code ec, auto const&) { saved = ec; });
+        });
     });
     io.run();
     book::after = nullptr;
     CHECK(!saved);
-    CHECK(loads == (is_off ? 0 : 1));
+    CHECK(loads == (is_off ? 0 : 2));
 }

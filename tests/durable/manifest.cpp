@@ -106,9 +106,38 @@ TEST_CASE("manifest: version 1.2 appends the epochs", "[durable][format]")
               "01000000070000000000000002000000010000000201000000000000");
 }
 
+TEST_CASE("manifest: version 1.3 appends the class of the state", "[durable][format]")
+{
+    auto m = extended_example();
+    m.owner = {"a", "b", 2};
+    auto const bytes = manifest_format::encode(m);
+    auto older = manifest_format::encode(extended_example());
+    older[10] = std::byte{3};
+    CHECK(hex(std::span(bytes).first(bytes.size() - 4)) ==
+          hex(std::span(older).first(older.size() - 4)) + "00000000010000006101000000620200");
+    error_code ec;
+    CHECK(manifest_format::decode(bytes, ec) == m);
+}
+
+TEST_CASE("manifest: a class has the same name with every compiler", "[durable]")
+{
+    using perdure::detail::class_named, perdure::detail::state_class;
+    for (auto const* const name :
+         {"shop", "v2::shop", "(anonymous namespace)::shop", "struct `anonymous namespace'::shop",
+          "class shop", "outer<a::b, 1>::shop",
+          "main::{lambda(int)#1}::operator()(int) const::shop", "shop[abi:cxx11]"})
+        CHECK(class_named(name, 1) == state_class{"shop", "", 1});
+    for (auto const* const name : {"logged<v2::shop<int> >", "struct logged<struct shop,long>",
+                                   "a::logged<(anonymous namespace)::shop, a::b>"})
+        CHECK(class_named(name, 1) == state_class{"logged", "shop", 1});
+    CHECK(class_named("main::$_0", 1) == state_class());
+}
+
 TEST_CASE("manifest: damage is noticed, and any bytes are safe to read", "[durable][format]")
 {
-    auto const good = manifest_format::encode(example_with_epochs());
+    auto named = example_with_epochs();
+    named.owner = {"a", "b", 2};
+    auto const good = manifest_format::encode(named);
     error_code ec;
     for (std::size_t i = 0; i != good.size(); ++i) {
         auto bytes = good;
@@ -134,12 +163,14 @@ TEST_CASE("manifest: damage is noticed, and any bytes are safe to read", "[durab
 TEST_CASE("manifest: a newer minor version is read, and a newer major one refused",
           "[durable][format]")
 {
-    auto bytes = manifest_format::encode(example_with_epochs());
-    bytes[10] = std::byte{3};
+    auto named = example_with_epochs();
+    named.owner = {"a", "b", 2};
+    auto bytes = manifest_format::encode(named);
+    bytes[10] = std::byte{4};
     bytes.resize(bytes.size() + 3);
     seal(bytes);
     error_code ec;
-    CHECK(manifest_format::decode(bytes, ec) == example_with_epochs());
+    CHECK(manifest_format::decode(bytes, ec) == named);
     bytes[8] = std::byte{2};
     seal(bytes);
     manifest_format::decode(bytes, ec);

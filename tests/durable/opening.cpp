@@ -73,6 +73,14 @@ durable_options options()
     return o;
 }
 
+/// A close then leaves the commands in the log alone.
+durable_options without_snapshots()
+{
+    auto o = options();
+    o.snapshot_every_bytes = 0;
+    return o;
+}
+
 /// From 1 to 3: the options with which a log accepts losses.
 durable_options lenient(int kind)
 {
@@ -251,7 +259,7 @@ TEST_CASE("opening: damage behind the last command of a segment is no passing er
     for (std::size_t from_end = 1; from_end < 300; from_end += 7) {
         INFO("byte " << from_end << " from the end");
         disk d;
-        auto o = options();
+        auto o = without_snapshots();
         o.log.idle_seal_after = std::chrono::milliseconds(1); // A group without commands.
         for (int life = 0; life != lives; ++life) {
             process p(d, life == 0 ? o : options());
@@ -332,7 +340,7 @@ TEST_CASE("opening: a snapshot with interrupted loads serves if the log has lost
 TEST_CASE("opening: damage brings back no commands that were cut off", "[durable][sim]")
 {
     disk d;
-    auto o = options();
+    auto o = without_snapshots();
     o.log.verify_everything = true;
     auto const write = [&](int count) {
         process p(d, o);
@@ -431,7 +439,7 @@ TEST_CASE("opening: no option accepts a log without its end", "[durable][sim]")
 {
     disk d;
     {
-        process p(d);
+        process p(d, without_snapshots());
         REQUIRE(!p.open());
         p.write(4);
         REQUIRE(!p.close());
@@ -558,7 +566,7 @@ TEST_CASE("manifest: it proves the loss of the newest segments with the lock fil
 {
     disk d;
     auto const live = [&](int commands) {
-        process p(d);
+        process p(d, without_snapshots());
         REQUIRE(!p.open());
         p.write(commands);
         REQUIRE(!p.close());

@@ -68,6 +68,7 @@ struct release {
 
     release(temporary_directory const& d, bool commands, bool states, bool accepts = false)
         : state(io, {.directory = d / "state",
+                     .snapshot_every_bytes = 0, // So a release replays the commands of the last.
                      .snapshots = {.accepts_changed_types = accepts},
                      .on_event = [this](perdure::durable_event const& e) { events.push_back(e); }})
     {

@@ -278,7 +278,7 @@ TEST_CASE("snapshot replay: the live state is saved if the replay fails", "[dura
 {
     disk d;
     auto o = small_log();
-    o.trials.every = 100;
+    o.trials = {};
     process p(o, disk_files(d), 1U);
     p.write(60);
     p.check_replay();
@@ -291,11 +291,12 @@ TEST_CASE("snapshot replay: the live state is saved if the replay fails", "[dura
             files, "/proc", "meminfo", perdure::as_bytes("MemAvailable: " + kilobytes + " kB"), ec);
     };
     std::string reason;
-    int loads = p.seen.trial_loads + 1;
-    SECTION("a damaged snapshot") // Its successor must pass a trial, although none is due.
+    int loads = p.seen.trial_loads + 2; // That of the replay, and the trial of the new snapshot.
+    SECTION("a damaged snapshot")
     {
         d.flip(last_path(d, ".snap"), 9000);
         reason = "snapshot 1 cannot be loaded";
+        --loads;
     }
     SECTION("a damaged log")
     {
@@ -313,7 +314,7 @@ TEST_CASE("snapshot replay: the live state is saved if the replay fails", "[dura
     {
         set_free_memory("20");
         reason = "too little memory";
-        --loads;
+        loads -= 2;
     }
     SECTION("too little memory for the commands")
     {

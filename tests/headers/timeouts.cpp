@@ -31,13 +31,10 @@ using namespace std::chrono_literals;
 namespace {
 
 struct counter {
+    static constexpr bool exactly_once = true;
     int total = 0;
     int apply(int by) { return total += by; }
     void serialize(auto& archive, unsigned) { archive& total; }
-};
-
-struct impatient_counter : counter {
-    static constexpr bool cancellable_waits = true, exactly_once = true;
 };
 
 } // namespace
@@ -86,7 +83,7 @@ struct slow_disk {
 };
 
 struct stalled_state : slow_disk {
-    std::optional<perdure::basic_durable<impatient_counter, int, world_type>> state;
+    std::optional<perdure::basic_durable<counter, int, world_type>> state;
     asio::cancellation_signal signal;
     error_code const aborted = asio::error::operation_aborted;
 
@@ -163,8 +160,7 @@ TEST_CASE("a join_guard ends the loop before an exception destroys its objects")
     std::future<perdure::position> pending;
     auto const serve = [&] {
         perdure::loop_thread loop;
-        perdure::durable<impatient_counter, int> state(loop.get_executor(),
-                                                       {.directory = directory.path()});
+        perdure::durable<counter, int> state(loop.get_executor(), {.directory = directory.path()});
         perdure::loop_thread::join_guard const joins(loop);
         state.async_open(asio::use_future).get();
         CHECK(state.async_execute(2, asio::use_future).get() == 2);
@@ -179,7 +175,7 @@ TEST_CASE("a join_guard ends the loop before an exception destroys its objects")
 
 #if __has_include(<boost/asio/cancel_after.hpp>)
 
-TEST_CASE_METHOD(stalled_state, "cancel_after ends the wait for a command, if its state allows it")
+TEST_CASE_METHOD(stalled_state, "cancel_after ends the wait for a command")
 {
     state->async_execute(1, asio::cancel_after(1ms, handler()));
     CHECK(wait() == aborted);
@@ -203,19 +199,6 @@ TEST_CASE_METHOD(slow_disk, "cancel_after ends the wait for an append, and the r
     log.async_wait_durable(1, asio::cancel_after(1h, handler()));
     CHECK(wait() == error_code());
     CHECK(log.durable_position() == 1);
-}
-
-TEST_CASE_METHOD(slow_disk, "a command outlasts cancel_after, because it cannot be cancelled")
-{
-    perdure::basic_durable<counter, int, world_type> state(world, {.directory = directory.path()});
-    state.async_open(handler());
-    REQUIRE(wait() == error_code());
-    faults->hold(perdure::system_call::fdatasync);
-    state.async_execute(1, asio::cancel_after(1ms, handler()));
-    CHECK(!wait(50ms));
-
-    faults->release();
-    CHECK(wait() == error_code());
 }
 
 #endif

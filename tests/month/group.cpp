@@ -16,6 +16,7 @@ namespace month::group {
 
 /// The new program. Its effect must never show, because one member stays old.
 struct next_counters : counters {
+    using wrapped_state = counters; // A real program would keep the name.
     static constexpr int apply_version = 2;
     long apply(std::string const& command, std::uint8_t version = apply_version)
     {

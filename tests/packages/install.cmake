@@ -42,8 +42,6 @@ foreach(file IN LISTS files)
       message(FATAL_ERROR "${file} names the path ${path}, so that the tree cannot be moved")
     endif()
   endforeach()
-  # Only one flag may reach users. It keeps perdure's own warnings from failing their builds.
-  string(REGEX REPLACE "INTERFACE_(COMPILE|LINK)_OPTIONS \"[^\";]*:-Wno-error=attribute-warning>\"" "" text "${text}")
   if(file MATCHES "targets\\.cmake$" AND text MATCHES "INTERFACE_COMPILE_(OPTIONS|DEFINITIONS)|INTERFACE_LINK_OPTIONS")
     message(FATAL_ERROR "${file} hands ${CMAKE_MATCH_0} to those who link it")
   endif()

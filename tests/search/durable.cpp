@@ -38,7 +38,6 @@ struct sliced_ledger : books {
     static constexpr bool apply_is_strong = true;
     static constexpr bool replay_is_idempotent = true;
     static constexpr bool exactly_once = true;
-    static constexpr bool compares_commands = true;
     std::uint64_t apply(command const& c)
     {
         change(c);

@@ -37,6 +37,7 @@ struct ledger_result {
 /// The program before an upgrade. It knows only the first kinds of command.
 using old_command = std::variant<write, order>;
 struct old_ledger : books {
+    using wrapped_state = books; // Real programs would have one name in both releases.
     static constexpr bool apply_is_strong = true;
     std::uint64_t apply(old_command const& c)
     {
@@ -49,6 +50,7 @@ struct old_ledger : books {
 /// The program after it. A foreign one has other results: it runs in another group, or on a member by mistake.
 template <bool IsForeign>
 struct new_ledger : books {
+    using wrapped_state = books;
     static constexpr bool apply_is_strong = true;
     static constexpr bool exactly_once = true;
     static constexpr std::uint8_t apply_version = 2;

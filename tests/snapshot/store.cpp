@@ -289,6 +289,33 @@ TEST_CASE("snapshot_store: a snapshot that was passed over does not count as one
     CHECK(store.ids(ec) == std::vector<std::uint64_t>{5, 6});
 }
 
+TEST_CASE("snapshot_store: by default, a value that cannot be loaded replaces no snapshot",
+          "[snapshot][asio]")
+{
+    temporary_directory const dir;
+    asio::io_context io;
+    bool const has_trials = GENERATE(true, false);
+    perdure::snapshot_options options;
+    if (!has_trials)
+        options.trial_load = [](perdure::byte_source&) {};
+    snapshot_store store(io, dir.path(), options);
+    moody::refused = 2;
+    for (int const last : {1, 2, 2}) {
+        std::vector<moody> v(400'000); // Two chunks.
+        v.back().v = last;
+        store.async_save(v, [=](error_code ec, snapshot_info const& info) {
+            bool const is_refused = has_trials && last == 2;
+            CHECK(ec == (is_refused ? error_code(errc::cannot_decode) : error_code()));
+            CHECK((info.detail.find("not today") != std::string::npos) == is_refused);
+        });
+        io.restart();
+        io.run();
+    }
+    error_code ec;
+    CHECK(store.load_newest<std::vector<moody>>(ec).value.has_value() == has_trials);
+    moody::refused = -1;
+}
+
 TEST_CASE("snapshot_store: what a trial load cannot read back is not saved", "[snapshot][asio]")
 {
     temporary_directory const dir;
@@ -847,7 +874,7 @@ TEST_CASE("snapshots of a log: a load changes nothing until it is settled", "[sn
     state const value;
     perdure::portable_codec const codec;
     for (std::uint64_t const position : {40U, 50U}) {
-        auto const saving = s.engine->save(perdure::detail::value_to_save(value, codec));
+        auto const saving = s.engine->save(perdure::detail::value_to_save(value, codec), nullptr);
         saving->waiting.push([](error_code ec, snapshot_info const&) { CHECK(!ec); });
         saving->start(position, codec.id(), codec.version());
         s.io.restart();
@@ -856,7 +883,7 @@ TEST_CASE("snapshots of a log: a load changes nothing until it is settled", "[sn
     CHECK(s.engine->kept() == store_of_log::positions{20, 40, 50});
 
     // Closing cancels a save, and frees the directory although the object lives.
-    auto const saving = s.engine->save(perdure::detail::value_to_save(value, codec));
+    auto const saving = s.engine->save(perdure::detail::value_to_save(value, codec), nullptr);
     saving->waiting.push([](error_code, snapshot_info const&) {});
     saving->start(60, codec.id(), codec.version());
     std::vector<std::uint64_t> ids;

@@ -205,6 +205,8 @@ TEST_CASE("standby core: it refuses a primary whose records it would misread", "
         return s.next<effect::release>() && s.core.stopped_by() == errc::wrong_type;
     };
     CHECK(is_refused({.type = "b"}));
+    CHECK(!is_refused({.owner = {"other", "", 1}})); // This program has a type.
+    CHECK(!detail::conflict({.owner = {"other", "", 1}}, {.owner = {"own", "", 1}}).empty());
     CHECK(is_refused({.commands = {{"0", {"x", "new", "y"}}}}));
     CHECK(!is_refused({.type = "a", .commands = {{"0", {"x", "y", "new"}}}}));
 }

@@ -44,7 +44,7 @@ void serialize(auto& archive, WithGlue& message, unsigned)
 }
 
 struct till {
-    static constexpr bool exactly_once = true, compares_commands = true;
+    static constexpr bool exactly_once = true;
     Line total;
     Line apply(Order const& order)
     {
@@ -122,7 +122,7 @@ TEST_CASE("protobuf: equal messages are equal commands, even after a restart", "
 {
     three_machines m;
     for (int start = 0; start != 4; ++start) {
-        durable_till till(m.world(), {.directory = "till"});
+        durable_till till(m.world(), {.directory = "till", .snapshot_every_bytes = 0});
         m.run(till.async_open());
         for (int retry = 0; retry != 25; ++retry) {
             auto order = order_of(5);

@@ -30,7 +30,7 @@ using boost::asio::use_future;
 
 //[ state
 struct shelves {
-    static constexpr bool exactly_once = true, compares_commands = true;
+    static constexpr bool exactly_once = true;
     warehouse::Stock stock;
 
     warehouse::Receipt apply(warehouse::Delivery const& delivery)

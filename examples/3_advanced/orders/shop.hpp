@@ -37,9 +37,7 @@ struct advance {
 using command = std::variant<restock, reserve, advance>;
 
 struct shop {
-    static constexpr bool exactly_once = true;      // For the idempotency keys of `restock`.
-    static constexpr bool compares_commands = true; // A key with another delivery gets a 422.
-    static constexpr bool cancellable_waits = true; // For the time limit of a request.
+    static constexpr bool exactly_once = true; // For the idempotency keys of `restock`.
     std::map<std::string, long> stock;
     std::map<std::string, order> orders;
 

@@ -88,7 +88,8 @@ struct basic_heartbeats_options {
     std::string listen{};
     join_options join{}; ///< Learns the other nodes from a seed. It is off by default.
     /// Called once with each new entry of basic_heartbeats::problems(), which is checked every second.
-    /// It runs on the object's executor while that object is open, and must not throw.
+    /// It runs on the object's executor while that object is open, and must not throw. If it is empty,
+    /// each entry that begins or ends prints one line to standard error, except in the simulator.
     std::function<void(std::string const&)> on_problem{};
 
     node_description

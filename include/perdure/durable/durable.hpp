@@ -10,7 +10,6 @@
 #include <perdure/durable/archive_command_codec.hpp>
 #include <perdure/durable/detail/durable_types_of.hpp>
 #include <perdure/durable/detail/state_engine.hpp>
-#include <perdure/durable/detail/view_warning.hpp>
 #include <perdure/durable/kept_state.hpp>
 #include <perdure/durable/options.hpp>
 #include <perdure/durable/report.hpp>
@@ -129,9 +128,8 @@ public:
      *  @par Executor                    the handler's associated executor, else get_executor(); never inline.
      */
     template <asio::completion_token_for<void(error_code, durable_report)> Token = asio::deferred_t>
-    [[nodiscard]] PERDURE_WARNING_CALL auto async_open(Token&& token = {})
+    [[nodiscard]] auto async_open(Token&& token = {})
     {
-        detail::warn_of_view<detail::checked_apply_result<State, Command>>();
         return this->wait_for(&detail::state_engine::open, std::forward<Token>(token));
     }
 

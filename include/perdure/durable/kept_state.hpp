@@ -11,7 +11,7 @@
 #include <perdure/durable/detail/change_watch.hpp>
 #include <perdure/durable/detail/state_engine.hpp>
 #include <perdure/durable/detail/state_query.hpp>
-#include <perdure/durable/detail/view_warning.hpp>
+#include <perdure/durable/detail/view_check.hpp>
 #include <perdure/durable/health.hpp>
 #include <perdure/error.hpp>
 #include <perdure/wal/options.hpp>
@@ -52,7 +52,8 @@ public:
      *
      *  @param f     a function, a const member function or a lambda. Its result is
      *               default-constructible and copyable. It must not point into the state, which
-     *               may change before the handler runs. The compiler warns of views and pointers.
+     *               may change before the handler runs. So views, pointers and iterators do not compile,
+     *               unless the state declares `views_are_constant`.
      *  @param args  are copied. A completion token may follow them, unless `f` would take it.
      *  @returns     a deferred operation, if there is no token
      *  @par Completion signature        void(error_code, R): R is the result of `f`
@@ -65,25 +66,25 @@ public:
      */
     template <class F, class... Args>
         requires detail::query_with<F, State, Args...>
-    [[nodiscard]] PERDURE_WARNING_CALL auto async_query(F f, Args&&... args)
+    [[nodiscard]] auto async_query(F f, Args&&... args)
     {
-        detail::warn_of_view<detail::bound_result<F, State, Args...>>();
+        detail::refuse_view<State, detail::bound_result<F, State, Args...>>();
         return detail::query_with_arguments<State>(this->engine(), &value_of, std::move(f),
                                                    std::forward<Args>(args)...);
     }
 
     /** The same for `f(state)`, and with any completion token.
      *
-     *  GCC 12 corrupts memory if a lambda that owns a string is made inside a co_await expression, so perdure makes it print a warning.
+     *  GCC 12 corrupts memory if a lambda that owns a string is made inside a co_await expression, so perdure refuses that call.
      */
     template <class F, asio::completion_token_for<void(error_code, detail::query_result<F, State>)>
                            Token = asio::deferred_t>
-    [[nodiscard]] PERDURE_WARNING_CALL auto async_query(F&& f, Token&& token = {})
+    [[nodiscard]] auto async_query(F&& f, Token&& token = {})
     {
-        detail::warn_of_view<detail::query_result<F, State>>();
-        detail::warn_of_query<F,
-                              decltype(detail::query(this->engine(), &value_of, std::forward<F>(f),
-                                                     std::forward<Token>(token)))>();
+        detail::refuse_view<State, detail::query_result<F, State>>();
+        detail::refuse_query<F,
+                             decltype(detail::query(this->engine(), &value_of, std::forward<F>(f),
+                                                    std::forward<Token>(token)))>();
         return detail::query(this->engine(), &value_of, std::forward<F>(f),
                              std::forward<Token>(token));
     }
@@ -129,6 +130,11 @@ public:
 
     /** Waits for the operations in flight, and closes the log, so that the next opening is quick.
      *  It takes no more commands. A close during the opening waits for that to end.
+     *
+     *  It takes a snapshot, so that the next program need not replay these commands. It takes none
+     *  of a database or a failed state, without new commands, or if snapshots are off, a class
+     *  version would rise, disk space is short, or it would take over 5 s. If that snapshot fails,
+     *  the close still succeeds, and reports an event and a problem. It does not trim the log.
      *
      *  The leader of a group hands over first. So the group continues without a pause, and counts
      *  this member as one that is down.

@@ -94,16 +94,15 @@ public:
     }
     /// @cond
     template <asio::completion_token_for<void(error_code)> Token = asio::deferred_t>
-    [[nodiscard]] PERDURE_WARNING_CALL auto async_add_member(member_address&& member,
-                                                             member_role role = member_role::voter,
-                                                             Token&& token = {})
+    [[nodiscard]] auto async_add_member(member_address&& member,
+                                        member_role role = member_role::voter, Token&& token = {})
     {
-        detail::warn_of_co_await_bug<
+        detail::refuse_temporary<
             detail::may_be_awaited<decltype(request_change({}, std::forward<Token>(token)))>>();
         return async_add_member(member.id, member.address, role, std::forward<Token>(token));
     }
     template <detail::token_instead_of<member_role, void(error_code)> Token>
-    [[nodiscard]] PERDURE_WARNING_CALL auto async_add_member(member_address&& member, Token&& token)
+    [[nodiscard]] auto async_add_member(member_address&& member, Token&& token)
     {
         return async_add_member(std::move(member), member_role::voter, std::forward<Token>(token));
     }

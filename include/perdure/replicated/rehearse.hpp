@@ -318,7 +318,8 @@ inline rehearsal_report rehearse(durable_types const& types, durable_options opt
     rehearsal all(codec, options, state_every, digests);
     all.recovery().load_shapes(stored.shapes);
     all.recovery().choose_skipped(stored.manifest, stored.skipped);
-    if (all.recovery().check_commands(stored.commands)) {
+    if (all.recovery().check_owner(stored.manifest) ||
+        all.recovery().check_commands(stored.commands)) {
         all.refuse((std::max)(first, position{1}),
                    "cannot be read: " + all.recovery().report.detail);
         return all.finish();
@@ -375,7 +376,7 @@ inline rehearsal_report rehearse(durable_types const& types, durable_options opt
  *
  *  Run it in the old program and in the new one, each with its own file. Then
  *  `perdure-inspect compare old.txt new.txt` names the first command whose result differs. The
- *  replay begins with the oldest snapshot.
+ *  replay begins with the oldest snapshot. A close takes one, so copy a service while it runs.
  *
  *  If several states share a group, this function replays only the first, unnamed one. The overload
  *  below replays all states, and workflows.

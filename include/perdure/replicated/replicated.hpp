@@ -9,7 +9,6 @@
 
 #include <perdure/durable/archive_command_codec.hpp>
 #include <perdure/durable/detail/durable_types_of.hpp>
-#include <perdure/durable/detail/view_warning.hpp>
 #include <perdure/durable/kept_state.hpp>
 #include <perdure/durable/state_machine.hpp>
 #include <perdure/error.hpp>
@@ -156,9 +155,8 @@ public:
      */
     template <
         asio::completion_token_for<void(error_code, replicated_report)> Token = asio::deferred_t>
-    [[nodiscard]] PERDURE_WARNING_CALL auto async_open(Token&& token = {})
+    [[nodiscard]] auto async_open(Token&& token = {})
     {
-        detail::warn_of_view<detail::checked_apply_result<State, Command>>();
         return detail::ask_uncancellable<replicated_report>(
             this->engine(),
             [group = group()](detail::state_engine& e, auto& who) { group->open(e, who); },

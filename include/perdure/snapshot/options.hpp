@@ -60,7 +60,10 @@ struct snapshot_options {
     /** Proves each new snapshot of a store before its save succeeds and older ones go: `trial_load_of<State>()`.
      *
      *  One that cannot be loaded is removed again, the save ends with the error that loading gave, and
-     *  snapshot_info::detail says why. It takes the time of a load and the memory of one more state. Empty: no trial.
+     *  snapshot_info::detail says why. It takes the time of a load and the memory of one more state.
+     *
+     *  If it is empty, async_save tries the type that it saves, unless a second state does not fit into memory. A save in slices
+     *  does not know the type, and gets no trial. `[](perdure::byte_source&) {}` turns all trials off.
      */
     std::function<void(byte_source&)> trial_load{};
 

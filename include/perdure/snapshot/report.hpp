@@ -37,7 +37,7 @@ struct snapshot_info {
     hash128 log_id{};
     hash128 digest{}; ///< Of the whole content: equal for equal bytes and header.
     /// After a save that failed: what the type said, and where in the state. After a load that failed: the intact file
-    /// that this program cannot read, and the reason. After a checkpoint that succeeded: why its trial load was skipped.
+    /// that this program cannot read, and the reason. After a save that succeeded: why its trial load was skipped.
     /// Empty if there is nothing to add.
     std::string detail{};
 

@@ -99,6 +99,8 @@ public:
      *  may change afterwards; the encoded bytes stay in memory until they are written. For states
      *  too big for that see async_save_in_slices and async_save_view.
      *
+     *  If T has a default constructor, the bytes are loaded on trial first, off the loop: see snapshot_options::trial_load.
+     *
      *  @par Completion signature        void(error_code, snapshot_info)
      *  @par Errors                      errc::cannot_encode: the type threw; errc::too_large: objects lie deeper than
      *                                   archive_limits::depth_max, or the ids are used up, which
@@ -347,9 +349,10 @@ private:
                         Codec&& codec) const
         {
             auto const& v = static_cast<std::unwrap_reference_t<std::decay_t<Value>> const&>(value);
-            auto const save = [position, id = codec.id(), version = codec.version()](
+            auto const save = [position, id = codec.id(), version = codec.version(),
+                               trial = detail::usual_trial<std::remove_cvref_t<decltype(v)>>(codec)](
                                   engine& e, detail::snapshot_value const& what, auto&& who) {
-                auto const op = e.save(what);
+                auto const op = e.save(what, trial);
                 op->waiting.push(std::forward<decltype(who)>(who));
                 op->start(position, id, version);
             };

@@ -153,6 +153,7 @@ class prepared_state {
 
 public:
     using command = prepared_command<Change>; ///< Its type of commands.
+    using wrapped_state = State;              ///< Its name identifies the program's directory.
 
     /// The changes that were prepared for one transaction.
     struct prepared {

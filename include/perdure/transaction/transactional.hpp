@@ -36,7 +36,7 @@ class state_in_transactions : public transaction_participant {
     using command = prepared_command<Change>;
     using did = typename command::kind;
 
-    /// With a name, so that GCC 12 does not warn: see co_await_bug.hpp.
+    /// With a name, so that GCC 12 accepts it: see co_await_bug.hpp.
     template <class Token = asio::deferred_t>
     auto execute(command const& c, Token&& token = {})
     {

@@ -88,17 +88,16 @@ public:
      *  A step has one undo: the last that you give it.
      */
     template <class F, class... Args>
-    PERDURE_WARNING_CALL step undo_even_if_failed(std::string name, F f, Args&&... args) const
+    step undo_even_if_failed(std::string name, F f, Args&&... args) const
     {
-        detail::warn_of_temporaries<Args...>();
+        detail::refuse_temporary<detail::any_unsafe_rvalue<Args...>, Args...>();
         return undo_with(std::move(name), std::nullopt, f, std::forward<Args>(args)...);
     }
     /// The same with its own attempts and pauses.
     template <class F, class... Args>
-    PERDURE_WARNING_CALL step undo_even_if_failed(std::string name, step_retry const& how, F f,
-                                                  Args&&... args) const
+    step undo_even_if_failed(std::string name, step_retry const& how, F f, Args&&... args) const
     {
-        detail::warn_of_temporaries<Args...>();
+        detail::refuse_temporary<detail::any_unsafe_rvalue<Args...>, Args...>();
         return undo_with(std::move(name), how, f, std::forward<Args>(args)...);
     }
 
@@ -237,9 +236,9 @@ public:
     template <class F, class First, class... Others>
         requires detail::any_unsafe_rvalue<First, Others...>
     // NOLINTNEXTLINE(performance-unnecessary-value-param): it is moved
-    PERDURE_WARNING_CALL auto operator()(std::string name, F f, First&& first, Others&&... others)
+    auto operator()(std::string name, F f, First&& first, Others&&... others)
     {
-        detail::warn_of_co_await_bug<true>();
+        detail::refuse_temporary<true, First, Others...>();
         return (*this)(std::move(name), f, first, others...);
     }
     /// @endcond
@@ -385,10 +384,9 @@ public:
     /// @cond
     template <class T, class... Params, class First, class... Others>
         requires detail::any_unsafe_rvalue<First, Others...>
-    PERDURE_WARNING_CALL begin_again again(workflow<T> (*f)(steps&, Params...), First&& first,
-                                           Others&&... others)
+    begin_again again(workflow<T> (*f)(steps&, Params...), First&& first, Others&&... others)
     {
-        detail::warn_of_co_await_bug<true>();
+        detail::refuse_temporary<true, First, Others...>();
         return {*this,
                 {reinterpret_cast<void (*)()>(f),
                  detail::arguments_for<std::tuple<Params...>>(std::forward<First>(first),

@@ -9,7 +9,7 @@
 
 #include <perdure/durable/detail/commands/made_command.hpp>
 #include <perdure/durable/detail/state_query.hpp>
-#include <perdure/durable/detail/view_warning.hpp>
+#include <perdure/durable/detail/view_check.hpp>
 #include <perdure/fwd.hpp>
 #include <perdure/workflow/detail/workflow_engine.hpp>
 #include <perdure/workflow/result.hpp>
@@ -186,15 +186,15 @@ public:
      *                                   `operation_aborted`; `f` may still be called.
      */
     template <class State, class F, class... Args>
-    [[nodiscard]] PERDURE_WARNING_CALL auto async_query(F&& f, Args&&... args)
+    [[nodiscard]] auto async_query(F&& f, Args&&... args)
     {
         auto const state_of = [](engine const& e) -> State const& {
             return *static_cast<State const*>(e.own_state(typeid(State)));
         };
-        detail::warn_of_view<detail::bound_result<F, State, Args...>>();
-        detail::warn_of_query<F, decltype(detail::query_with_arguments<State>(
-                                     engine_.shared(), state_of, std::forward<F>(f),
-                                     std::forward<Args>(args)...))>();
+        detail::refuse_view<State, detail::bound_result<F, State, Args...>>();
+        detail::refuse_query<F, decltype(detail::query_with_arguments<State>(
+                                    engine_.shared(), state_of, std::forward<F>(f),
+                                    std::forward<Args>(args)...))>();
         return detail::query_with_arguments<State>(engine_.shared(), state_of, std::forward<F>(f),
                                                    std::forward<Args>(args)...);
     }
@@ -308,12 +308,13 @@ public:
     }
     template <class T, class... Params, class First, class... Others>
         requires detail::any_unsafe_rvalue<First, Others...>
-    [[nodiscard]] PERDURE_WARNING_CALL auto async_start(std::string id,
-                                                        workflow<T> (*f)(steps&, Params...),
-                                                        First&& first, Others&&... others)
+    [[nodiscard]] auto async_start(std::string id, workflow<T> (*f)(steps&, Params...),
+                                   First&& first, Others&&... others)
     {
-        detail::warn_of_co_await_bug<detail::may_be_awaited<decltype(start(
-            {}, f, std::forward<First>(first), std::forward<Others>(others)...))>>();
+        detail::refuse_temporary<
+            detail::may_be_awaited<decltype(start({}, f, std::forward<First>(first),
+                                                  std::forward<Others>(others)...))>,
+            First, Others...>();
         return start(std::move(id), f, std::forward<First>(first), std::forward<Others>(others)...);
     }
     /// @endcond
@@ -335,8 +336,6 @@ public:
      *                                   version. As basic_durable::async_execute.
      *  @par Per-operation cancellation  terminal, partial, total: the wait ends with
      *                                   `operation_aborted`, and the signal may still be delivered.
-     *  @warning  GCC 12 corrupts memory if you build a struct that owns memory inside the
-     *            `co_await` expression. Give it a name first.
      */
     template <class Value,
               asio::completion_token_for<void(error_code, bool)> Token = asio::deferred_t>
@@ -349,11 +348,11 @@ public:
     /// @cond
     template <detail::any_unsafe_rvalue Value,
               asio::completion_token_for<void(error_code, bool)> Token = asio::deferred_t>
-    [[nodiscard]] PERDURE_WARNING_CALL auto async_signal(std::string id, std::string name,
-                                                         Value&& value, Token&& token = {})
+    [[nodiscard]] auto async_signal(std::string id, std::string name, Value&& value,
+                                    Token&& token = {})
     {
-        detail::warn_of_co_await_bug<
-            detail::may_be_awaited<decltype(tell({}, {}, std::forward<Token>(token)))>>();
+        detail::refuse_temporary<
+            detail::may_be_awaited<decltype(tell({}, {}, std::forward<Token>(token)))>, Value>();
         return async_signal(std::move(id), std::move(name), value, std::forward<Token>(token));
     }
     /// @endcond

@@ -49,4 +49,12 @@ struct shop_of_originals : shop {
 };
 // error: remove applies_original_commands
 static_assert(sizeof(perdure::durable<shop_of_originals, change>) != 0);
+
+class secretive_shop : public shop {
+    static constexpr bool apply_is_strong = true;
+    using previous_version = shop;
+};
+// error: previous_version must be public
+// error: apply_is_strong must be public
+static_assert((perdure::detail::require_public_declarations<secretive_shop>(), true));
 #endif

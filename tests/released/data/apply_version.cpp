@@ -19,6 +19,7 @@ perdure::durable_options at(std::string const& directory)
 {
     perdure::durable_options options;
     options.directory = directory;
+    options.type = "ledger"; // Its two versions have other names here.
     return options;
 }
 

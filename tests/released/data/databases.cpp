@@ -69,8 +69,13 @@ asio::awaitable<void> sell(asio::io_context& io, std::string directory, bool aga
     co_await copy.async_reach(state.applied());
     co_await state.async_snapshot();
     std::string const last = "last";
-    auto const sum = co_await state.async_execute_once(last, again ? 1L : 0L);
-    expect(sum == commands, "the command after the checkpoint has another result");
+    // If the key were lost, the reader's command would take effect. Older keys have no fingerprint.
+    try {
+        auto const sum = co_await state.async_execute_once(last, again ? 1L : 0L);
+        expect(sum == commands, "the command after the checkpoint has another result");
+    } catch (boost::system::system_error const& e) {
+        expect(again && e.code() == perdure::errc::key_reused, e.what());
+    }
     co_await copy.async_reach(state.applied());
 }
 

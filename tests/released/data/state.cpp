@@ -81,6 +81,7 @@ private:
     {
         perdure::durable_options o;
         o.directory = directory;
+        o.snapshot_every_bytes = 0; // A close leaves the last commands in the log alone.
         o.log.segment_bytes = 8192;
         o.log.idle_seal_after = {};
         o.snapshots.type = "table/1";

@@ -48,6 +48,7 @@ namespace {
 struct ledger {
     static constexpr bool exactly_once = true;
     static constexpr bool apply_is_strong = true;
+    static constexpr bool compares_commands = false; // As in perdure 0.7.
     std::vector<long> all;
 
     std::uint64_t apply(long const& n)
@@ -266,7 +267,7 @@ TEST_CASE("client: a group refuses a reused key once all members compare command
         for (auto const& m : s.at(id).status().members)
             CHECK(m.differs == 0);
     }
-    CHECK(s.wait(s.at(1).async_execute_once("key", 5)) == result(301)); // It has not opted in.
+    CHECK(s.wait(s.at(1).async_execute_once("key", 5)) == result(301)); // It has opted out.
     CHECK(s.wait(s.at(1).async_execute_once("key", 6)) == result(301));
 }
 

@@ -48,7 +48,7 @@ struct payment {
 
 /// It has no default constructor and no assignment.
 struct till {
-    static constexpr bool exactly_once = true, compares_commands = true;
+    static constexpr bool exactly_once = true;
     host& owner;
     state_use use;
     long sum = 0;
@@ -110,9 +110,6 @@ struct notes {
     void apply(std::string_view text) { all += text; }
     void serialize(auto& archive, unsigned) { archive& all; }
 };
-struct impatient_notes : notes {
-    static constexpr bool cancellable_waits = true;
-};
 
 } // namespace
 
@@ -121,7 +118,8 @@ TEST_CASE("hosted state: apply gets the command that a restart will see", "[dura
     host h;
     three_machines m;
     for (long start = 0; start != 2; ++start) {
-        durable_till t(m.world(), {.directory = "till"}, made_for<till>(h));
+        durable_till t(m.world(), {.directory = "till", .snapshot_every_bytes = 0},
+                       made_for<till>(h));
         m.run(t.async_open());
         CHECK(t.state().sum == 200 * start);
         CHECK(m.get<long>(t.async_execute_once("key", 100L, 15L)) == 100);
@@ -146,8 +144,7 @@ TEST_CASE("hosted state: a cancelled command outlives its caller's memory", "[re
 {
     three_machines m;
     // A new group waits for all its members, and then encodes the command again.
-    using member =
-        basic_replicated<impatient_notes, std::string_view, simulation::world, view_codec>;
+    using member = basic_replicated<notes, std::string_view, simulation::world, view_codec>;
     member one(m.world(1), m.member(1)), two(m.world(2), m.member(2)),
         three(m.world(3), m.member(3));
     m.run(one.async_open());
@@ -173,7 +170,8 @@ TEST_CASE("hosted state: it keeps its host through snapshots and replays", "[dur
 {
     host before, h;
     three_machines m;
-    durable_till first(m.world(), {.directory = "till"}, made_for<till>(before));
+    durable_options const replays{.directory = "till", .snapshot_every_bytes = 0};
+    durable_till first(m.world(), replays, made_for<till>(before));
     m.run(first.async_open());
     m.run(first.async_execute(1L));
     m.run(first.async_snapshot());

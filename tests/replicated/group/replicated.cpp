@@ -328,6 +328,27 @@ TEST_CASE("replicated: closing the leader leaves no pause", "[replicated][sim]")
     CHECK(g.ask(leader) == 2);
 }
 
+TEST_CASE("replicated: a member that closes under load saves all commands that it has applied",
+          "[replicated][sim]")
+{
+    group g(GENERATE(1U, 2U, 3U));
+    long count = 0;
+    for (member_id id = 1; id <= 3; ++id) {
+        auto const other = id % 3 + 1;
+        g.add_at(id, 1);
+        auto const closed = std::make_shared<outcome>();
+        g.at(id).async_close([closed](error_code ec) { closed->ec = ec; });
+        for (++count; !closed->ec; ++count)
+            g.add_at(other, 1);
+        CHECK(!*closed->ec);
+        auto const applied = g.at(id).status().applied;
+        g.opened.erase(id);
+        g.machines.restart(group::name(id));
+        CHECK(g.ask(id) == count);
+        CHECK(g.opened[id].second.loaded == applied);
+    }
+}
+
 TEST_CASE("replicated: another object can open the directory of a closed member",
           "[replicated][sim]")
 {

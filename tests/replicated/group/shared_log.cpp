@@ -897,7 +897,8 @@ TEST_CASE("shared log: an operator ends the wait of one member, not of all", "[r
 TEST_CASE("shared log: a directory stays with its log, and a refusal changes nothing",
           "[replicated][sim]")
 {
-    three_groups c;
+    // A snapshot would refuse another type before the manifest does.
+    three_groups c([](replicated_options& o) { o.storage.snapshot_every_bytes = 0; });
     CHECK(c.add(1, 0) == 1);
     for (auto const& [path, bytes] : files_of(c.disk(1), "0/"))
         c.disk(1).put("copy" + path.substr(1), bytes);

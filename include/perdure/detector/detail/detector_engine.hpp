@@ -23,7 +23,6 @@
 #include <functional>
 #include <memory>
 #include <optional>
-#include <set>
 #include <span>
 #include <string>
 #include <string_view>
@@ -71,7 +70,7 @@ public:
     virtual bool add_peer(node_id, std::chrono::nanoseconds interval) = 0;
     virtual void hear(node_id) = 0;
     /// Reports as a problem that the protocol has no use for this function.
-    void ignore_call(char const* function) { ignored_calls.insert(function); }
+    virtual void ignore_call(char const* function) = 0;
 
     /// Reads the waiting datagrams, and then passes on a "port unreachable".
     virtual void handle_closed_port(node_address const&, std::span<node_id const> listed_there) = 0;
@@ -87,9 +86,8 @@ public:
 
     std::weak_ptr<engine_client> client;
     std::unique_ptr<detector_protocol>
-        protocol; ///< A direct_core, unless a roster's constructor replaces it.
-    std::set<std::string> ignored_calls;
-    std::optional<node_id> own_node;        ///< A roster sets these two.
+        protocol;                    ///< A direct_core, unless a roster's constructor replaces it.
+    std::optional<node_id> own_node; ///< A roster sets these two.
     std::optional<time_point> heard_due_at; ///< From then on, one event must list the heard peers.
     waiter_queue<void(error_code, peer_event)> waiting;
 };

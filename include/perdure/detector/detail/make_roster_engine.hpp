@@ -13,6 +13,7 @@
 #include <perdure/detector/detail/require.hpp>
 #include <perdure/detector/detail/roster_engine.hpp>
 #include <perdure/world/detail/driver.hpp>
+#include <perdure/world/detail/print_problem.hpp>
 
 #include <algorithm>
 #include <array>
@@ -78,7 +79,7 @@ public:
     {
         opened_at_ = heard_at_ = called_at_ = this->world_.now();
         is_open_ = true;
-        if (parts_.on_problem)
+        if (parts_.on_problem || prints_problems(this->world_))
             plan_report({});
         own_ = to_node_address(announced_.port() != 0 ? announced_
                                                       : parts_.detector->local_endpoint());
@@ -406,11 +407,23 @@ private:
                 for (auto const& problem : problems())
                     if (noticed_.insert(problem).second && !before.contains(problem))
                         unreported_.insert(problem);
+                if (!parts_.on_problem)
+                    print_changes(before);
             }
             plan_report(std::chrono::seconds(unreported_.empty() ? 1 : 0));
             if (!unreported_.empty())
                 parts_.on_problem(unreported_.extract(unreported_.begin()).value());
         });
+    }
+
+    void print_changes(std::set<std::string> const& before)
+    {
+        auto const node = "node " + std::to_string(parts_.self.node);
+        for (auto const& problem : std::exchange(unreported_, {}))
+            print_problem(node, "problem: " + problem);
+        for (auto const& problem : before)
+            if (!noticed_.contains(problem))
+                print_problem(node, "no longer true: " + problem);
     }
 
     roster_parts parts_;

@@ -127,6 +127,13 @@ class_versions raised_versions(Archive const& ar, std::uint16_t state_version)
     return all;
 }
 
+/// Adds the raised_versions of a named state to those of the first one.
+inline void add_versions(class_versions& all, std::string const& state, class_versions const& its)
+{
+    for (auto const& c : its)
+        all.push_back({state + '/' + c.name, c.version});
+}
+
 /// The two layouts that snapshots have on disk: docs/formats/durable.md.
 struct snapshot_layout {
     std::uint32_t codec = slices_codec::id();
@@ -211,7 +218,7 @@ struct durable_codec {
         if (image.sliced)
             image.sessions_when_complete.load(ar);
         if (layout.has_named_states && ar.remaining() != 0)
-            load_beside(ar, *image.loaded);
+            load_beside(ar, *image.loaded, image.versions);
         if (ar.remaining() != 0)
             throw_archive_error(errc::malformed, "bytes are left over behind the state");
         check_copy(context_of(source).original, [&](byte_sink& sink) {
@@ -224,7 +231,7 @@ struct durable_codec {
     }
 
 private:
-    void load_beside(portable_iarchive& ar, any_state& state) const
+    void load_beside(portable_iarchive& ar, any_state& state, class_versions& versions) const
     {
         auto const require = [](bool is_valid) {
             if (!is_valid)
@@ -258,6 +265,7 @@ private:
             report_versions(its, types.held.get());
             known->second->load(its, version, false);
             known->second->used = true;
+            add_versions(versions, name, raised_versions(its, version));
             if (its.remaining() != 0)
                 throw_archive_error(errc::malformed, "bytes are left over behind a state");
         }

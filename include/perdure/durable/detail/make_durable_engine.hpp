@@ -8,6 +8,7 @@
 #include <perdure/durable/detail/commands/written_versions.hpp>
 #include <perdure/durable/detail/log/disk_log.hpp>
 #include <perdure/durable/detail/log/watch_disk.hpp>
+#include <perdure/durable/detail/problem_printer.hpp>
 #include <perdure/durable/detail/snapshots/snapshot_trials.hpp>
 #include <perdure/durable/detail/snapshots/usual_snapshots.hpp>
 #include <perdure/durable/detail/state_engine.hpp>
@@ -27,6 +28,7 @@ std::shared_ptr<state_engine> make_durable_engine(World const& world, durable_op
                                                   durable_types const& types)
 {
     auto options = checked(std::move(given));
+    print_problems_without_hook(options, options.directory, world);
     durable_codec codec{types, options.archive};
     codec.types.opens_sessions_late = true;
     hold_versions(codec.types, options);

@@ -43,6 +43,12 @@ public:
     {
         if (e.kind == durable_event_kind::stopped && why_stopped_.empty())
             why_stopped_ = " at position " + std::to_string(e.at) + ": " + e.detail;
+        // A closing state lists no problems, but many states take no other snapshot than that of a close.
+        if (core_.life().is(life_cycle::phase::closing) &&
+            (e.kind == durable_event_kind::snapshot_failed ||
+             e.kind == durable_event_kind::snapshot_refused) &&
+            !find_problem(problems_.all(), problem_kind::snapshot_failed))
+            report({health_event_kind::problem, snapshot_problem(snapshot_error_)});
     }
 
     health_findings of_log() const { return is_open() ? parts_.log->health() : health_findings(); }
@@ -56,11 +62,7 @@ public:
         if (standbys_stop_)
             found.problems.push_back(*standbys_stop_);
         for (auto& change : problems_.update(std::move(found), world_.now()))
-            if (parts_.options.on_health)
-                run_on(world_.get_executor(),
-                       guarded(parts_.lifetime, [this, event = std::move(change)] {
-                           parts_.options.on_health(event);
-                       }));
+            report(std::move(change));
         return problems_.all();
     }
 
@@ -73,6 +75,14 @@ public:
     }
 
 private:
+    void report(health_event change) const
+    {
+        if (parts_.options.on_health)
+            run_on(world_.get_executor(),
+                   guarded(parts_.lifetime,
+                           [this, event = std::move(change)] { parts_.options.on_health(event); }));
+    }
+
     bool is_open() const noexcept
     {
         using phase = life_cycle::phase;

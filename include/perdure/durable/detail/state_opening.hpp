@@ -128,6 +128,7 @@ private:
             {&state_opening::prepare_storage},
             {&state_opening::open_log, "/log"},
             {&state_opening::read_manifest, "/manifest"},
+            {&state_opening::check_owner},
             {&state_opening::check_commands},
             {&state_opening::inspect_storage},
             {&state_opening::load_snapshot, "/snapshots"},
@@ -206,6 +207,8 @@ private:
                 advance(ec);
             }));
     }
+
+    void check_owner() { advance(parts_.recovery.check_owner(stored_.manifest)); }
 
     void check_commands()
     {
@@ -296,7 +299,6 @@ private:
         stored_versions_ = std::move(image.versions);
         resume_ = std::move(image.resume);
         report_.loaded = info;
-        parts_.trials->loaded(info.raw_size);
         parts_.storage->resume(&image, parts_.codec.next_position(info.position), next_step());
     }
 
@@ -317,6 +319,7 @@ private:
         m.type = parts_.options.log.type;
         if (m.type.empty() && stored_.manifest)
             m.type = stored_.manifest->type;
+        m.owner = class_of(parts_.codec.types);
         advance(opener_->identify(stored_.manifest, m));
     }
 

@@ -127,12 +127,13 @@ auto query_with_arguments(std::shared_ptr<Engine> const& engine, StateOf state_o
         return start(asio::deferred, std::forward<Args>(args)...);
 }
 
-/// Warns of a lambda that owns something, if it may have been made inside a co_await expression.
+/// Refuses a lambda that owns something, if it may have been made inside a co_await expression.
 template <class F, class Operation>
-PERDURE_WARNING_CALL inline void warn_of_query()
+auto refuse_query()
 {
-    warn_of_co_await_bug<may_be_awaited<Operation> && !std::is_trivially_destructible_v<F> &&
-                         (like_lambda<F> || !safe_in_co_await<F>)>();
+    refuse_temporary<may_be_awaited<Operation> && !std::is_trivially_destructible_v<F> &&
+                         (like_lambda<F> || !safe_in_co_await<F>),
+                     F>();
 }
 
 } // namespace perdure::detail

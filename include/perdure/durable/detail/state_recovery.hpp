@@ -7,6 +7,7 @@
 #include <perdure/durable/detail/applied_state.hpp>
 #include <perdure/durable/detail/commands/command_alternatives.hpp>
 #include <perdure/durable/detail/commands/skipped_commands.hpp>
+#include <perdure/durable/detail/directory/manifest.hpp>
 #include <perdure/durable/detail/durable_image.hpp>
 #include <perdure/durable/options.hpp>
 #include <perdure/durable/report.hpp>
@@ -38,6 +39,18 @@ public:
     durable_report report;
     /// Why report.refused was refused. It follows "record 17 of the log".
     std::string reason;
+
+    /// @par Errors  wrong_type: the directory is that of another program.
+    error_code check_owner(std::optional<manifest> const& stored)
+    {
+        if (!stored)
+            return {};
+        auto other = other_owner(*stored, options_.log.type, class_of(codec_.types));
+        if (other.empty())
+            return {};
+        report.detail = std::move(other);
+        return errc::wrong_type;
+    }
 
     /// Adds this program's commands to the stored ones.
     /// @par Errors  wrong_type: it would read old commands as other ones.

@@ -120,6 +120,11 @@ public:
         check_health();
     }
     proven_snapshot newest_snapshot() const override { return saver_.proven(); }
+    void skip_last_snapshot() override
+    {
+        if (core_.is_running())
+            saver_.skip_last();
+    }
     void after_batches(shared_function<bool()> const& f) override { batch_listeners_.push_back(f); }
     void add_close_listener(std::weak_ptr<close_listener> const& listener) override
     {
@@ -458,7 +463,10 @@ private:
             closers_.complete_all(ec);
         };
         auto const* const of_group = parts_.member ? parts_.member->committed() : nullptr;
-        if (!of_group || !of_group->leads(world_.now_with_suspend()))
+        if (!parts_.member) // A member first leaves its group, and then calls save_last().
+            await_listeners(
+                [this, closed] { saver_.take_last({}, [this, closed] { release(closed); }); });
+        else if (!of_group || !of_group->leads(world_.now_with_suspend()))
             await_listeners([this, closed] { release(closed); });
         else
             release(
@@ -541,6 +549,12 @@ private:
         auto status = saver_.status();
         status.is_installing = installations_ != 0;
         return status;
+    }
+    void save_last(std::vector<std::byte> metadata, shared_function<void()> done) override
+    {
+        when_applied([this, metadata = std::move(metadata), done = std::move(done)](error_code) {
+            saver_.take_last(metadata, done);
+        });
     }
     void save(bool may_be_ahead) override
     {

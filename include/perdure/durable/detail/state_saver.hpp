@@ -13,6 +13,7 @@
 #include <perdure/durable/detail/durable_image.hpp>
 #include <perdure/durable/detail/log/disk_log.hpp>
 #include <perdure/durable/detail/snapshot_schedule.hpp>
+#include <perdure/durable/detail/snapshots/closing_snapshot.hpp>
 #include <perdure/durable/detail/snapshots/durable_snapshots.hpp>
 #include <perdure/durable/detail/snapshots/overdue_snapshot.hpp>
 #include <perdure/durable/detail/snapshots/replay_rules.hpp>
@@ -25,6 +26,8 @@
 #include <perdure/durable/detail/thrown.hpp>
 #include <perdure/durable/event.hpp>
 #include <perdure/snapshot/report.hpp>
+#include <perdure/world/detail/alarm.hpp>
+#include <perdure/world/detail/explained.hpp>
 #include <perdure/world/waiter_queue.hpp>
 
 #include <boost/asio/error.hpp>
@@ -76,7 +79,12 @@ public:
                          report.log.segments, report.log.bytes);
         schedule_.replayed(opening.replayed_bytes(), opening.replay_time());
         holds_commands_ = parts_.rules().holds_commands;
-        schedule_.held(holds_commands_ ? opening.replayed_count() : 0);
+        // A shared log has no segments that would make a snapshot due, so the records count that the
+        // snapshots of closes have left in it.
+        auto const left = parts_.rules().reads_from_disk ? 0 : report.log.recovered.count();
+        schedule_.held(holds_commands_ ? (std::max)(opening.replayed_count(), left) : 0);
+        if (outcome != recovery_outcome::created)
+            stored_versions_ = opening.stored_versions();
         replay_rules_.on_opened(parts_.codec.types, report);
         auto const& o = parts_.options;
         if (o.snapshots.encrypts == true && o.snapshot_every_bytes != 0 && !o.log.read_only)
@@ -172,6 +180,37 @@ public:
         replay_rules_.on_closing();
         if (replay_)
             replay_->stop(*replay_rules_.obstacle());
+    }
+
+    /// The files will be cut or replaced after the close, so take_last() must not displace a snapshot.
+    void skip_last() noexcept { skips_last_ = true; }
+    /// Takes the snapshot of a close, if closing_snapshot.hpp allows it, and then calls `done`.
+    /// Precondition: no command is in flight, and none will come. @param resume  see durable_image
+    void take_last(std::vector<std::byte> resume, shared_function<void()> done)
+    {
+        if (!wants_last())
+            return done();
+        after_last_ = std::move(done);
+        auto const deadline = world_.now() + snapshot_schedule::close_time;
+        auto const keeps = [this] {
+            return !stored_versions_ ||
+                   keeps_versions(parts_.codec, parts_.state.value(), *stored_versions_);
+        };
+        bool const is_apart = is_large(); // As in memory_storage::save.
+        if (!is_apart && !keeps())
+            return end_last();
+        (is_apart ? world_.apart() : world_)
+            .file_job(
+                [keeps, is_apart, directory = state_directory(parts_.options.directory),
+                 needed = schedule_.space_needed()](auto& files, error_code&) {
+                    return directory.free_space(files) >= needed && (!is_apart || keeps());
+                },
+                [this, runner = runner_.lock(), resume = std::move(resume),
+                 deadline](error_code ec, bool may_save) mutable {
+                    if (ec || !may_save || runner->has_ended() || world_.now() >= deadline)
+                        return end_last();
+                    save_last(std::move(resume), deadline);
+                });
     }
 
     /// The log is full, so no command makes a snapshot due.
@@ -300,6 +339,8 @@ public:
     void abandon()
     {
         callers_.cancel_all();
+        after_last_ = nullptr;
+        last_alarm_.reset();
         if (replay_)
             std::exchange(replay_, nullptr)->abandon();
     }
@@ -358,6 +399,39 @@ private:
                 replace_plain();
             runner->run();
         };
+    }
+
+    // -- the snapshot of a close
+
+    bool wants_last() const
+    {
+        return !skips_last_ && core_.is_running() && !core_.halted() && parts_.state.whole() &&
+               !takes(kind::checkpoint) && !parts_.options.log.read_only &&
+               !parts_.log->status().has_failed && schedule_.suits_close();
+    }
+
+    void save_last(std::vector<std::byte> resume, time_point deadline)
+    {
+        // The close then goes on to the store, which cancels the save.
+        last_alarm_.emplace(world_).set(deadline, [this, runner = runner_] {
+            auto const alive = runner.lock();
+            end_last();
+        });
+        parts_.options.snapshot_executor = asio::any_io_executor(); // Its pool may have ended.
+        save_to(*parts_.snapshots, std::move(resume), false,
+                [this, runner = runner_.lock()](error_code ec, snapshot_info info) {
+                    if (ec && after_last_)
+                        report_failure(ec, info);
+                    end_last();
+                });
+    }
+
+    void end_last()
+    {
+        if (last_alarm_)
+            last_alarm_->cancel();
+        if (auto const done = std::exchange(after_last_, nullptr))
+            done();
     }
 
     // -- snapshots by replay
@@ -423,10 +497,8 @@ private:
         if (why.cause == asio::error::operation_aborted || core_.halted())
             return when_saved(true, nullptr)(asio::error::operation_aborted, {});
         replay_rules_.forbid(why);
-        if (why.doubts_base) { // The log reaches back only to that snapshot after the next one.
-            parts_.trials->distrust();
+        if (why.doubts_base)
             parts_.snapshots->share_nothing();
-        }
         core_.on_save_ended();
         parts_.log->snapshot_failed();
         bool const is_urgent = !callers_.empty() || core_.life().is(life_cycle::phase::closing);
@@ -477,15 +549,26 @@ private:
 
     void find_space()
     {
-        world_.file_job(
-            [directory = state_directory(parts_.options.directory)](auto& files, error_code&) {
-                return (std::min)(files.free_space(directory.log()),
-                                  files.free_space(directory.snapshots()));
-            },
-            guarded(runner_, [this](error_code ec, std::uint64_t bytes) {
-                if (!ec)
-                    schedule_.has_space(bytes);
-            }));
+        world_.file_job([directory = state_directory(parts_.options.directory)](
+                            auto& files, error_code&) { return directory.free_space(files); },
+                        guarded(runner_, [this](error_code ec, std::uint64_t bytes) {
+                            if (!ec)
+                                schedule_.has_space(bytes);
+                        }));
+    }
+
+    void report_failure(error_code const& ec, snapshot_info& info)
+    {
+        info.detail = "state " + boost::core::demangle(parts_.codec.types.state->name()) +
+                      (info.detail.empty() ? "" : ": ") + info.detail;
+        bool const is_refused = ec == errc::cannot_decode;
+        error_ = is_refused ? explained(ec, info.detail) : ec; // The problem then names the class.
+        runner_.lock()->tell({is_refused ? durable_event_kind::snapshot_refused
+                                         : durable_event_kind::snapshot_failed,
+                              parts_.state.reached() + 1,
+                              ec,
+                              info.detail,
+                              {}});
     }
 
     void taken(error_code ec, snapshot_info info, bool whole)
@@ -499,6 +582,8 @@ private:
         if (!ec && replacements_left_ != 0)
             --replacements_left_;
         if (!ec)
+            stored_versions_.reset();
+        if (!ec)
             note(info, whole ? 0 : parts_.state.reached() + 1, callers_.empty(), copy_time);
         if (!ec && !core_.life().failure())
             parts_.log->snapshot_taken(info.position, whole, parts_.snapshots->kept());
@@ -507,13 +592,8 @@ private:
         if (ec == boost::system::errc::no_space_on_device && !core_.life().failure())
             parts_.log->make_room(parts_.snapshots->kept());
         if (ec && ec != asio::error::operation_aborted &&
-            (core_.is_running() || is_taking_overdue_)) {
-            info.detail = "state " + boost::core::demangle(parts_.codec.types.state->name()) +
-                          (info.detail.empty() ? "" : ": ") + info.detail;
-            auto const what = ec == errc::cannot_decode ? durable_event_kind::snapshot_refused
-                                                        : durable_event_kind::snapshot_failed;
-            runner_.lock()->tell({what, parts_.state.reached() + 1, ec, info.detail, {}});
-        }
+            (core_.is_running() || is_taking_overdue_))
+            report_failure(ec, info);
         if (auto why = parts_.trials->take_skipped(); !ec && !why.empty())
             runner_.lock()->tell({durable_event_kind::trial_skipped,
                                   parts_.codec.next_position(info.position),
@@ -539,6 +619,11 @@ private:
         0; ///< A plain snapshot that cannot be removed ends them too.
     error_code error_;
     proven_snapshot proven_;
+    /// Those of the loaded snapshot. Unset once this program has created the state, or saved it.
+    std::optional<class_versions> stored_versions_;
+    bool skips_last_ = false;
+    shared_function<void()> after_last_; ///< Set while a close waits for its snapshot.
+    std::optional<alarm<World>> last_alarm_;
     replay_rules replay_rules_;
     std::shared_ptr<replay> replay_; ///< Until it fails, or its save begins.
     waiter_queue<void(error_code, snapshot_info)> callers_;

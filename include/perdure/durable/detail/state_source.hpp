@@ -64,6 +64,8 @@ public:
     /// Takes a snapshot, but fails with errc::overloaded while the state lags behind the log,
     /// because the snapshot would name the log's point. @param may_be_ahead  see log_owner::save
     virtual void group_snapshot(arriving<snapshot_info>&, bool may_be_ahead) = 0;
+    /// If the state is open, its close takes no snapshot.
+    virtual void skip_last_snapshot() = 0;
     virtual proven_snapshot newest_snapshot() const = 0;
     /// A stored snapshot is damaged, so the next one must not share its chunks.
     virtual void distrust_snapshots() = 0;

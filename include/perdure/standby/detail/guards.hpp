@@ -15,7 +15,7 @@ namespace perdure::detail {
 /// The manifest without what belongs to one directory.
 inline manifest guards_of(manifest const& m)
 {
-    return {.log = m.log, .type = m.type, .commands = m.commands};
+    return {.log = m.log, .type = m.type, .commands = m.commands, .owner = m.owner};
 }
 
 /// They are empty if the primary is so new that they cannot be read.
@@ -33,6 +33,8 @@ inline std::string conflict(manifest primary, manifest const& program)
     if (!primary.type.empty() && !program.type.empty() && primary.type != program.type)
         return "the primary's state has the type '" + primary.type + "', and this one '" +
                program.type + "'";
+    if (auto const other = other_owner(primary, program.type, program.owner); !other.empty())
+        return "this program cannot read the primary's log, because " + other;
     auto const moved = merge_commands(primary.commands, program.commands);
     if (moved.empty())
         return {};

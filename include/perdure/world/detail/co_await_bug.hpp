@@ -4,15 +4,19 @@
 #ifndef PERDURE_WORLD_DETAIL_CO_AWAIT_BUG_HPP
 #define PERDURE_WORLD_DETAIL_CO_AWAIT_BUG_HPP
 
-#include <perdure/world/detail/warning_call.hpp>
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
+#include <boost/asio/deferred.hpp>
 
 #include <type_traits>
+#include <utility>
 
 /* GCC 12 and older destroy the members of an aggregate or a lambda twice if it is made inside a co_await expression (GCC bugs 99576 and
  * 101367). Names, numbers, literals and objects with a constructor are safe there.
  *
- * A function cannot know where its argument was made, nor tell a temporary from std::move(name). So new functions refuse such rvalues, and
- * those that programs use already warn of them.
+ * A function cannot know where its argument was made, nor tell a temporary from std::move(name). So perdure refuses all such rvalues,
+ * if the call can be awaited. A variable always works.
  */
 #if defined(__GNUC__) && !defined(__clang__) && __GNUC__ < 13
 #define PERDURE_CO_AWAIT_BUG 1
@@ -36,45 +40,27 @@ inline constexpr bool safe_in_co_await =
 template <class... Args>
 concept any_unsafe_rvalue = (!safe_in_co_await<Args> || ...);
 
-/// An operation that a coroutine can wait for: it has not been given a handler, and is no future.
+/// An operation that a coroutine can wait for. Callbacks, futures and asio::yield_context give none.
 template <class Operation>
-concept may_be_awaited = !std::is_void_v<Operation> && !requires(Operation o) { o.wait(); };
+concept may_be_awaited = boost::asio::is_deferred<Operation>::value || requires(Operation o) {
+    o.await_ready();
+} || requires(Operation o) { std::move(o).operator co_await(); };
 
+/// Its return type is deduced, so that the compiler names the program's line at once.
+/// @tparam Arguments  make the compiler report each kind of call, and not only the first
+template <bool IsUnsafe, class... Arguments>
+auto refuse_temporary()
+{
 #if PERDURE_CO_AWAIT_BUG && !defined(PERDURE_NO_GCC12_WARNING)
-
-PERDURE_WARNS(
-    "perdure: GCC 12 corrupts memory if this argument is made inside a co_await expression. Pass "
-    "its parts, as in async_execute(\"apple\", 3) and async_query(f, item), or pass a variable. "
-    "See docs/event_loop.md#gcc-12")
-inline void temporary_in_co_await() {}
-
-#pragma GCC diagnostic push
-#pragma GCC diagnostic warning "-Wattribute-warning"
-template <bool Warns>
-PERDURE_WARNING_CALL inline void warn_of_co_await_bug()
-{
-    if constexpr (Warns)
-        temporary_in_co_await();
-}
-#pragma GCC diagnostic pop
-
-#else
-
-template <bool Warns>
-void warn_of_co_await_bug()
-{
-}
-
+    static_assert(!IsUnsafe,
+                  "GCC 12 corrupts memory if this argument is made inside a co_await expression. "
+                  "Pass its parts, as in async_execute(item, 3) and async_query(f, item), or pass "
+                  "a variable. See docs/event_loop.md#gcc-12");
 #endif
-
-/// For a function whose result is always awaited. `Args` are the deduced types of its forwarding
-/// references.
-template <class... Args>
-PERDURE_WARNING_CALL inline void warn_of_temporaries()
-{
-    warn_of_co_await_bug<any_unsafe_rvalue<Args...>>();
 }
 
 } // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

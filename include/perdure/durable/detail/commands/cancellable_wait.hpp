@@ -16,13 +16,18 @@
 #include <boost/asio/cancellation_type.hpp>
 
 #include <atomic>
+#include <concepts>
 #include <memory>
 #include <utility>
 
 namespace perdure::detail {
 
-template <class State>
-concept has_cancellable_waits = requires { requires State::cancellable_waits; };
+struct no_slot {};
+
+/// False for a plain function, so that it does not compile a cancellable_wait.
+template <class Handler>
+concept may_have_slot =
+    !std::same_as<asio::associated_cancellation_slot_t<Handler, no_slot>, no_slot>;
 
 template <class Signature>
 class cancellable_wait;
@@ -37,16 +42,16 @@ class cancellable_wait;
 template <class... Results>
 class cancellable_wait<void(error_code, Results...)> {
 public:
+    /// Precondition: the handler's cancellation slot is connected.
     template <class Handler>
     cancellable_wait(Handler handler, asio::any_io_executor const& home)
     {
         auto slot = asio::get_associated_cancellation_slot(handler);
         place_->caller = &make_arriving<Results...>(std::move(handler), home);
-        if (slot.is_connected())
-            slot.assign([weak = std::weak_ptr(place_)](asio::cancellation_type type) {
-                if (auto const p = weak.lock())
-                    p->cancel(type);
-            });
+        slot.assign([weak = std::weak_ptr(place_)](asio::cancellation_type type) {
+            if (auto const p = weak.lock())
+                p->cancel(type);
+        });
     }
 
     void operator()(error_code ec, Results... results) const

@@ -8,6 +8,7 @@
 #include <perdure/bytes/crc32c.hpp>
 #include <perdure/durable/detail/commands/command_alternatives.hpp>
 #include <perdure/durable/detail/directory/epochs.hpp>
+#include <perdure/durable/detail/directory/state_class.hpp>
 #include <perdure/error.hpp>
 #include <perdure/wal/detail/format/end_note.hpp>
 #include <perdure/wal/detail/format/layout.hpp>
@@ -64,6 +65,7 @@ struct manifest {
     end_note end{};
     /// They change while the state is open, so ask state_directory::read_epochs().
     epoch_history epochs{};
+    state_class owner{}; ///< Of the last program that opened it.
 
     /// The mark under which a record was written. 0: the record is older than all marks.
     std::uint64_t mark_at(position at) const noexcept
@@ -109,11 +111,23 @@ struct manifest {
     friend bool operator==(manifest const&, manifest const&) = default;
 };
 
+/// Why a program with this type and class must not use such data, and the remedy. Empty if it may.
+/// A type overrules the class, and the log and the snapshots compare that.
+inline std::string other_owner(manifest const& stored, std::string const& type,
+                               state_class const& own)
+{
+    if (!type.empty() || !stored.type.empty() || !own.differs_from(stored.owner))
+        return {};
+    return "it belongs to a state of the class '" + stored.owner.name + "', not '" + own.name +
+           "'; if you have renamed that class, add the option .type = \"" + own.name.substr(0, 63) +
+           '"';
+}
+
 namespace manifest_format {
 
 inline constexpr std::string_view magic = "PERDUREM";
 inline constexpr std::uint16_t major_version = 1;
-inline constexpr std::uint16_t minor_version = 2;
+inline constexpr std::uint16_t minor_version = 3;
 
 /// `Manifest` is a template parameter, so that merely including this header costs nothing.
 template <class Manifest>
@@ -123,7 +137,8 @@ std::vector<std::byte> encode(Manifest const& m)
     byte_writer out(bytes);
     out.bytes(as_bytes(magic));
     out.u16(major_version);
-    auto const minor = m.epochs.empty() ? std::uint16_t{1} : minor_version;
+    auto const unnamed = m.epochs.empty() ? std::uint16_t{1} : std::uint16_t{2};
+    auto const minor = m.owner.name.empty() ? unnamed : minor_version;
     out.u16(minor);
     out.u8(static_cast<std::uint8_t>(m.of));
     out.u64(m.log.high);
@@ -141,6 +156,11 @@ std::vector<std::byte> encode(Manifest const& m)
     out.u8(1); // All standbys read tombstones. perdure 0.7 writes none without this.
     if (minor >= 2)
         m.epochs.encode(bytes);
+    if (minor >= 3) {
+        out.sized_text(m.owner.name);
+        out.sized_text(m.owner.argument);
+        out.u16(m.owner.version);
+    }
     out.u32(crc32c(bytes));
     return bytes;
 }
@@ -188,6 +208,13 @@ Manifest decode(std::span<std::byte const> bytes, error_code& ec)
     }
     if (minor >= 2)
         m.epochs = epoch_history::decode(in);
+    if (minor >= 3) {
+        m.owner.name = in.sized_text(in.remaining());
+        m.owner.argument = in.sized_text(in.remaining());
+        m.owner.version = in.u16();
+        if (m.owner.name.empty())
+            in.fail();
+    }
     if (in.ok())
         return m;
     ec = errc::malformed;

@@ -77,6 +77,13 @@ public:
         return o;
     }
 
+    /// In bytes. The log and the snapshots may be on different volumes, and the fuller one counts.
+    template <class Files>
+    std::uint64_t free_space(Files& files) const
+    {
+        return (std::min)(files.free_space(log()), files.free_space(snapshots()));
+    }
+
     /// The stored identity of a directory.
     struct identity {
         /// Nothing if perdure 0.3 or older wrote the directory, or if the file is damaged. It is

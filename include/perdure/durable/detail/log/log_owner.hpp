@@ -63,6 +63,9 @@ public:
     /// Replaces the state with a snapshot that ends at this position.
     virtual void install(durable_image&&, position) = 0;
     virtual saving_status saving() const = 0;
+    /// The member has left its group for a close. The state may take a last snapshot with this
+    /// metadata, of which the log hears nothing, and then calls `done`.
+    virtual void save_last(std::vector<std::byte> metadata, shared_function<void()> done) = 0;
     /// A command had another result on another member.
     virtual void differs(position, std::string detail) = 0;
     /// The last command that queries can see. They keep the old state while a fetched snapshot is

@@ -64,7 +64,7 @@ public:
 
     void save(durable_image const& image, saved_function f) override
     {
-        start(*store_->save(value_to_save(image, codec_)), image.complete, std::move(f));
+        start(*store_->save(value_to_save(image, codec_), nullptr), image.complete, std::move(f));
     }
     void save(durable_slices slices, std::uint64_t position, slice_options const& options,
               asio::any_io_executor const& elsewhere, saved_function f) override

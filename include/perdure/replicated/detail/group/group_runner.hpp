@@ -12,7 +12,6 @@
 #include <perdure/durable/detail/durable_image.hpp>
 #include <perdure/durable/detail/log/command_log.hpp>
 #include <perdure/durable/detail/log/record_cursor.hpp>
-#include <perdure/durable/detail/snapshots/snapshot_trials.hpp>
 #include <perdure/durable/detail/snapshots/usual_snapshots.hpp>
 #include <perdure/replicated/detail/clients/client_service.hpp>
 #include <perdure/replicated/detail/group/admin/admin_service.hpp>
@@ -29,6 +28,7 @@
 #include <perdure/replicated/detail/link/peer_engine.hpp>
 #include <perdure/snapshot/detail/store/exchanged_snapshots.hpp>
 #include <perdure/world/detail/alarm.hpp>
+#include <perdure/world/detail/run_on.hpp>
 #include <perdure/world/detail/runner.hpp>
 
 #include <boost/asio/error.hpp>
@@ -60,11 +60,9 @@ class group_runner final : public runner<group_runner<World>, World>,
     using base = typename group_runner::runner;
 
 public:
-    group_runner(World world, replicated_options options, durable_codec codec,
-                 std::shared_ptr<snapshot_trials> trials)
+    group_runner(World world, replicated_options options, durable_codec codec)
         : base(world),
           parts_(world, std::move(options), std::move(codec), *this),
-          trials_(std::move(trials)),
           store_(new_shared<exchanged_snapshots<World>>(
               world, parts_.options.directory + "/snapshots", parts_.options.storage.snapshots)),
           linger_(world)
@@ -152,6 +150,7 @@ public:
     {
         closed_ = std::move(done);
         if (core_.has_opened()) {
+            may_save_last_ = may_save();
             core_.close(parts_.now());
             return run_later();
         }
@@ -380,6 +379,7 @@ private:
 
     void begin_closing()
     {
+        may_save_last_ = may_save_last_ && !exchange_->fetching();
         end_services(errc::closed);
         linger_.cancel();
         if (core_.life().failure())
@@ -387,7 +387,16 @@ private:
         else
             peers_.close();
     }
-    void peers_closed() override { close_log(); }
+    /// The group no longer waits for this member, and its state gets no further entries.
+    void peers_closed() override
+    {
+        if (!may_save_last_)
+            return close_log();
+        // The present step may not have delivered its entries yet.
+        run_on(parts_.world.get_executor(), this->on_loop([this] {
+            parts_.owner->save_last(core_.begin_saving(), this->on_loop([this] { close_log(); }));
+        }));
+    }
 
     void close_log()
     {
@@ -447,7 +456,7 @@ private:
         auto const timeout = (std::max)(10 * parts_.options.consensus.election_timeout,
                                         std::chrono::nanoseconds(std::chrono::seconds(1)));
         exchange_ = new_shared<snapshot_exchange<World>>(parts_.world, store_, parts_.codec,
-                                                         trials_, timeout, std::move(c));
+                                                         timeout, std::move(c));
     }
 
     // -- inputs
@@ -553,7 +562,6 @@ private:
     group_operations<World> operations_{parts_, health_, [this] { run_later(); }};
 
     snapshot_turns turns_{parts_.options.self, 2 * parts_.options.consensus.election_timeout};
-    std::shared_ptr<snapshot_trials> trials_;
     std::shared_ptr<exchanged_snapshots<World>> store_;
     std::shared_ptr<snapshot_exchange<World>> exchange_; ///< From listen() until the close.
     std::weak_ptr<database_driver> database_;
@@ -563,6 +571,7 @@ private:
     time_point alarm_deadline_{};  ///< On the core's clock.
     typename World::timer linger_; ///< No alarm, because it also acts when it is cancelled.
     command_log::done_function closed_;
+    bool may_save_last_ = false; ///< may_save() held until the member left its group.
 };
 
 } // namespace perdure::detail

@@ -8,6 +8,7 @@
 #include <perdure/durable/detail/durable_image.hpp>
 #include <perdure/durable/detail/log/wait_for_space.hpp>
 #include <perdure/durable/detail/log/watch_disk.hpp>
+#include <perdure/durable/detail/problem_printer.hpp>
 #include <perdure/durable/detail/snapshots/snapshot_trials.hpp>
 #include <perdure/durable/detail/state_parts.hpp>
 #include <perdure/replicated/detail/group/group_log.hpp>
@@ -48,6 +49,7 @@ replicated_engine make_replicated_engine(World const& world, replicated_options&
     storage.lost_ranges = nullptr;
     storage.skip_commands.clear();
     storage.on_progress = nullptr;
+    print_problems_without_hook(storage, options.directory, world);
     wait_for_space(storage, "the log of this member");
     auto const watcher = watch_disk(storage);
     durable_codec codec{types, storage.archive, snapshot_layout::of_member()};
@@ -55,7 +57,7 @@ replicated_engine make_replicated_engine(World const& world, replicated_options&
     codec.types.beside = new_shared<std::map<std::string, durable_types>>();
     auto const database = types.database ? types.database(world, storage, codec.types) : nullptr;
     auto const trials = try_snapshots(storage, codec, world.blocking_files());
-    auto const member = new_shared<group_runner<World>>(world, options, codec, trials);
+    auto const member = new_shared<group_runner<World>>(world, options, codec);
     auto const state = make_state_engine(
         world, storage, codec, new_shared<group_log<World>>(member, std::move(ignored)),
         [member](durable_options const&) { return member->make_snapshots(); }, trials, database);

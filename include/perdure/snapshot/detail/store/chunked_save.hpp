@@ -133,6 +133,10 @@ protected:
             if (!is_producing())
                 run(lacks_space(failed_) ? &chunked_save::drop_and_make_room : &chunked_save::drop,
                     &chunked_save::dropped);
+        } else if (check_) {
+            writing_ = true;
+            state_->run(state_->world.apart(), std::exchange(check_, nullptr),
+                        then{this->shared_from_this(), &chunked_save::written}, false);
         } else if (!chunks_.empty()) {
             chunk_ = std::move(chunks_.front());
             chunks_.pop_front();
@@ -197,6 +201,10 @@ protected:
     shape_watch shapes_; ///< For the archive of the first partition.
     member_watch members_ = member_watch::of_snapshot(); ///< The same, and for its trial.
     bool is_watched_whole_ = false;                      ///< The watch sees nothing after start().
+
+    /// A job that may refuse the chunks, before the first is written. Other jobs do not wait for it.
+    shared_function<void(error_code&)> check_;
+    std::string untried_; ///< Why that job has given up its trial load.
 
 private:
     static constexpr std::uint32_t first_user_codec = 1000;
@@ -305,6 +313,8 @@ private:
             state_->kept = std::move(kept_);
             state_->keys = std::move(keys_);
         }
+        if (!ec && !untried_.empty())
+            info_.detail = "the trial load was skipped, because " + untried_;
         waiting.complete_all(ec, info_);
         publishing_.complete_all(ec, info_);
         state_->ended(*this);

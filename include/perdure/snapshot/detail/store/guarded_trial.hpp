@@ -63,7 +63,7 @@ std::string guarded_trial(Load const& load, byte_source& source, Files files)
             throw;
     }
     return "the process has " + std::to_string(room.value_or(0) >> 20) +
-           " MiB left, which is too little for a second state";
+           " MiB left, which is too little for a second state; give it more memory";
 }
 
 } // namespace perdure::detail

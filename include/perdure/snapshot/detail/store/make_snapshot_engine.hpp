@@ -56,10 +56,14 @@ public:
     {
         return state_->inventory().held->for_saving();
     }
-    std::shared_ptr<snapshot_save> save(snapshot_value const& value) override
+    std::shared_ptr<snapshot_save> save(snapshot_value const& value,
+                                        std::function<void(byte_source&)> load) override
     {
-        auto op = new_shared<save_operation<state>>(state_, state_->catalogue.options().trial_load);
+        auto const& own_trial = state_->catalogue.options().trial_load;
+        auto op = new_shared<save_operation<state>>(state_, own_trial);
         op->encode(value);
+        if (load && !own_trial)
+            op->try_before_writing(std::move(load));
         return op;
     }
     std::shared_ptr<snapshot_save> save(std::vector<std::unique_ptr<slice_source>> sources,

@@ -6,14 +6,17 @@
 
 #include <perdure/snapshot/codec.hpp>
 #include <perdure/snapshot/detail/store/chunked_save.hpp>
+#include <perdure/snapshot/detail/store/guarded_trial.hpp>
 
 #include <boost/assert.hpp>
 
 #include <cstddef>
+#include <cstdint>
 #include <functional>
 #include <memory>
 #include <span>
 #include <string>
+#include <string_view>
 #include <utility>
 
 namespace perdure::detail {
@@ -45,6 +48,12 @@ public:
             this->detail_ = with_place(said, sink_.where());
     }
 
+    /// After encode(). The bytes are in memory, so this trial needs no download from the back end.
+    void try_before_writing(std::function<void(byte_source&)> load)
+    {
+        this->check_ = [this, load = std::move(load)](error_code& ec) { try_encoded(load, ec); };
+    }
+
     // -- bytes that come from elsewhere, once it has started
 
     /// Calls `more` on the loop when there is room for the next piece: at once, unless the disk is behind.
@@ -69,6 +78,50 @@ public:
     }
 
 private:
+    class encoded_source final : public byte_source {
+    public:
+        explicit encoded_source(fifo<typename save_operation::chunk> const& chunks)
+            : next_(chunks.begin())
+        {
+            for (auto const& c : chunks)
+                rest_ += c.bytes.bytes().size();
+        }
+        std::span<std::byte const> next() override
+        {
+            if (rest_ == 0)
+                return {};
+            std::span<std::byte const> const bytes = next_->bytes.bytes();
+            ++next_;
+            rest_ -= bytes.size();
+            return bytes;
+        }
+        std::uint64_t rest() const override { return rest_; }
+        void failed(std::string_view place) override { where = place; }
+
+        std::string where;
+
+    private:
+        decltype(std::declval<fifo<typename save_operation::chunk> const&>().begin()) next_;
+        std::uint64_t rest_ = 0;
+    };
+
+    /// A file job.
+    void try_encoded(std::function<void(byte_source&)> const& load, error_code& ec)
+    {
+        encoded_source source(this->chunks_);
+        context_of(source).original = &this->members_;
+        std::string said;
+        translate_encode(
+            [&] {
+                this->untried_ = guarded_trial(load, source, this->state_->world.blocking_files());
+            },
+            ec, &said);
+        if (ec && ec != boost::system::errc::not_enough_memory)
+            ec = errc::cannot_decode;
+        if (ec)
+            this->detail_ = with_place(said, source.where);
+    }
+
     void go_on() { this->writing_ ? produce() : this->write_next(); }
     void produce() override
     {

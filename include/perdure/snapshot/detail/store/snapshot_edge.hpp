@@ -10,9 +10,12 @@
 #include <perdure/snapshot/slices.hpp>
 #include <perdure/world/detail/mapped_handler.hpp>
 
+#include <concepts>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
+#include <type_traits>
 #include <utility>
 #include <vector>
 
@@ -30,6 +33,17 @@ private:
     T const* value_;
     Codec const* codec_;
 };
+
+/// The trial of a value in a plain store. Empty if its bytes always load, or no T can be made for them.
+template <class T, class Codec>
+std::function<void(byte_source&)> usual_trial([[maybe_unused]] Codec const& codec)
+{
+    if constexpr (std::default_initializable<T> && !std::is_array_v<T> &&
+                  !std::same_as<Codec, bytes_codec> && !std::same_as<Codec, raw_codec>)
+        return trial_load_of<T>(codec);
+    else
+        return nullptr;
+}
 
 template <class Generator>
 class generated_slices final : public slice_source {

@@ -88,8 +88,9 @@ public:
     virtual void share_nothing() = 0;
     /// The class versions in which to encode a value now; null: the newest. Any thread may call it.
     virtual class_versions const* written_versions() const noexcept = 0;
-    /// Encodes the value before it returns.
-    virtual std::shared_ptr<snapshot_save> save(snapshot_value const&) = 0;
+    /// Encodes the value before it returns. `load` is its trial, unless the options have one or it is empty.
+    virtual std::shared_ptr<snapshot_save> save(snapshot_value const&,
+                                                std::function<void(byte_source&)> load) = 0;
     /// One source a partition; on the loop, or on `elsewhere`. If that is empty, in file jobs of their own.
     virtual std::shared_ptr<snapshot_save> save(std::vector<std::unique_ptr<slice_source>>,
                                                 slice_options,

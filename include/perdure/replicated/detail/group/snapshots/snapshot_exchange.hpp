@@ -11,7 +11,6 @@
 #include <perdure/detail/shared_function.hpp>
 #include <perdure/durable/detail/database/database_driver.hpp>
 #include <perdure/durable/detail/durable_image.hpp>
-#include <perdure/durable/detail/snapshots/snapshot_trials.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/detail/group/network/group_message.hpp>
 #include <perdure/replicated/detail/group/snapshots/fetch_patience.hpp>
@@ -64,12 +63,10 @@ public:
 
     /// @param timeout  the time that the other side may be silent at least: see fetch_patience
     snapshot_exchange(World world, std::shared_ptr<store_type> store, durable_codec codec,
-                      std::shared_ptr<snapshot_trials> trials, std::chrono::nanoseconds timeout,
-                      calls c)
+                      std::chrono::nanoseconds timeout, calls c)
         : base(std::move(world)),
           store_(std::move(store)),
           codec_(std::move(codec)),
-          trials_(std::move(trials)),
           timeout_(timeout),
           calls_(std::move(c))
     {
@@ -315,11 +312,8 @@ private:
     void begin_storing(std::uint32_t version)
     {
         auto const image = new_shared<durable_image>();
-        incoming_ = store_->take([image, codec = codec_, trials = trials_](byte_source& source) {
-            auto const bytes = source.rest();
-            codec.decode(source, *image);
-            trials->loaded(bytes);
-        });
+        incoming_ = store_->take(
+            [image, codec = codec_](byte_source& source) { codec.decode(source, *image); });
         incoming_->waiting.push(
             on_loop([this, image, attempt = attempt_](error_code ec, snapshot_info const& info) {
                 if (attempt_ != attempt)
@@ -392,7 +386,6 @@ private:
 
     std::shared_ptr<store_type> store_;
     durable_codec codec_;
-    std::shared_ptr<snapshot_trials> trials_;
     std::chrono::nanoseconds timeout_;
     calls calls_;
 

@@ -1,0 +1,115 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_DURABLE_DETAIL_VIEW_CHECK_HPP
+#define PERDURE_DURABLE_DETAIL_VIEW_CHECK_HPP
+
+#include <cstddef>
+#include <exception>
+#include <functional>
+#include <tuple>
+#include <type_traits>
+#include <utility>
+#include <variant>
+
+/* A handler runs after its query or command, so later commands may have freed what a view points to.
+ *
+ * A copy would dangle where a program keeps such a view, and pausing the state for a handler could
+ * deadlock. So such a result does not compile. Its type cannot tell it from a view of constant data,
+ * so the state must declare those. The members of a class that is no aggregate stay unknown.
+ */
+namespace perdure::detail {
+
+template <class T>
+concept like_string_view = requires(T t) { t.remove_prefix(0); };
+template <class T>
+concept like_span = requires(T t) { t.subspan(0); };
+
+/// Pointers, iterators, std::string_view, std::span, and their like in other libraries.
+template <class T>
+concept view_type = (std::is_pointer_v<T> && std::is_object_v<std::remove_pointer_t<T>>) ||
+                    requires { typename T::iterator_category; } ||
+                    (std::is_trivially_copyable_v<T> && (like_string_view<T> || like_span<T>));
+
+/// @tparam Depth  the levels to look into, because a type may contain itself
+template <class T, int Depth = 6>
+constexpr bool holds_view();
+
+/// Initialises any member of an aggregate. With a Depth, it refuses those that hold a view. Both
+/// forms have the same overloads, so only a view makes them differ.
+template <int Depth>
+struct member_probe {
+    template <class T>
+        requires(!holds_view<T, Depth>())
+    operator T() const // NOLINT(google-explicit-constructor)
+    {
+        std::terminate();
+    }
+    template <class T>
+        requires(holds_view<T, Depth>())
+    operator T() const = delete; // NOLINT(google-explicit-constructor)
+};
+
+template <int Depth, std::size_t>
+using nth_probe = member_probe<Depth>;
+
+/// Tries one more member at a time. Structured bindings would not compile for base classes and unions.
+template <class T, int Depth, std::size_t... Members>
+constexpr bool member_holds_view(std::index_sequence<Members...>)
+{
+    constexpr std::size_t count = sizeof...(Members), count_max = 32;
+    if constexpr (count > count_max || !requires { T{nth_probe<0, Members>()...}; })
+        return false;
+    else if constexpr (!requires { T{nth_probe<Depth, Members>()...}; })
+        return true;
+    else
+        return detail::member_holds_view<T, Depth>(std::make_index_sequence<count + 1>());
+}
+
+template <class T, int Depth>
+inline constexpr bool part_holds_view = false;
+template <class T, int Depth>
+inline constexpr bool part_holds_view<std::reference_wrapper<T>, Depth> = true;
+template <class First, class Second, int Depth>
+inline constexpr bool part_holds_view<std::pair<First, Second>, Depth> =
+    holds_view<First, Depth>() || holds_view<Second, Depth>();
+template <class... Parts, int Depth>
+inline constexpr bool part_holds_view<std::tuple<Parts...>, Depth> =
+    (holds_view<Parts, Depth>() || ...);
+template <class... Parts, int Depth>
+inline constexpr bool part_holds_view<std::variant<Parts...>, Depth> =
+    (holds_view<Parts, Depth>() || ...);
+
+template <class T, int Depth>
+constexpr bool holds_view()
+{
+    using type = std::remove_cv_t<T>;
+    if constexpr (Depth == 0 || !requires { sizeof(T); })
+        return false;
+    else if constexpr (std::is_reference_v<T>)
+        return true;
+    else if constexpr (view_type<type> || part_holds_view<type, Depth - 1>)
+        return true;
+    else if constexpr (requires { typename type::value_type; }) // Containers and std::optional.
+        return holds_view<typename type::value_type, Depth - 1>();
+    else if constexpr (std::is_aggregate_v<type>)
+        return detail::member_holds_view<type, Depth - 1>(std::index_sequence<0>());
+    else
+        return false;
+}
+
+/// Its return type is deduced, so that the compiler names the program's line at once.
+template <class State, class Result>
+auto refuse_view()
+{
+    if constexpr (!std::is_void_v<Result> && !requires { requires State::views_are_constant; })
+        static_assert(!holds_view<std::decay_t<Result>>(),
+                      "this query or apply returns a view, a pointer or an iterator. A later "
+                      "command can free that memory before your handler runs, so return a copy, "
+                      "such as a std::string. If the data is constant, declare `static constexpr "
+                      "bool views_are_constant = true;` in the state");
+}
+
+} // namespace perdure::detail
+
+#endif
