@@ -22,6 +22,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 using namespace backup_fixtures;
@@ -202,10 +203,11 @@ TEST_CASE("encryption: a key may go once no status lists it", "[standby][sim]")
 
 TEST_CASE("encryption: a standby gets a copy with any key", "[standby][sim]")
 {
-    auto const own = GENERATE(7U, 8U, 0U);
+    auto const [primarys, own] =
+        GENERATE(std::pair(7U, 7U), std::pair(7U, 8U), std::pair(7U, 0U), std::pair(0U, 8U));
     machines<secrets> m(1, 2);
     m.leading.wait_for = standbys::none;
-    m.storage.log.packing.encryption = key(7);
+    m.storage.log.packing.encryption = key(primarys);
     m.storage.snapshots.incremental.enabled = GENERATE(false, true);
     if (GENERATE(false, true))
         m.storage.snapshots.compression = lz4_compression();
@@ -213,22 +215,30 @@ TEST_CASE("encryption: a standby gets a copy with any key", "[standby][sim]")
     REQUIRE(m.opened(0));
     m.cluster.crash("b");
     m.storage.log.packing.encryption = key(own);
-    error_code ec;
-    simulation::disk_files files(m.cluster.disk("b"));
-    for (auto const& path : m.cluster.disk("b").paths())
-        files.remove(path, ec);
+    m.replace_disk(1);
     // The snapshot has several chunks, and is sent in several parts.
     REQUIRE_FALSE(m.execute(0, 300'000));
     bool is_saved = false;
     m.at(0)->own->async_snapshot([&](error_code e, snapshot_info const&) { is_saved = !e; });
     REQUIRE(m.wait([&] { return is_saved; }));
+    REQUIRE_FALSE(m.execute(0, 1)); // An incremental snapshot now shares chunks in a pack.
+    m.at(0)->own->async_snapshot(
+        [&](error_code e, snapshot_info const&) { is_saved = e.failed(); });
+    REQUIRE(m.wait([&] { return !is_saved; }));
 
     m.cluster.restart("b");
-    REQUIRE(m.opened(1));
+    bool was_plain = false;
+    REQUIRE(m.wait([&, is_encrypted = own != 0] {
+        auto const& disk = m.cluster.disk("b");
+        was_plain =
+            was_plain || (is_encrypted && disk.exists("state/copy/log") && has_secret(disk));
+        return m.at(1) && m.at(1)->opened;
+    }));
+    CHECK_FALSE(was_plain);
     REQUIRE_FALSE(m.execute(0, 1));
     m.cluster.run_for(5s);
-    CHECK((m.at(1)->state()->state().values == std::vector(300'001, secret)));
-    CHECK_FALSE(has_secret(m.cluster.disk("a")));
+    CHECK((m.at(1)->state()->state().values == std::vector(300'002, secret)));
+    CHECK((primarys == 0 || !has_secret(m.cluster.disk("a"))));
     CHECK((own == 0 || !has_secret(m.cluster.disk("b"))));
     CHECK(m.at(1)->state()->needed_keys() == (own == 0 ? ids{} : ids{own}));
 }

@@ -70,6 +70,9 @@ PERDURE_FUZZER(std::uint8_t const* data, std::size_t size)
     case kind::repair_answer:
         check<repair_answer>(in);
         break;
+    case kind::place_taken:
+        check<place_taken>(in);
+        break;
     default:
         error_code ec;
         auto const h = decode_file(in, ec);

@@ -147,6 +147,14 @@ public:
         for (auto const& [path, bytes] : others)
             disk().put(path, bytes);
     }
+    void remove(std::string const& path) const
+    {
+        error_code ec;
+        simulation::interval const now{all_.now(), all_.now()};
+        auto const slash = path.rfind('/');
+        disk().remove(path, now, ec);
+        disk().sync_directory(slash == path.npos ? "" : path.substr(0, slash), now, ec);
+    }
     /// The paths that end so, sorted. Unfinished snapshots are left out, because an opening removes them.
     std::vector<std::string> paths(std::string_view ending) const
     {
@@ -225,14 +233,6 @@ private:
         if (is_up())
             reached("kills");
         (all_.*how)(name);
-    }
-    void remove(std::string const& path) const
-    {
-        error_code ec;
-        simulation::interval const now{all_.now(), all_.now()};
-        auto const slash = path.rfind('/');
-        disk().remove(path, now, ec);
-        disk().sync_directory(slash == path.npos ? "" : path.substr(0, slash), now, ec);
     }
     void complete(std::uint64_t id, error_code ec)
     {

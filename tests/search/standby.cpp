@@ -44,6 +44,7 @@ public:
             check_backup(random);
         if (run_.has("standbys_are_lost"))
             check_log_without_standbys(random);
+        has_operator_ = false;
         for (auto& n : nodes_) {
             n.primary = nullptr;
             n.host.post([&n] { n.close_and_reopen(); });

@@ -37,6 +37,7 @@ public:
         bool standbys_listen = false;
         bool takes_backups = false;
         std::function<void(standby_node&)> on_primary_opened{}, on_leading{};
+        std::function<bool(standby_node const&)> may_be_replaced{};
         std::function<void(backup_store const&)> on_confirmed{};
     };
 
@@ -52,6 +53,8 @@ public:
     std::shared_ptr<backup_store> store;
     /// A disk with records of its log is not mounted.
     bool lacks_disk = false;
+    /// A primary may know another disk by its id.
+    bool has_new_disk = false;
 
     void install()
     {
@@ -289,7 +292,10 @@ private:
             require(ec.failed(), what, " opens without a disk of its log; ", report);
             return false;
         }
-        require(!ec || is_passing(ec), what, " does not open: ", ec, "; ", report);
+        // A primary remembers its successor, and the operator may not have freed a place yet.
+        bool const is_refused = (ec == errc::stale_epoch && settings_.may_be_replaced(*this)) ||
+                                (ec == errc::duplicate_member && has_new_disk);
+        require(!ec || is_passing(ec) || is_refused, what, " does not open: ", ec, "; ", report);
         if (ec)
             restart_soon();
         else
@@ -355,7 +361,8 @@ private:
             backup_store_->promises.add(backup_->status());
         }
         if (auto const ec = copy() ? trouble() : error_code();
-            is_passing(ec) && ec != errc::no_space)
+            (is_passing(ec) && ec != errc::no_space) ||
+            (ec == errc::duplicate_member && has_new_disk))
             restart_soon();
         host.post_after(500ms, [this] { watch(); });
     }

@@ -64,6 +64,9 @@ protected:
             if (&n == primary_)
                 model_.observe_current(n.state()->state(), "the opened primary");
         };
+        settings_.may_be_replaced = [this](standby_node const& n) {
+            return &n != primary_ || promotion_is_open_;
+        };
         auto const primary_dials = r.has("primary_dials", 3);
         for (char const name : std::string(r.has("three_machines", 2) ? "abc" : "ab")) {
             auto const id = static_cast<perdure::member_id>(nodes_.size() + 1);
@@ -150,9 +153,43 @@ protected:
             follow(n, other);
             tell_later(n, random);
         });
+        free_places();
+        frequent_fault("second_standby", 2, [this](random_stream& random) { intrude(random); });
         add_disk_actions();
         if (has_backups_)
             add_backup_actions();
+    }
+
+    /// A second process with a standby's id tries for its place, while that standby restarts.
+    void intrude(random_stream& random)
+    {
+        auto& n = any_node(random);
+        if (&n == primary_ || n.has_new_disk || !has_caught_up(n))
+            return;
+        auto o = settings_.standby;
+        o.directory = "second";
+        o.self = n.id;
+        o.primary_id = primary_->id;
+        o.primary = primary_->host.address(7000);
+        auto& second = cluster_[text("second", ++intruders_)];
+        auto const is_over = std::make_shared<bool>();
+        second.install([o, is_over](machine& on) -> std::shared_ptr<void> {
+            if (*is_over) // The end of the faults starts all machines.
+                return nullptr;
+            auto made =
+                std::make_shared<perdure::basic_standby<ledger, command, world>>(on.world(), o);
+            made->async_open([](error_code ec, perdure::standby_report const&) {
+                require(ec.failed(), "a second standby takes the place of the first");
+                if (ec == errc::duplicate_member)
+                    reached("second standbys that were turned away");
+            });
+            return made;
+        });
+        n.host.kill();
+        cluster_.simulator().run_for(cluster::span(random, 5s));
+        *is_over = true;
+        second.kill();
+        n.host.start();
     }
 
     /// Others share the disk, so single writes find no space.
@@ -191,8 +228,10 @@ protected:
         if (run_.has("promotion_interrupted") && random.chance(0.3))
             cluster_.simulator().after(cluster::span(random, 50ms),
                                        [&next] { next.host.restart(); });
-        auto const number =
-            next.copy()->status().epoch.number == highest_epoch_ ? 0 : highest_epoch_ + 1;
+        auto const number = next.copy()->status().epoch.number == highest_epoch_ &&
+                                    !next.host.disk().exists("disk1/turned-away")
+                                ? 0
+                                : highest_epoch_ + 1;
         ++highest_epoch_;
         promotion_is_open_ = true;
         result_of(next, [this, &next, number](auto const& done) {
@@ -224,6 +263,21 @@ protected:
             n.host.restart();
     }
 
+    /// The manual's step for a standby that the primary turns away after a change of disks.
+    void free_places()
+    {
+        for (auto const& n : nodes_)
+            if (auto const file = text("disk1/standby-", n.id);
+                n.has_new_disk && n.host.disk().exists("disk1/turned-away") &&
+                primary_->host.disk().exists(file)) {
+                note("  the operator deletes ", file);
+                reached("standbys that were replaced");
+                primary_->host.remove(file);
+            }
+        if (has_operator_)
+            cluster_.simulator().after(1s, [this] { free_places(); });
+    }
+
     /// Restores the backup on the spare machine.
     std::optional<books> restore(random_stream& random, bool to_point)
     {
@@ -250,6 +304,7 @@ protected:
     std::map<command_id, std::uint64_t> sent_ms_; ///< When a client first sent each command.
     /// A promotion has failed. It may have deposed the primary, so it must be repeated.
     bool promotion_is_open_ = false;
+    bool has_operator_ = true;
 
 private:
     struct image {
@@ -310,6 +365,9 @@ private:
         cluster_.simulator().wipe(n.host.name);
         n.host.replace_files("", files);
         n.newest_epoch = {};
+        // An image of a primary has the standbys' disks of its time.
+        for (auto& other : nodes_)
+            other.has_new_disk |= &other == &n || (&n == primary_ && !files.empty());
         n.primary = primary_;
         n.must_catch_up = &n != primary_;
         n.must_put_aside = false;
@@ -464,6 +522,7 @@ private:
 
     bool const keeps_prefix_ = has_backups_ && run_.has("same_prefix", 3);
     std::uint64_t highest_epoch_ = 1;
+    int intruders_ = 0;
     std::optional<image> image_;
 };
 

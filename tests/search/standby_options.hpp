@@ -21,7 +21,7 @@ inline void draw(run const& r, cluster&, perdure::primary_options& o)
     using enum perdure::standbys;
     r.draw("cluster", o.cluster, {"pair"});
     r.draw("primary.wait_for", o.wait_for, {none, all}, 3);
-    r.draw("primary.refuse_after", o.refuse_after, {300ms, 2s});
+    r.draw("primary.refuse_after", o.refuse_after, {0s, 300ms, 2s});
     r.draw("primary.beat", o.beat, {20ms, 120ms});
     r.draw("primary.sent_bytes_max", o.sent_bytes_max, {1, 5'000});
     r.draw("primary.kept_bytes_max", o.kept_bytes_max, {0, 1'000}, 2);

@@ -221,6 +221,8 @@ TEST_CASE("history: a damaged record of the primary stops no standby", "[standby
 {
     constexpr std::uint64_t marked = 0x4847464544434241;
     two_copies m;
+    m.leading.refuse_after = 0s;
+    m.restart(0);
     bool const is_needed = GENERATE(false, true);
     m.cluster.run_for(1s);
     if (!is_needed)
@@ -470,8 +472,5 @@ TEST_CASE("history: both sides list the problems of a pair", "[standby][sim]")
     m.cluster.heal();
     CHECK(later(2) == "/");
     m.at(1)->copy->async_promote([](error_code ec, primary_epoch) { CHECK(!ec); });
-    CHECK(later(1) == "standby_away/");
-    m.cluster.kill("b");
-    m.cluster.restart("b"); // Its hello has the new epoch.
-    CHECK(later(1).starts_with("primary_replaced/"));
+    CHECK(later(1) == "primary_replaced/");
 }

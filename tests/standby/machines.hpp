@@ -106,6 +106,16 @@ public:
                                });
     }
 
+    /// Gives a standby an empty disk, and frees its place on the primary.
+    void replace_disk(unsigned i)
+    {
+        cluster.wipe(name(i));
+        cluster.run_for(50ms); // The old disk's first hello may be on its way.
+        error_code ignored;    // It may not have greeted yet.
+        simulation::disk_files(cluster.disk(name(primary)))
+            .remove("state/standby-" + std::to_string(id(i)), ignored);
+    }
+
     /// Gives a command to a machine; `done` has its result.
     void execute(unsigned i, std::uint64_t value, std::function<void(error_code)> done)
     {
@@ -144,6 +154,7 @@ public:
     std::uint64_t promotions = 1; ///< The highest number that was given.
     /// Whom a machine follows in its next life, because nobody told it who is primary by now.
     std::array<std::optional<unsigned>, 5> misled{};
+    bool primary_dials = true;
     durable_options storage{};
     primary_options leading{};
     standby_options following{};
@@ -198,7 +209,7 @@ private:
         o.standbys.clear();
         for (unsigned k = 0; k != count_; ++k)
             if (k != i)
-                o.standbys.push_back({id(k), address(k)});
+                o.standbys.push_back({id(k), primary_dials ? address(k) : ""});
         p.lead.emplace(w, state, std::move(o));
         p.lead->async_open([this, i](error_code ec, primary_epoch) {
             auto const self = at(i);

@@ -83,6 +83,8 @@ TEST_CASE("standby message: the bytes of version 1.3", "[standby][core][format]"
     error_code ec;
     CHECK(old.size() + 1 == encode(hello{}).size());
     CHECK(decode<hello>(old, ec).level == detail::protocol_level::v0_7);
+    CHECK(whole(hello{.disk = 5}) == whole(hello{}) + "0500000000000000");
+    CHECK(whole(place_taken{1}) == "0b0108000100000000000000");
     CHECK(whole(welcome{1, {2, 3}, 4, 5, 6, epochs()}) == "02013000"
                                                           "0100000000000000"
                                                           "0200000000000000"

@@ -122,6 +122,29 @@ TEST_CASE("primary core: a standby is away from its last progress on, even in a 
     CHECK(!p.core.refusal(p.now, true));
 }
 
+TEST_CASE("primary core: a standby of perdure 0.7 gets a taken place only with the log",
+          "[standby][core]")
+{
+    lead p;
+    auto const is_welcome = [&](standby_format::hello const& m, std::uint64_t holder) {
+        p.hear(m);
+        auto answers = p.step();
+        if (!answers.claims.empty()) {
+            p.core.on_claimed(answers.claims.at(0), {}, holder, p.now);
+            answers = p.step();
+        }
+        return !answers.messages.empty() &&
+               standby_format::is(standby_format::kind::welcome, answers.messages[0].bytes);
+    };
+    constexpr auto old = detail::protocol_level::v0_7;
+    CHECK(is_welcome({.session = 7, .level = old}, 0));
+    CHECK(is_welcome({.session = 9, .log = {7, 8}, .disk = 3}, 3));
+    CHECK(!is_welcome({.session = 11, .log = {7, 8}, .disk = 5}, 3));
+    CHECK(!is_welcome({.session = 13, .level = old}, 3));
+    CHECK(p.core.level() == detail::protocol_level::own);
+    CHECK(is_welcome({.session = 15, .log = {7, 8}, .level = old}, 3));
+}
+
 TEST_CASE("primary core: it reads the disk for a lagging standby, until that is silent",
           "[standby][core]")
 {

@@ -101,7 +101,7 @@ TEST_CASE("standby search: a copy does not count before it is complete", "[stand
     REQUIRE(m.opened(0));
     REQUIRE(m.opened(1));
     m.cluster.crash("b");
-    m.cluster.wipe("b");
+    m.replace_disk(1);
     m.at(0)->lead->wait_for(standbys::none);
     for (std::uint64_t i = 1; i != 100; ++i)
         m.execute(0, i);

@@ -183,10 +183,120 @@ TEST_CASE("standby: what commands wait for is what was said, and nothing else", 
     CHECK(values(m, 0) == up_to(3));
 }
 
-TEST_CASE("standby: commands are refused while it is away, if that was asked for", "[standby][sim]")
+TEST_CASE("standby: a reboot costs no error", "[standby][sim]")
 {
     journals m(4, 2);
-    m.leading.refuse_after = 2s;
+    m.start();
+    REQUIRE(m.opened(1));
+    m.cluster.run_for(1min);
+    m.cluster.crash("b");
+    m.cluster.after(9s, [&m] { m.cluster.restart("b"); });
+    int acknowledged = 0;
+    for (std::uint64_t i = 1; i <= 150; ++i) {
+        m.execute(0, i, [&](error_code ec) { acknowledged += !ec; });
+        m.cluster.run_for(100ms);
+    }
+    CHECK(acknowledged == 150);
+}
+
+TEST_CASE("standby: an id belongs to one disk, until the operator replaces that", "[standby][sim]")
+{
+    journals m(4, 2);
+    m.start();
+    REQUIRE(m.opened(1));
+    REQUIRE(!m.execute(0, 1));
+    m.cluster.kill("b");
+    standby_options const o{.directory = "state",
+                            .primary = m.cluster.address("a").to_string() + ":7000",
+                            .cluster = "test"};
+    std::optional<error_code> opened;
+    m.cluster.add("second", [&](simulation::world const& w) {
+        auto made = std::make_shared<journals::standby_type>(w, o);
+        made->async_open([&](error_code ec, standby_report const&) { opened = ec; });
+        return made;
+    });
+    REQUIRE(m.wait([&] { return opened.has_value(); }));
+    CHECK(*opened == errc::duplicate_member);
+    CHECK_THAT(opened->what(), Catch::Contains("delete the file standby-2"));
+    m.cluster.restart("b");
+    REQUIRE(!m.execute(0, 2));
+    CHECK(values(m, 1) == up_to(2));
+
+    m.cluster.kill("b");
+    error_code ec;
+    simulation::disk_files(m.cluster.disk("a")).remove("state/standby-2", ec);
+    m.cluster.restart("second");
+    REQUIRE(!m.execute(0, 3));
+    // The first one meets either the other's connection, or the primary's answer.
+    if (GENERATE(false, true))
+        m.cluster.kill("second");
+    m.cluster.restart("b");
+    m.cluster.run_for(10s);
+    m.cluster.kill("a");
+    m.cluster.crash("b");
+    m.cluster.restart("b");
+    REQUIRE(m.opened(1));
+    m.at(1)->copy->async_promote([&](error_code e, primary_epoch) { ec = e; });
+    m.cluster.run_for(1s);
+    CHECK(ec == errc::duplicate_member);
+    m.promote(1, [&](error_code e) { ec = e; }); // With a number.
+    m.cluster.run_for(1s);
+    CHECK(!ec);
+}
+
+TEST_CASE("standby: it calls the replaced primary until that one has heard", "[standby][sim]")
+{
+    bool const restarts = GENERATE(false, true);
+    journals m(4, 2);
+    m.start();
+    REQUIRE(m.opened(1));
+    REQUIRE(!m.execute(0, 1));
+    m.cluster.crash("a");
+    m.at(1)->copy->async_promote([](error_code ec, primary_epoch) { CHECK(!ec); });
+    m.cluster.run_for(1s);
+    if (restarts) { // As a primary that knows no address of the old one.
+        m.cluster.kill("b");
+        m.primary = 1;
+        m.primary_dials = false;
+        m.cluster.restart("b");
+        REQUIRE(m.opened(1));
+        m.primary = 0;
+    }
+    m.cluster.run_for(1min);
+    CHECK(m.cluster.disk("b").exists("state/replaced-primary"));
+    m.cluster.restart("a");
+    m.cluster.run_for(2s);
+    error_code answer;
+    m.at(0)->own->async_query([](journal const& j) { return j.values.size(); },
+                              [&](error_code ec, std::size_t) { answer = ec; });
+    m.cluster.run_for(1s);
+    CHECK(answer == errc::deposed);
+    CHECK(!m.cluster.disk("b").exists("state/replaced-primary"));
+    m.cluster.crash("a");
+    m.cluster.restart("a");
+    m.cluster.run_for(1s);
+    CHECK(m.at(0)->failed == errc::stale_epoch);
+}
+
+TEST_CASE("standby: its call leaves another state at the old address alone", "[standby][sim]")
+{
+    journals m(4, 2);
+    m.primary_dials = false;
+    m.start();
+    REQUIRE(m.opened(1));
+    m.cluster.crash("a");
+    m.cluster.wipe("a");
+    m.at(1)->copy->async_promote([](error_code ec, primary_epoch) { CHECK(!ec); });
+    m.cluster.run_for(1s);
+    m.cluster.restart("a");
+    m.cluster.run_for(5s);
+    CHECK(!m.at(0)->lead->status().refusal);
+    CHECK(!m.cluster.disk("b").exists("state/replaced-primary"));
+}
+
+TEST_CASE("standby: new commands are refused once it has been away for 10 s", "[standby][sim]")
+{
+    journals m(4, 2);
     m.start();
     REQUIRE(m.opened(0));
     REQUIRE(m.opened(1));
@@ -194,7 +304,7 @@ TEST_CASE("standby: commands are refused while it is away, if that was asked for
     m.cluster.crash("b");
     std::optional<error_code> given;
     m.execute(0, 2, [&](error_code ec) { given = ec; });
-    m.cluster.run_for(3s);
+    m.cluster.run_for(10s);
     CHECK(m.execute(0, 3) == errc::standby_away);
     CHECK(make_error_code(errc::standby_away) == condition::transient);
     CHECK(m.at(0)->lead->status().refusal == errc::standby_away);
@@ -529,7 +639,7 @@ TEST_CASE("standby: one that is gone for good does not keep the primary's log", 
         };
         if (copying) { // It has got a part of a snapshot, and asks for nothing more.
             m.cluster.crash("b");
-            m.cluster.wipe("b");
+            m.replace_disk(1);
             give(1000);
             m.cluster.restart("b");
             REQUIRE(m.wait([&] {
@@ -660,7 +770,7 @@ TEST_CASE("standby: its copy has the guards of the primary's manifest", "[standb
     }
 
     m.cluster.crash("b");
-    m.cluster.wipe("b");
+    m.replace_disk(1);
     m.storage.type = "ledger";
     m.cluster.restart("b");
     REQUIRE(m.wait([&] { return m.at(1) && m.at(1)->failed; }));
@@ -679,6 +789,7 @@ TEST_CASE("standby: its age counts the time that its machine sleeps", "[standby]
     m.cluster.run_for(60s);
     m.cluster.resume("b");
     CHECK(m.at(1)->copy->status().age.value() >= 60s);
+    m.cluster.run_for(2s);
     CHECK(!m.execute(0, 1));
 }
 
@@ -842,7 +953,7 @@ struct new_standby : machines<ballast, ballast_codec> {
         start();
         REQUIRE(opened(0));
         cluster.kill("b");
-        cluster.wipe("b");
+        replace_disk(1);
         grow(megabytes);
         cluster.restart("b");
         cluster.run_for(1ms);

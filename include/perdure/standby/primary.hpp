@@ -35,14 +35,15 @@ namespace perdure {
  *
  *  Commands are given to the durable state as before. They are applied and acknowledged when as
  *  many standbys have them on their disks as wait_for() says. That never changes by itself: without
- *  these standbys commands wait, or are refused, as the options say.
+ *  these standbys commands wait, and new ones are refused after primary_options::refuse_after.
  *
  *  @par Deposed        When it hears of a later promotion, or its lease ends, commands fail with
  *                      errc::deposed: those in flight may have taken effect there, those given
- *                      later have none. Destroy it with the durable state, and follow the new
- *                      primary with a basic_standby in the same directory.
+ *                      later have none. Queries fail too. Destroy it with the durable state, and
+ *                      follow the new primary with a basic_standby in the same directory.
  *  @par Restart        The epoch continues: reopen the durable state and this object. A machine
- *                      that follows another one is refused with errc::stale_epoch: promote it.
+ *                      that follows another one, or has heard of its promotion, is refused with
+ *                      errc::stale_epoch: promote it.
  *  @par Memory         primary_options::kept_bytes_max, and for each standby sent_bytes_max.
  *  @par Thread safety  async_ functions: any thread. All others: on its executor, which is that
  *                      of the durable state.

@@ -91,8 +91,9 @@ public:
      *
      *  @par Completion signature        void(error_code, standby_report)
      *  @par Errors                      as basic_durable::async_open. wrong_log: the directory
-     *                                   holds another state. The disk's errors. The report says
-     *                                   where.
+     *                                   holds another state. duplicate_member: the primary knows
+     *                                   another disk by this id. The disk's errors. The report
+     *                                   says where.
      *  @par Per-operation cancellation  terminal, partial, total: the wait ends, and the opening
      *                                   continues.
      *  @par Executor                    the handler's associated executor, else get_executor();
@@ -109,7 +110,8 @@ public:
     /** Makes it a primary, whose epoch is on disk before this completes. From then on it takes
      *  commands.
      *
-     *  The epoch's number is one higher than the highest that is known here.
+     *  The epoch's number is one higher than the highest that is known here. It then calls
+     *  standby_options::primary until that machine has heard of the promotion.
      *
      *  Give it its own standbys with a basic_primary: `perdure::primary lead(io, *copy, options)`.
      *
@@ -117,7 +119,8 @@ public:
      *  @par Errors                      overloaded: it has no state that could be used, or is
      *                                   changing it; try again later. stale_epoch: the lease is
      *                                   older than a promotion that is known here. closed: it is
-     *                                   not open, or was promoted. The disk's errors. After an
+     *                                   not open, or was promoted. duplicate_member: it was turned
+     *                                   away, and has not caught up since. The disk's errors. After an
      *                                   error it follows as before. The disk may keep the epoch
      *                                   until the primary has answered again.
      *  @par Per-operation cancellation  terminal, partial, total: the wait ends; it may be
@@ -126,20 +129,21 @@ public:
     template <asio::completion_token_for<void(error_code, primary_epoch)> Token = asio::deferred_t>
     [[nodiscard]] auto async_promote(Token&& token = {})
     {
-        return promote(0, std::forward<Token>(token));
+        return promote(0, false, std::forward<Token>(token));
     }
     /// The same with an explicit epoch number. It must be higher than that of every earlier
-    /// promotion, even of those that this machine has not heard of.
+    /// promotion, even of those that this machine has not heard of. This form also promotes a
+    /// standby that was turned away, which may lose acknowledged commands.
     template <asio::completion_token_for<void(error_code, primary_epoch)> Token = asio::deferred_t>
     [[nodiscard]] auto async_promote(std::uint64_t number, Token&& token = {})
     {
-        return promote(number, std::forward<Token>(token));
+        return promote(number, number != 0, std::forward<Token>(token));
     }
     /// The same with the epoch of a held lease. Give that lease to the basic_primary too.
     template <asio::completion_token_for<void(error_code, primary_epoch)> Token = asio::deferred_t>
     [[nodiscard]] auto async_promote(coordination_lease const& lease, Token&& token = {})
     {
-        return promote(lease.epoch(), std::forward<Token>(token));
+        return promote(lease.epoch(), false, std::forward<Token>(token));
     }
 
     /** Completes when the copy has applied the command at a position. To read your own writes, pass
@@ -210,10 +214,13 @@ public:
 
 private:
     template <class Token>
-    auto promote(std::uint64_t number, Token&& token)
+    auto promote(std::uint64_t number, bool is_forced, Token&& token)
     {
         return detail::ask<primary_epoch>(
-            engine_, [number](engine& e, auto who) { e.promote(number, std::move(who)); },
+            engine_,
+            [number, is_forced](engine& e, auto who) {
+                e.promote(number, is_forced, std::move(who));
+            },
             std::forward<Token>(token));
     }
 

@@ -286,7 +286,7 @@ public:
     {
         auto const ec = core_.read_refusal();
         if (ec || core_.read(parts_.member ? parts_.member->begin_read() : 0, is_applying_))
-            return f(ec);
+            return f(ec ? ec : log()->read_refusal());
         reads_.push_back(std::move(f));
     }
 
@@ -692,7 +692,7 @@ private:
         using kind = state_effect::kind;
         switch (e.what) {
         case kind::read:
-            return call_oldest(reads_, e.ec);
+            return call_oldest(reads_, e.ec ? e.ec : log()->read_refusal());
         case kind::flushed:
             return call_oldest(flushes_, e.ec);
         case kind::barrier:

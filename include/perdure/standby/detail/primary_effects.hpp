@@ -56,6 +56,11 @@ struct primary_effects {
         standby_session_id to;
         std::vector<std::byte> bytes;
     };
+    /// Gives a standby's place to this disk, if it is free. Answer with on_claimed().
+    struct claim {
+        member_id standby;
+        std::uint64_t disk; ///< 0: only look.
+    };
     /// The state may apply and acknowledge the next `count` records. With an error it never will.
     struct commit {
         error_code ec;
@@ -67,6 +72,7 @@ struct primary_effects {
     std::vector<log_read> log_reads;
     std::vector<snapshot_read> snapshot_reads;
     std::vector<repair_question> repairs;
+    std::vector<claim> claims;
     std::vector<commit> commits;
     time_point deadline = (time_point::max)(); ///< Of the next step.
 
@@ -76,6 +82,7 @@ struct primary_effects {
         log_reads.clear();
         snapshot_reads.clear();
         repairs.clear();
+        claims.clear();
         commits.clear();
     }
 };

@@ -10,6 +10,7 @@
 #include <perdure/standby/detail/standby_follower.hpp>
 #include <perdure/standby/report.hpp>
 #include <perdure/time.hpp>
+#include <perdure/world/detail/explained.hpp>
 
 #include <chrono>
 #include <cstdint>
@@ -57,12 +58,18 @@ public:
     }
 
     /// @param number  0: one more than the highest that is known
-    [[nodiscard]] error_code promote(std::uint64_t number, std::uint32_t random)
+    /// @param is_forced  the operator has chosen the number, and accepts that commands may be missing
+    [[nodiscard]] error_code promote(std::uint64_t number, std::uint32_t random,
+                                     bool is_forced = false)
     {
         if (!is_active() || role_ != role::standby)
             return errc::closed;
         if (!follower_.is_state_open())
             return errc::overloaded;
+        if (follower_.was_turned_away() && !is_forced)
+            return explained(errc::duplicate_member,
+                             "this standby, which was turned away and may lack acknowledged "
+                             "commands; promote the other one with its id, or pass an epoch");
         role_ = role::draining;
         own_epoch_ = {number, self_, random};
         follower_.pause();
@@ -221,9 +228,10 @@ private:
             return end_promotion(follower_.broken_by());
         if (!own_epoch_.deposes(all.newest()))
             return end_promotion(errc::stale_epoch);
+        bool const has_followed = all.newest().primary != self_;
         all.begin(own_epoch_);
         role_ = role::storing_epoch;
-        effects_.emplace_back(standby_effect::store_own_epoch{std::move(all)});
+        effects_.emplace_back(standby_effect::store_own_epoch{std::move(all), has_followed});
     }
 
     void end_promotion(error_code ec)

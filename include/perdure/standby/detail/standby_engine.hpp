@@ -21,8 +21,8 @@ public:
     virtual ~standby_engine() = default;
 
     virtual void open(waiting<standby_report>) = 0;
-    /// 0: one more than the highest that is known.
-    virtual void promote(std::uint64_t number, waiting<primary_epoch>) = 0;
+    /// See standby_core::promote.
+    virtual void promote(std::uint64_t number, bool is_forced, waiting<primary_epoch>) = 0;
     virtual void reach(position, waiting<>) = 0;
     virtual void close(waiting<>) = 0;
     virtual standby_status status() const = 0;

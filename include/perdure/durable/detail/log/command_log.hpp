@@ -99,6 +99,8 @@ public:
     /// @param own  this process's options
     virtual log_rules rules(session_options const& own) const = 0;
     virtual void propose(std::span<std::byte const> record, error_code& ec) = 0;
+    /// Why queries are refused: the state is known to be outdated.
+    virtual error_code read_refusal() const { return {}; }
 
     /// Starts a snapshot, and returns the log's metadata to store in it. Returns std::nullopt if no
     /// snapshot may start now. Otherwise snapshot_taken() or snapshot_failed() follows.
