@@ -45,9 +45,10 @@ asio::awaitable<void> run(asio::io_context& io)
 
     auto const one = member(io, 1), two = member(io, 2);
     //[ replicated_found
-    perdure::replicated_options const first{
+    perdure::replicated_options first{
         .directory = "founded-1", .self = 1, .members = {one}}; // a new directory
     co_await perdure::async_found_group(io, alone, first);
+    first.members.push_back(two); // so that it founds no second group if it loses its disk
     perdure::replicated<counter, long> shared(io, first);
     co_await shared.async_open();
     //]

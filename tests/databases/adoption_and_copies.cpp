@@ -179,6 +179,7 @@ TEST_CASE("An existing database becomes a durable state, and then a group that g
         .directory = s.work / "1", .self = 1, .members = {{1, "127.0.0.1:0"}}, .patience = 100s};
     perdure::async_found_group(s.loop.get_executor(), alone, o, use_future).get();
     alone.async_close(use_future).get();
+    o.members.push_back({2, ""});
     auto& first = s.open<member>(o);
     CHECK(append(first, "b") == "ab");
     std::string const large(900'000, 'e');

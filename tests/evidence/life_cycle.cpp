@@ -18,7 +18,6 @@
 #include <perdure/workflow.hpp>
 #include <perdure/workflow/replicated_workflows.hpp>
 
-#include <algorithm>
 #include <chrono>
 #include <functional>
 #include <map>
@@ -176,12 +175,7 @@ public:
 
         auto const successor = make_(cluster_.world_of("a"));
         successor.open(counted([&](error_code ec) { opening_ = ec; }));
-        if (!cluster_.run_until([&] { return in_flight_ == 0; }, 30s)) {
-            // A failed write may leave damage, after which a group of one needs its operator.
-            CHECK(how == interruption::disk_fails);
-            CHECK(std::ranges::count(cluster_.disk("a").paths(), "d/damaged-tail") == 1);
-            return in_time;
-        }
+        REQUIRE(cluster_.run_until([&] { return in_flight_ == 0; }, 30s));
         INFO(opening_.what());
         CHECK(!opening_);
         return in_time;

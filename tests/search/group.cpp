@@ -714,7 +714,8 @@ private:
             client_host_->restart();
     }
 
-    /// Members get a wrong program by mistake, one at a time. The operator notices that, and sets each up anew.
+    /// Members get a wrong program by mistake, one at a time. Each must refuse calls, until the
+    /// operator restarts it with the right program, or sets it up anew.
     void deploy_wrong_program()
     {
         for (auto times = 1 + random_.below(3); times != 0 && spare_disks() != 0; --times) {
@@ -724,13 +725,21 @@ private:
             poll([&] { return m.is_open; }, 15s);
             auto const is_noticed = [&] {
                 work_small();
-                return options_.stops_when_different ? !m.is_open : reports_difference(m);
+                return reports(m, perdure::problem_kind::outvoted);
             };
             if (!poll(is_noticed, recovery_time()))
                 fail("a wrong program is not noticed;", statuses());
-            wipe(m);
+            if (random_.chance(0.5))
+                wipe(m);
             m.may_stop = false;
-            m.host.start();
+            m.host.restart();
+            auto const is_cured = [&] {
+                work_small();
+                return m.is_open && !reports(m, perdure::problem_kind::outvoted);
+            };
+            if (!poll(is_cured, 2 * recovery_time()))
+                fail("an outvoted member does not get the majority's state;", statuses());
+            reached("outvoted members that serve again");
             recover();
         }
     }
@@ -753,8 +762,13 @@ private:
     }
     static bool reports_difference(member const& m)
     {
-        return std::ranges::any_of(m.status().members,
+        return reports(m, perdure::problem_kind::outvoted) ||
+               std::ranges::any_of(m.status().members,
                                    [](auto const& seen) { return seen.differs != 0; });
+    }
+    static bool reports(member const& m, perdure::problem_kind kind)
+    {
+        return std::ranges::count(m.status().problems, kind, &perdure::health_problem::kind) != 0;
     }
     void check_own_group() const
     {

@@ -73,6 +73,7 @@ protected:
         /// As the last change that succeeded has left it. Empty: the group does not have this member.
         std::optional<perdure::member_role> role{};
         bool is_in_service = false; ///< If not, the process opens nothing.
+        std::uint64_t joins = 0;    ///< It has it only while the group grows.
         bool may_stop = false;      ///< Its program is wrong.
         bool is_damaged = false;
         perdure::replicated_options options{};
@@ -325,7 +326,7 @@ private:
     {
         auto o = m.options;
         o.self = m.id;
-        o.joins = joins_;
+        o.joins = joins_ != 0 ? joins_ : m.joins;
         if (!keeps_lists_)
             o.members = addresses();
         std::erase_if(o.members, [&](auto const& other) { return other.id == m.id; });

@@ -456,10 +456,15 @@ private:
         // An earlier call has removed the caller, so the operator asks a member.
         if (ec && caller.is_open && !is_listed(caller, caller))
             return require(!calls_must_succeed_, "a member cannot remove itself: ", ec);
+        if (ec && ec.what().find(".joins = ") != std::string::npos)
+            return secure_founders(caller.status().identity);
         if (ec && ec != perdure::asio::error::invalid_argument)
             return require(!calls_must_succeed_, "a change fails in a healthy group: ", ec, ';',
                            statuses());
         auto const done = *std::exchange(change_, std::nullopt);
+        for (auto& m :
+             members_) // From its next start on, as in a group that grew with perdure 0.7.
+            m.joins = 0;
         if (!ec) {
             note(now(), " the change has succeeded");
             reached("changes of members");
@@ -470,6 +475,18 @@ private:
             done.of->is_in_service = false;
             done.of->host.cut_power();
         }
+    }
+    /// The step that the refusal of a new voter names.
+    void secure_founders(std::uint64_t identity)
+    {
+        reached("founders that needed `joins`");
+        calls_must_succeed_ = false;
+        for (auto& m : members_)
+            if (std::exchange(m.joins, identity) == 0 && m.role)
+                cluster_.simulator().after(0s, [&m] {
+                    if (m.host.is_up())
+                        m.host.restart();
+                });
     }
     static bool is_listed(member const& m, member const& by)
     {

@@ -72,7 +72,6 @@ inline void draw(run const& r, cluster& c, perdure::replicated_options& o)
     r.draw("patience", o.patience, {500ms, 2s}, 3);
     r.draw("spare_delay", o.spare_delay, {0ms, 1s}, 3);
     // Not drawn: remote_admin, remote_backup, because tests/replicated/group/admin.cpp has the only callers.
-    r.draw("stops_when_different", o.stops_when_different, {true}, 2);
     if (!o.group.empty() && r.has("connections", 3))
         o.connections = std::make_shared<perdure::shared_connections>();
     if (r.has("memory", 0.5))

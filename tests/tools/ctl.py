@@ -257,8 +257,11 @@ def secure(group):
     eventually(f"{at} {client} backup copy", 3, "perdure:operator")
     eventually(f"{at} {operator} backup copy", 0, "encrypted with key 7")
 
-    sign("1", "member:1")
     group.start(2, [1, 2], "admin shared tls")
+    eventually(f"{at} {operator} member add 2 {group.address[2]}", 1, "add `.joins = ")
+    sign("1", "member:1")
+    group.kill(1)
+    group.start(1, [1, 2], "admin backup encrypted shared tls")
     eventually(f"{at} {operator} member add 2 {group.address[2]}", 0)
     eventually(f"{at} {own} health", 0, "healthy")
     eventually(f"{at} {operator} can-stop 1", 1, "add a voter first")

@@ -56,6 +56,10 @@ enum class problem_kind : std::uint8_t {
     process_paused,
     /// Two copies of a directory have written other records to one backup, each in its own history.
     backup_forked,
+    /// A majority of the voters agree on other results than this member's.
+    outvoted,
+    /// The group has outgrown this member's list of members, and it lacks replicated_options::joins.
+    unsafe_founder,
 };
 
 /// The enumerator's name, which is also its label in metrics. Empty for any other value.
@@ -112,6 +116,10 @@ constexpr std::string_view to_string(problem_kind k) noexcept
         return "process_paused";
     case problem_kind::backup_forked:
         return "backup_forked";
+    case problem_kind::outvoted:
+        return "outvoted";
+    case problem_kind::unsafe_founder:
+        return "unsafe_founder";
     }
     return {};
 }

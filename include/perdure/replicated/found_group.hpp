@@ -28,6 +28,7 @@ namespace perdure {
  *      perdure::replicated_options first{.directory = "group", .self = 1, .members = {{1, "10.0.0.1:7001"}},
  *          .network = {.security = perdure::secret("counter.secret")}};
  *      co_await perdure::async_found_group(io, counter, first);
+ *      first.members.push_back({2, "10.0.0.2:7001"}); // So that a lost disk founds no second group
  *      perdure::replicated<counter_state, long> shared(io, first); // In place of the durable state
  *      co_await shared.async_open();
  *      co_await shared.async_add_member(2, "10.0.0.2:7001");

@@ -60,7 +60,8 @@ public:
      *  @par Errors                      timed_out: the change is not complete yet; a retry is safe.
      *                                   It cannot undo a later change that succeeds.
      *                                   asio::error::invalid_argument: the change is impossible or
-     *                                   not allowed, and had no effect; what() gives the reason.
+     *                                   not allowed, and had no effect; what() gives the reason,
+     *                                   such as a founder that needs replicated_options::joins.
      *                                   closed.
      *  @par Per-operation cancellation  none. `patience` limits the wait.
      */

@@ -68,17 +68,13 @@ struct replicated_options {
     /// Options of this member's log and snapshots. Not used: directory, lost_ranges, skip_commands,
     /// on_progress.
     durable_options storage{};
-    /// If true, a member whose results differ from those of a majority stops until it is reopened.
-    /// Its error is errc::wrong_type, whose what() has the reason.
-    /// If false, it only reports the difference: see member_status::differs.
-    /// Results are compared if they are numbers, enumerations or texts.
-    bool stops_when_different = false;
     /// Groups that share this object use one port, and one connection to each other process. Empty:
     /// this group has its own.
     std::shared_ptr<shared_connections> connections{};
     /// The replicated_status::identity of an existing group. With an empty directory, this member
     /// then joins that group, and never founds or joins another. Another group's directory fails
-    /// to open with errc::wrong_cluster. 0: `members` may found a group.
+    /// to open with errc::wrong_cluster. 0: `members` may found a group. One or two founders
+    /// need it before they add so many voters that they are no majority.
     std::uint64_t joins = 0;
     /// If true, `perdure-ctl` may read the status, change the members and the leader, and take
     /// snapshots, over this member's port. Every process that has the secret may then do so. With

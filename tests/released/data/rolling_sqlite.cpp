@@ -44,7 +44,6 @@ asio::awaitable<void> work(asio::io_context& io, std::string directory)
 {
     auto options = group_options(directory);
     options.storage.snapshot_every_bytes = 1 << 30; // So an empty member replays all commands.
-    options.stops_when_different = true;
     perdure::replicated<tables, std::string> group(io, options);
     co_await group.async_open();
     auto const self = std::to_string(this_member().self);

@@ -625,26 +625,24 @@ TEST_CASE(
     };
     auto const third_since = [](std::uint64_t at) { return rows{0, 0, at, 0, 0, at, at, at, 0}; };
     CHECK(views() == third_since(0));
-    auto const spoiled = add(1, 13), last = add(14, 40);
+    auto const spoiled = add(1, 13);
+    add(14, 40);
     CHECK(views() == third_since(spoiled));
     CHECK_THAT(events,
                Catch::Contains("member 3 has other data after command " + std::to_string(spoiled) +
                                ", and had the same after command " + std::to_string(spoiled - 1)));
 
+    auto const read = [&](auto done) {
+        g.process_of<simulated>(3)->async_query(&table::rows, done);
+    };
     is_faulty = false;
     for (auto const* machine : {"a", "b", "c"}) {
         g.machines.kill(machine);
         g.machines.restart(machine);
     }
-    CHECK(views() == third_since(last));
-
-    g.machines.kill("c");
-    g.machines.wipe("c");
-    g.machines.restart("c");
+    g.machines.run_for(500ms);
+    CHECK(g.wait_for<rows>(read).first == perdure::errc::unavailable);
     CHECK(views() == third_since(0));
-    auto const read = [&](auto done) {
-        g.process_of<simulated>(3)->async_query(&table::rows, done);
-    };
     CHECK(g.wait_for<rows>(read).second.at(12) == 13);
 }
 

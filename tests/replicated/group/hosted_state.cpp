@@ -219,6 +219,7 @@ TEST_CASE("hosted state: a new member gets it, and sees the same positions", "[r
     joiner.members.resize(2);
     m.run(async_found_group(m.world(), alone, founder));
 
+    founder.members = joiner.members;
     shared_till one(m.world(1), founder, made_for<till>(hosts[1]));
     shared_till named_one(one, "named", made_for<till>(hosts[1]));
     shared_till two(m.world(2), joiner, made_for<till>(hosts[2]));

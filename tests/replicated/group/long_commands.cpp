@@ -174,13 +174,18 @@ TEST_CASE("replicated: members who join a founder take the long commands that it
           "[replicated][sim]")
 {
     simulated_group<> g(16);
-    g.install(1, [](simulation::world const& w, replicated_options o) {
+    std::uint64_t identity = 0;
+    g.install(1, [&identity](simulation::world const& w, replicated_options o) {
+        o.joins = identity;
         o.network.message_bytes_max = o.storage.log.record_bytes_max = 16384;
         o.consensus.bytes_under_way = o.consensus.message_bytes = 1024;
         auto made = std::make_shared<letter_member>(w, std::move(o));
         made->async_open([](error_code ec, replicated_report const&) { CHECK(!ec); });
         return made;
     });
+    g.machines.run_for(3s);
+    identity = g.process_of<letter_member>(1)->status().identity;
+    g.machines.restart("a");
     g.machines.run_for(3s);
     auto& founder = *g.process_of<letter_member>(1);
     auto const long_command = [&] {

@@ -5,6 +5,7 @@
 
 #include "replicated/group/site.hpp"
 #include "support/catch.hpp"
+#include <perdure/durable/detail/problem_list.hpp>
 #include <perdure/replicated/metrics.hpp>
 #include <perdure/replicated/replicated.hpp>
 #include <perdure/simulation/cluster.hpp>
@@ -440,6 +441,33 @@ TEST_CASE("operation: a follower can remove itself, even if it never gets that e
     CHECK(s[3].status().applied < s[1].status().applied);
 }
 
+TEST_CASE("operation: a founder needs `joins` before its group outgrows its list")
+{
+    auto const founders = GENERATE(1U, 2U);
+    auto const next = 2 * founders;
+    site s(founders, [](replicated_options& o) { o.remote_admin = true; });
+    if (founders == 2)
+        s.grow(3);
+    s.listed.push_back(s.address_of(next));
+    s.add_machine(next);
+    s.pass(2s);
+    for (auto const on : {1U, next - 1}) { // Member 3 forwards it.
+        auto const refused = *s.wait(s.add(on, s.address_of(next))).ec;
+        CHECK(refused == asio::error::invalid_argument);
+        CHECK_THAT(refused.what(),
+                   Catch::Contains(".joins = " + std::to_string(s[1].status().identity)));
+    }
+    CHECK(s[1].problems().empty());
+
+    s.secure_founders();
+    s.result(s.add(1, s.address_of(next)));
+    s.pass(1s);
+    CHECK(s[1].problems().empty());
+    s.start(1);
+    CHECK(s.result(s.execute(1, 5)) == 5);
+    CHECK(detail::find_problem(s[1].problems(), problem_kind::unsafe_founder) != nullptr);
+}
+
 TEST_CASE("operation: founders that have lost their disks join their group again")
 {
     site s(2);
@@ -623,10 +651,7 @@ TEST_CASE("operation: one wrong clock neither shortens nor prolongs the life of 
 
 TEST_CASE("operation: members that keep different numbers of results do not differ")
 {
-    site s(3, [](replicated_options& o) {
-        o.stops_when_different = true;
-        o.storage.sessions.results = o.self == 3 ? 1 : 8;
-    });
+    site s(3, [](replicated_options& o) { o.storage.sessions.results = o.self == 3 ? 1 : 8; });
     for (std::uint64_t const number : {1U, 2U, 3U, 1U})
         s.result(s.once(1, client_command{7, number}, 1));
     s.pass(3s);
@@ -819,6 +844,7 @@ TEST_CASE("operation: a change of members does not wait for the next regular hea
 TEST_CASE("operation: a damaged tail does not cost the vote that a group of two has just given")
 {
     site s(1);
+    s.secure_founders();
     s.listed.push_back(s.address_of(2));
     s.add_machine(2);
     s.add(1, s.address_of(2));

@@ -61,6 +61,7 @@ struct group : simulated_group<> {
             auto const id = given.self;
             given.group = "counters";
             given.patience = 5s;
+            given.joins = joins;
             given.storage.snapshot_every_bytes = snapshot_every_bytes;
             if (message_bytes_max != 0)
                 given.network.message_bytes_max = message_bytes_max;
@@ -119,9 +120,19 @@ struct group : simulated_group<> {
         REQUIRE(!*o->ec);
         return o->value;
     }
+    std::uint64_t joins = 0;
     /// Starts another member, which the others take in.
     void grow(member_id by)
     {
+        if (by % 2 == 0) { // One or two founders would be no majority.
+            joins = at(1).status().identity;
+            for (member_id id = 1; id != by; ++id) {
+                opened.erase(id);
+                machines.restart(name(id));
+                at(id);
+            }
+            joins = 0;
+        }
         listed.push_back(address_of(by));
         add_machine(by);
         REQUIRE(!error_of(at(1).async_add_member(listed.back(), member_role::voter)));
@@ -721,6 +732,8 @@ struct grown_group : simulated_group<> {
         auto o = options(id);
         if (id != 1)
             o.members.push_back(address_of(1));
+        else
+            o.members = addresses(3);
         auto m = std::make_shared<member>(w, o);
         m->async_open([](error_code ec, replicated_report const& r) {
             INFO(r);
@@ -874,13 +887,15 @@ struct ruled {
     void serialize(auto& archive, unsigned) { archive& value; }
 };
 
-/// Two members with the first program, and one with the second.
+/// Members 1 and 2 begin with the first program, and member 3 with another.
 template <bool Hidden>
 struct mixed_group : simulated_group<> {
-    explicit mixed_group(bool stops) : simulated_group(1, network()), stops_when_different(stops)
+    explicit mixed_group(std::map<member_id, int> given = {{1, 1}, {2, 1}, {3, 2}})
+        : simulated_group(1, network()), programs(std::move(given))
     {
         install(3, [this](simulation::world const& w, replicated_options const& o) {
-            return o.self == 3 ? start<2>(w, o) : start<1>(w, o);
+            auto const program = programs.at(o.self);
+            return program == 1 ? start<1>(w, o) : program == 2 ? start<2>(w, o) : start<3>(w, o);
         });
         machines.run_for(3s);
     }
@@ -888,44 +903,60 @@ struct mixed_group : simulated_group<> {
     template <int Program>
     std::shared_ptr<void> start(simulation::world const& w, replicated_options o)
     {
-        using member_type = basic_replicated<ruled<Program, Hidden>, long, simulation::world>;
+        using state = ruled<Program, Hidden>;
         auto const id = o.self;
-        o.stops_when_different = stops_when_different;
         o.storage.on_event = [this, id](durable_event const& e) { events[id].push_back(e); };
-        auto m = std::make_shared<member_type>(w, std::move(o));
+        auto m =
+            std::make_shared<basic_replicated<state, long, simulation::world>>(w, std::move(o));
         m->async_open([](error_code ec, replicated_report const&) { CHECK(!ec); });
-        status[id] = [weak = std::weak_ptr(m)] { return weak.lock()->status(); };
-        execute[id] = [weak = std::weak_ptr(m)](long by) {
-            weak.lock()->async_execute(by, [](error_code ec, long) { CHECK(!ec); });
+        status[id] = [p = m.get()] { return p->status(); };
+        execute[id] = [p = m.get()](long by) {
+            p->async_execute(by, [](error_code ec, long) { CHECK(!ec); });
         };
+        query[id] = [this, p = m.get()] {
+            auto const [ec, value] = wait_for<long>(
+                [p](auto done) { p->async_query([](state const& s) { return s.value; }, done); });
+            CHECK((!ec || ec == errc::unavailable));
+            return ec ? refused : value;
+        };
+        lead[id] = [this, id, p = m.get()] { CHECK(!error_of(p->async_hand_over(id))); };
         return m;
     }
+    void restart(member_id id, int program)
+    {
+        programs[id] = program;
+        machines.crash(name(id));
+        machines.restart(name(id));
+        machines.run_for(200ms);
+    }
+    std::vector<long> answers() { return {query[1](), query[2](), query[3]()}; }
 
-    bool stops_when_different;
+    static constexpr long refused = -1;
+    std::map<member_id, int> programs;
     std::map<member_id, std::vector<durable_event>> events;
     std::map<member_id, std::function<replicated_status()>> status;
     std::map<member_id, std::function<void(long)>> execute;
+    std::map<member_id, std::function<long()>> query;
+    std::map<member_id, std::function<void()>> lead;
 };
 
 } // namespace
 
-TEMPLATE_TEST_CASE(
-    "replicated: members whose programs come to other results say since which command",
-    "[replicated][sim]", std::false_type, std::true_type)
+TEMPLATE_TEST_CASE("replicated: an outvoted member refuses until it has the majority's state",
+                   "[replicated][sim]", std::false_type, std::true_type)
 {
-    bool const stops = GENERATE(false, true);
-    CAPTURE(stops);
-    int const equal = GENERATE(0, 100); // Commands before.
+    long const equal = GENERATE(0, 100); // Commands before.
     CAPTURE(equal);
-    mixed_group<TestType::value> g(stops);
-    for (int i = 0; i != equal; ++i)
+    mixed_group<TestType::value> g;
+    g.lead[3]();
+    for (long i = 0; i != equal; ++i)
         g.execute[1](1);
     g.machines.run_for(3s);
     CHECK(g.events.empty());
     auto const before = g.status[1]().applied;
     for (int i = 0; i != 100; ++i)
         g.execute[1](i == 41 ? 7 : 1);
-    g.machines.run_for(5s);
+    g.machines.run_for(3s);
     auto const first = before + 42;
     for (member_id id = 1; id <= 3; ++id) {
         CAPTURE(id);
@@ -937,6 +968,70 @@ TEMPLATE_TEST_CASE(
     INFO(said << "\n" << g.status[3]());
     CHECK(said.members[1].differs == 0);
     CHECK(said.members[2].differs == first);
-    CHECK(g.status[3]().why_no_leader.starts_with("stopped: the results") == stops);
-    CHECK(g.status[1]().leader != 0);
+    CHECK((said.leader == 1 || said.leader == 2));
+    auto total = equal + 106;
+    CHECK(g.answers() == std::vector{total, total, g.refused});
+
+    // It still votes. Without a quorum of others it fetches nothing, and the verdict stays.
+    g.machines.crash("b");
+    g.restart(3, 1);
+    g.execute[1](1);
+    g.machines.run_for(10s);
+    CHECK(g.query[1]() == ++total);
+    CHECK(g.query[3]() == g.refused);
+
+    g.restart(2, 1);
+    bool const is_busy = GENERATE(false, true);
+    for (int i = 0; i != 1000; ++i) {
+        if (is_busy)
+            g.execute[1](7);
+        g.machines.run_for(10ms);
+    }
+    total += is_busy ? 7000 : 0;
+    CHECK(g.answers() == std::vector{total, total, total});
+    for (member_id id = 1; id <= 3; ++id)
+        CHECK(g.status[id]().problems.empty());
+    g.restart(3, 1);
+    CHECK(g.query[3]() == total);
+}
+
+TEST_CASE("replicated: a restart with the wrong program gives no wrong answer", "[replicated][sim]")
+{
+    mixed_group<false> g;
+    g.execute[1](7);
+    g.machines.run_for(2s);
+    g.restart(3, 2);
+    for (int i = 0; i != 100; ++i) {
+        g.execute[1](7);
+        g.machines.run_for(100ms);
+        REQUIRE(g.query[3]() == g.refused);
+    }
+}
+
+TEST_CASE("replicated: all serve if no majority agrees", "[replicated][sim]")
+{
+    mixed_group<false> g({{1, 1}, {2, 2}, {3, 3}});
+    g.execute[1](7);
+    g.machines.run_for(15s);
+    CHECK(g.answers() == std::vector<long>{7, 14, 21});
+    CHECK(g.status[1]().problems.size() == 2);
+}
+
+TEST_CASE("replicated: an upgrade that changes results keeps a serving majority",
+          "[replicated][sim]")
+{
+    mixed_group<false> g({{1, 1}, {2, 1}, {3, 1}});
+    for (member_id const id : {1U, 2U, 3U, 1U, 2U, 3U}) {
+        CAPTURE(id);
+        g.restart(id, 2);
+        for (int i = 0; i != 10; ++i) {
+            auto const answers = g.answers();
+            CHECK(std::ranges::count(answers, g.refused) <= 1);
+            g.execute[answers[0] == g.refused ? 2 : 1](7);
+            g.machines.run_for(2s);
+        }
+    }
+    auto const answers = g.answers();
+    CHECK(answers[0] != g.refused);
+    CHECK(answers == std::vector(3, answers[0]));
 }

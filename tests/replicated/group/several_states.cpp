@@ -762,7 +762,7 @@ TEST_CASE("backup of a group: a restore remembers keys, and no token goes back",
     CHECK(g.process_at(g.leader())->copy->status().cause == errc::wrong_log);
 }
 
-TEST_CASE("backup of a group: a leader that differs from the others sends nothing",
+TEST_CASE("backup of a group: a leader that differs from the others hands over",
           "[replicated][sim]")
 {
     backed_up_group<total> g(1);
@@ -772,14 +772,8 @@ TEST_CASE("backup of a group: a leader that differs from the others sends nothin
     const_cast<total&>(g.process_at(wrong)->first.state()).value += 1000;
     REQUIRE(g.add(wrong, 1) == no_error);
     g.run_for(5s);
-    REQUIRE(g.leader() == wrong);
-    CHECK(g.reach(wrong) == errc::wrong_type);
-    CHECK(g.process_at(wrong)->copy->status().cause == errc::wrong_type);
-    CHECK(g.process_at(wrong)->copy->status().age > 1s);
-
-    g.process_at(wrong)->first.async_hand_over(wrong % 3 + 1, [](error_code) {});
-    g.run_for(2s);
-    CHECK(g.reach(wrong % 3 + 1) == no_error);
+    REQUIRE(g.leader() != wrong);
+    CHECK(g.reach(g.leader()) == no_error);
 }
 
 TEST_CASE("backup of a group: a restored directory founds one group, or none", "[replicated][sim]")

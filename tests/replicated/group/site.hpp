@@ -60,6 +60,7 @@ struct site : simulated_group<'1'> {
             // The machine keeps the list of members that it had at its first start.
             given.members = lists.try_emplace(id, listed).first->second;
             given.patience = 3s;
+            given.joins = std::exchange(joins_once[id], 0);
             if (tune)
                 tune(given);
             auto m = std::make_shared<member>(w, std::move(given));
@@ -92,8 +93,22 @@ struct site : simulated_group<'1'> {
         crash(id);
         machines.wipe(name(id));
     }
+    /// Lets one or two founders add members. Their next start forgets it, as in a group that has
+    /// grown with perdure 0.7.
+    void secure_founders()
+    {
+        for (auto const& [id, list] : lists)
+            if (list.size() <= 2) {
+                joins_once[id] = (*this)[id].status().identity;
+                machines.kill(name(id));
+                start(id);
+            }
+        REQUIRE(!wait(hand_over(1, 1)).ec->failed());
+    }
     void grow(member_id id)
     {
+        if (lists.at(1).size() <= 2 && id % 2 == 0)
+            secure_founders();
         listed.push_back(address_of(id));
         add_machine(id);
         REQUIRE(!wait(add(1, address_of(id))).ec->failed());
@@ -190,6 +205,7 @@ struct site : simulated_group<'1'> {
     tuning tune;
     std::map<member_id, std::vector<member_address>> lists;
     std::map<member_id, error_code> opened;
+    std::map<member_id, std::uint64_t> joins_once;
 };
 
 } // namespace test::operation

@@ -81,7 +81,7 @@ public:
         if (!r)
             return;
         ++calls_;
-        if (redirects_ || replica_->is_outsider())
+        if (redirects_ || refuses_ || replica_->is_outsider())
             return answer(client, *r, errc::unavailable);
         what == client_message::kind::query ? query(client, *r, *state)
                                             : execute(client, *r, *state);
@@ -89,6 +89,8 @@ public:
 
     /// While this is set, new calls are refused, so their clients ask another member at once.
     void redirect(bool yes) noexcept { redirects_ = yes; }
+    /// The same for a state that is wrong. Clients also give up their calls in flight here.
+    void refuse(bool yes) noexcept { refuses_ = yes; }
     /// Reports the commands that the log gives to the state.
     void decided(std::span<decided_command const> all) noexcept
     {
@@ -197,7 +199,7 @@ private:
                                (leader == self || keeps_up);
         bool const state_works =
             stuck_since_.value_or(now) >= lately && !queries_.hangs_since(lately);
-        return log_works && state_works;
+        return log_works && state_works && !refuses_;
     }
 
     /// Null for the first state, and for one that this program does not have.
@@ -325,7 +327,7 @@ private:
     std::shared_ptr<replica_core const> replica_;
     std::shared_ptr<peer_engine> peers_;
     std::size_t calls_ = 0;
-    bool redirects_ = false;
+    bool redirects_ = false, refuses_ = false;
     member_id leader_ = 0; ///< The last one that the clients were told of.
     time_point timed_out_at_ = (time_point::min)();
     client_queries queries_;

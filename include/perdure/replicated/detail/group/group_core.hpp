@@ -17,6 +17,7 @@
 #include <perdure/replicated/detail/group/group_clock.hpp>
 #include <perdure/replicated/detail/group/group_effects.hpp>
 #include <perdure/replicated/detail/group/health/group_status.hpp>
+#include <perdure/replicated/detail/group/health/majority_verdict.hpp>
 #include <perdure/replicated/detail/group/health/result_exchange.hpp>
 #include <perdure/replicated/detail/group/log/log_reclaim.hpp>
 #include <perdure/replicated/detail/group/log/older_entries.hpp>
@@ -62,6 +63,7 @@ namespace perdure::detail {
  * 3. The log closes only after that.
  * 4. Only peers that replica_core::admits get snapshots and digests, or change the members. With
  *    `remote_admin`, others may add themselves.
+ * 5. A member whose majority_verdict refuses has no caller after a step.
  */
 class group_core {
     using phase = life_cycle::phase;
@@ -139,6 +141,9 @@ public:
                                            : options_.patience;
         auto const deadline = resumed_deadline_.value_or(after(now, patience));
         ec = life_.refusal();
+        if (!ec && verdict_.refuses())
+            ec = explained(errc::unavailable, "this member, whose results differ from those of a "
+                                              "majority; send commands to another one");
         if (ec)
             return;
         if (!resumed_deadline_ && (!settings_.is_ready() || requests_.deferred() != 0))
@@ -228,11 +233,15 @@ public:
         else if (what == kind::change)
             on_change(from, body, now);
         else if (what == kind::refusal)
-            changes_.on_refused(byte_reader(body).u64(), next_);
+            changes_.on_refused(body, next_);
         else if (what == kind::clock)
             clock_.on_reading(from, body, now);
-        else if (what == kind::results || what == kind::data_hash)
-            on_results(from, what, body);
+        else if (what == kind::results)
+            results_.on_results(from, body, now, next_);
+        else if (what == kind::data_hash)
+            results_.on_hash(from, body, now, next_);
+        else if (what == kind::verdict)
+            verdict_.on_message(from, body, now);
         else if (what == kind::results_ask)
             results_.on_request(from, body, next_);
         else if (what == kind::announcement)
@@ -349,6 +358,7 @@ public:
     older_entries& older() noexcept { return older_; }
     /// The state reports the results of its commands here.
     result_exchange& results() noexcept { return results_; }
+    majority_verdict& verdict() noexcept { return verdict_; }
 
     /// Until its first step the state lacks the log's entries, so a snapshot gains nothing.
     bool may_save() const noexcept { return takes_part() && has_stepped_; }
@@ -373,13 +383,19 @@ public:
     }
     void make_room(std::span<log_index const> kept) { snapshots_.make_room(kept); }
     void on_not_saved() noexcept { snapshots_.on_not_saved(); }
-    void on_unusable_snapshot(error_code ec, time_point now) { snapshots_.on_unusable(ec, now); }
+    void on_unusable_snapshot(error_code ec, time_point now)
+    {
+        snapshots_.on_unusable(ec, now);
+        verdict_.on_unusable_snapshot();
+    }
     /// See snapshot_points::on_fetched.
     log_index on_fetched(bytes resume)
     {
         auto const at = takes_part() ? snapshots_.on_fetched(resume) : 0;
-        if (at != 0)
+        if (at != 0) {
             requests_.on_snapshot_loaded();
+            verdict_.on_fetched(at);
+        }
         return at;
     }
 
@@ -417,7 +433,8 @@ public:
         if (takes_part()) {
             has_stepped_ = true;
             refresh(now);
-            requests_.end_overdue(now, next_);
+            verdict_.step(now, is_installing_, settings_, next_);
+            requests_.end_overdue(now, next_, verdict_.refuses());
             if (!changes_.empty())
                 changes_.step(now, next_);
             if (!beginning_.begun())
@@ -505,7 +522,11 @@ private:
         if (!takes_part() && !stops_now &&
             !(effects_.records.empty() && effects_.consensus.empty()))
             return 2;
-        return effects_.closes && takes_part() ? 3 : 0;
+        if (effects_.closes && takes_part())
+            return 3;
+        bool const has_callers =
+            requests_.next_deadline((time_point::max)()) != (time_point::max)();
+        return takes_part() && verdict_.refuses() && has_callers ? 5 : 0;
     }
 
     /// It exceeds that of the options while responses are late; see adaptive_timeout.
@@ -535,7 +556,10 @@ private:
                      next_);
         older_.limit_dropping(snapshots_.next_beginning());
         snapshots_.step(now);
-        replica_.set_blocked(is_state_overloaded_);
+        if ((verdict_.refuses() || verdict_.wants_state()) && replica_.lead().leading() &&
+            replica_.lead().heir() == 0)
+            hand_over(now, false);
+        replica_.set_blocked(is_blocked());
         replica_.set_backlogged(writer_.bytes_in_flight() > options_.consensus.bytes_waiting_max);
         auto const& todo = replica_.step(now, disk_);
         if (auto const ec = writer_.check(todo, snapshots_.newest()))
@@ -567,10 +591,24 @@ private:
         stop_if_log_diverges();
     }
 
+    bool is_blocked() const { return is_state_overloaded_ || verdict_.is_fetching(); }
+
+    /// @param is_leaving  any member that answers is better than none
+    /// @returns whether a transfer has begun.
+    bool hand_over(time_point now, bool is_leaving)
+    {
+        return std::ranges::any_of(replica_.others().reports(), [&](member_report const& r) {
+            return r.asked >= now - election_timeout() / 2 &&
+                   (is_leaving ||
+                    (!replica_.has_bad_link(r.id) && !verdict_.is_outvoted(r.id, now))) &&
+                   replica_.hand_over(r.id, now);
+        });
+    }
+
     bool has_own_work() const
     {
         return !life_.is(phase::open) || !changes_.empty() || reclaim_.is_pending() ||
-               older_.is_busy() || !settings_.is_ready() ||
+               older_.is_busy() || !settings_.is_ready() || verdict_.is_outvoted() ||
                (settings_.proposal() && replica_.lead().leading());
     }
 
@@ -598,12 +636,7 @@ private:
             return false;
         // A leader first hands over, so that the others need not detect that it is gone.
         if (replica_.leader(now) == options_.self && now < closing_since_ + election_timeout())
-            for (bool const takes_bad_links : {false, true})
-                for (auto const& r : replica_.others().reports())
-                    if (r.asked >= now - election_timeout() / 2 &&
-                        (takes_bad_links || !replica_.has_bad_link(r.id)) &&
-                        replica_.hand_over(r.id, now))
-                        return false;
+            return !hand_over(now, false) && !hand_over(now, true);
         return true;
     }
 
@@ -631,9 +664,10 @@ private:
             return;
         if (identities_.set_disk(from, m.disk))
             results_.forget(from);
-        if (is_state_overloaded_ && entry_count(m) != 0 && m.kind != message_kind::answer)
+        if (is_blocked() && entry_count(m) != 0 && m.kind != message_kind::answer)
             return;
-        if (is_installing_ && m.kind == message_kind::learned && m.snapshot != 0)
+        if (m.kind == message_kind::learned && m.snapshot != 0 &&
+            (is_installing_ || verdict_.is_outvoted(from, now)))
             return;
         if (beginning_.begun())
             replica_.receive(std::move(m), now);
@@ -643,6 +677,7 @@ private:
 
     void on_announcement(member_id from, bytes body, time_point now)
     {
+        verdict_.report_soon();
         if (auto a = decode_announcement(body))
             settings_.on_announcement(from, std::move(*a), now);
         else
@@ -656,7 +691,8 @@ private:
             return;
         if (may_request(from, c->request) ? !changes_.propose(c->request, now)
                                           : changes_.is_judge_of(c->request))
-            next_.control.push_back({from, group_message::encode_refusal(c->number)});
+            next_.control.push_back({from, group_message::encode_refusal(
+                                               c->number, changes_.founder_objection(c->request))});
     }
 
     /// An outsider may repeat its own removal, which changes nothing. As an operator, it may add
@@ -666,15 +702,6 @@ private:
         return replica_.admits(from) ||
                (c.who == from && (c.what == change_request::kind::remove ||
                                   (c.what == change_request::kind::add && options_.remote_admin)));
-    }
-
-    void on_results(member_id from, kind what, bytes body)
-    {
-        bool const is_new = what == kind::results ? results_.on_results(from, body, next_)
-                                                  : results_.on_hash(from, body, next_);
-        constexpr auto why = "the results of this member differ from those of a majority";
-        if (is_new && options_.stops_when_different && results_.is_outvoted())
-            fail({explained(errc::wrong_type, why), why, true});
     }
 
     replicated_options const& options_;
@@ -692,6 +719,7 @@ private:
     pending_changes changes_{replica_, options_.self};
     result_exchange results_{options_, replica_};
     working_voters voters_{replica_};
+    majority_verdict verdict_{replica_, voters_, results_};
     quiescence quiescence_{replica_, options_.consensus.election_timeout};
     tail_exchange tails_{replica_.log(), options_.consensus.message_bytes,
                          options_.network.message_bytes_max};

@@ -20,6 +20,7 @@
 #include <optional>
 #include <span>
 #include <string>
+#include <utility>
 #include <vector>
 
 namespace perdure::detail {
@@ -64,12 +65,16 @@ struct group_effects {
     planned_records records;
     /// Read the next records into each of these, and call older_entries::on_read().
     std::vector<std::shared_ptr<entry_scan>> reads;
+    /// Write the file majority_verdict::file_name, or remove it if these bytes are empty.
+    std::optional<std::vector<std::byte>> verdict_file;
 
     // -- other members
 
     bool members_changed = false;
     log_index fetch = 0; ///< Fetch a snapshot that reaches this entry; 0: none.
     member_id fetch_from = 0;
+    /// Unless a fetch is in flight, fetch a snapshot from this member that reaches this entry.
+    std::optional<std::pair<member_id, log_index>> refetch;
 
     // -- the program
 
@@ -96,6 +101,8 @@ struct group_effects {
         idle.reset();
         records.clear();
         reads.clear();
+        verdict_file.reset();
+        refetch.reset();
         changes.clear();
         differences.clear();
         decided.clear();

@@ -148,6 +148,7 @@ private:
     group_core& core_ = parts_.core;
     backup_feed feed_{core_.shared_consensus(),
                       core_.results(),
+                      core_.verdict(),
                       core_.requests(),
                       core_.older(),
                       parts_.options.consensus.bytes_waiting_max,

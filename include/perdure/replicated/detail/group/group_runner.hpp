@@ -30,6 +30,7 @@
 #include <perdure/world/detail/alarm.hpp>
 #include <perdure/world/detail/run_on.hpp>
 #include <perdure/world/detail/runner.hpp>
+#include <perdure/world/detail/small_file.hpp>
 
 #include <boost/asio/error.hpp>
 
@@ -207,6 +208,9 @@ private:
             follow_members();
         if (todo.fetch != 0)
             exchange_->fetch(todo.fetch_from, todo.fetch);
+        else if (todo.refetch && !exchange_->fetching())
+            exchange_->fetch(todo.refetch->first, todo.refetch->second);
+        clients_->refuse(core_.verdict().refuses());
         operations_.complete(todo, now);
         health_.step(now);
         for (auto const& [at, member, text] : todo.differences)
@@ -284,6 +288,24 @@ private:
         }
         for (auto const& scan : todo.reads)
             read(scan);
+        if (todo.verdict_file)
+            store_verdict(*todo.verdict_file);
+    }
+
+    void store_verdict(std::vector<std::byte> const& file)
+    {
+        parts_.world.file_job(
+            [file, directory = parts_.options.directory](any_files& files, error_code& ec) {
+                std::string const name = majority_verdict::file_name;
+                if (!file.empty())
+                    return write_small_file(files, directory, name, file, ec);
+                files.remove(directory + '/' + name, ec); // If it stays, a restart costs a fetch.
+                files.sync_directory(directory, ec);
+            },
+            this->on_loop([this](error_code ec) {
+                if (ec)
+                    core_.verdict().on_not_stored();
+            }));
     }
 
     void read(std::shared_ptr<entry_scan> const& scan)
@@ -434,7 +456,7 @@ private:
         c.send = this->on_loop([this](member_id to, std::vector<std::byte> const& message) {
             // A request may have waited for a snapshot from after its sender's removal.
             if (static_cast<kind>(message.front()) == kind::snapshot_ask ||
-                core_.consensus().admits(to))
+                (core_.consensus().admits(to) && !core_.verdict().refuses()))
                 peers_.send(to, group_message::bulk_channel, message);
         });
         c.fetched = this->on_loop([this](std::shared_ptr<durable_image> const& image) {
@@ -483,7 +505,7 @@ private:
     void route(member_id from, kind what, bytes body)
     {
         if (what == kind::snapshot_ask) {
-            if (auto a = group_message::decode_ask(body)) {
+            if (auto a = group_message::decode_ask(body); a && !core_.verdict().refuses()) {
                 a->reaching = (std::max)(a->reaching, core_.snapshots().lowest_to_send());
                 core_.older().on_fetch(from, a->reaching, parts_.now());
                 exchange_->serve(from, *a);

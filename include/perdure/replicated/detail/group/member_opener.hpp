@@ -83,6 +83,42 @@ public:
 
     void repair(done_function done) override
     {
+        file_job([path = parts_.options.directory + '/' + majority_verdict::file_name](
+                     auto& files, error_code& ec) { return read_small_file(files, path, ec); },
+                 [this, done](error_code ec, std::vector<std::byte> const& verdict) {
+                     if (ec && ec != boost::system::errc::no_such_file_or_directory)
+                         return done(ec);
+                     if (!ec)
+                         core_.verdict().on_file(verdict);
+                     repair_log(done);
+                 });
+    }
+
+    void start(done_function done) override
+    {
+        if (parts_.replay.restored() && core_.identity() == 0)
+            return found_restored(done);
+        auto const runner = runner_; // `done` destroys this object.
+        auto const ec = runner->listen();
+        if (ec) {
+            report_.detail = "listening at " + parts_.options.network.listen;
+            if (parts_.options.connections)
+                report_.detail += ", where groups need different names and one executor";
+        }
+        done(ec);
+        if (!ec)
+            runner->run();
+    }
+
+private:
+    template <class Job, class F>
+    void file_job(Job job, F f)
+    {
+        parts_.world.file_job(std::move(job), guard(std::move(f)));
+    }
+
+    void repair_log(done_function const& done)
+    {
         parts_.log->on_trim_failure = trim_failure_handler();
         auto const& last = core_.consensus().log();
         file_job(
@@ -109,29 +145,6 @@ public:
                     parts_.log->begin_writing(report_.log, done);
                 });
             });
-    }
-
-    void start(done_function done) override
-    {
-        if (parts_.replay.restored() && core_.identity() == 0)
-            return found_restored(done);
-        auto const runner = runner_; // `done` destroys this object.
-        auto const ec = runner->listen();
-        if (ec) {
-            report_.detail = "listening at " + parts_.options.network.listen;
-            if (parts_.options.connections)
-                report_.detail += ", where groups need different names and one executor";
-        }
-        done(ec);
-        if (!ec)
-            runner->run();
-    }
-
-private:
-    template <class Job, class F>
-    void file_job(Job job, F f)
-    {
-        parts_.world.file_job(std::move(job), guard(std::move(f)));
     }
 
     /// A directory keeps the kind of log that it has. Only a new one follows the options.

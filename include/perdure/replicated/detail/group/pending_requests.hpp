@@ -155,20 +155,22 @@ public:
     /// See committed_log::last_change.
     log_index last_change() const noexcept { return last_change_; }
 
-    void end_overdue(time_point now, group_effects& out)
+    /// @param ends_all  even those whose deadline has not come
+    void end_overdue(time_point now, group_effects& out, bool ends_all = false)
     {
-        for (; !commands_.empty() && commands_.front().deadline <= now; commands_.pop_front()) {
+        auto const due = ends_all ? (time_point::max)() : now;
+        for (; !commands_.empty() && commands_.front().deadline <= due; commands_.pop_front()) {
             auto const& c = commands_.front();
             bool const unsent = replica_.withdraw(c.ticket);
             if (!unsent && c.expires)
                 replica_.expire(c.ticket);
             if (!unsent)
-                has_timed_out_ = replica_.leader(now) != 0;
+                has_timed_out_ = !ends_all && replica_.leader(now) != 0;
             reject(unsent ? errc::unavailable : errc::timed_out, out);
         }
-        for (; !deferred_.empty() && deferred_.front().deadline <= now; take_deferred())
+        for (; !deferred_.empty() && deferred_.front().deadline <= due; take_deferred())
             reject(errc::unavailable, out);
-        for (; !reads_.empty() && reads_.front().deadline <= now; reads_.pop_front())
+        for (; !reads_.empty() && reads_.front().deadline <= due; reads_.pop_front())
             out.overdue_reads = reads_.front().ticket;
     }
     void end_all_commands(group_effects& out)

@@ -67,6 +67,14 @@ public:
         return report(history_.back(), verb::news);
     }
 
+    /// A question about this command. Nothing if its hash is not known here.
+    std::optional<hash_report> ask(log_index at) const
+    {
+        auto const own = first_from(at);
+        return own == history_.end() || own->at != at ? std::nullopt
+                                                      : std::optional(report(*own, verb::ask));
+    }
+
     verdict compare(member_id from, hash_report const& theirs)
     {
         auto const own = first_from(theirs.at);

@@ -8,6 +8,7 @@
 #include <perdure/durable/health.hpp>
 #include <perdure/replicated/detail/group/health/group_status.hpp>
 #include <perdure/replicated/detail/group/member_parts.hpp>
+#include <perdure/replicated/detail/group/membership/unsafe_founder.hpp>
 #include <perdure/replicated/detail/link/certificate_watch.hpp>
 #include <perdure/replicated/detail/link/link_security.hpp>
 #include <perdure/replicated/status.hpp>
@@ -145,6 +146,12 @@ private:
                            .lasted = waited});
         else if (out.empty() && do_calls_time_out(now))
             out.push_back(timeout_problem(s));
+        if (core_.verdict().is_outvoted())
+            out.push_back(verdict_problem());
+        if (auto const& o = replica.options(); is_unsafe_founder(o, replica.known_members()))
+            out.push_back(make_problem(problem_kind::unsafe_founder,
+                                       "could found a second group if it lost its disk",
+                                       founder_remedy(o, replica.known_members())));
         for (auto const& m : s.members) {
             // A member that waits to begin has not asked the others yet, and an outsider asks only
             // those that it knew.
@@ -173,6 +180,19 @@ private:
                            "check that it runs, and the network between them", link_error(m.id));
         p.member = m.id;
         return p;
+    }
+
+    health_problem verdict_problem() const
+    {
+        auto const& verdict = core_.verdict();
+        return make_problem(problem_kind::outvoted,
+                            "had other results than a majority by command " +
+                                std::to_string(verdict.at()) +
+                                (verdict.refuses() ? ", so it refuses calls"
+                                                   : ", but serves, because too few others could"),
+                            verdict.is_recovering()
+                                ? "it takes the majority's state while the others are a quorum"
+                                : "remove the cause, and restart it to fetch the majority's state");
     }
 
     health_problem pause_problem() const

@@ -7,6 +7,7 @@
 #include <perdure/replicated/detail/consensus/replica_core.hpp>
 #include <perdure/replicated/detail/group/group_effects.hpp>
 #include <perdure/replicated/detail/group/health/hash_comparison.hpp>
+#include <perdure/replicated/detail/group/health/result_poll.hpp>
 #include <perdure/replicated/detail/group/network/group_message.hpp>
 #include <perdure/replicated/detail/group/result_comparison.hpp>
 #include <perdure/replicated/options.hpp>
@@ -17,6 +18,7 @@
 #include <cstddef>
 #include <span>
 #include <string>
+#include <utility>
 #include <vector>
 
 namespace perdure::detail {
@@ -35,7 +37,8 @@ public:
     /// Sends new results if they are due.
     void step(time_point now, group_effects& out)
     {
-        if (now < next_report())
+        poll(now, out);
+        if (now < next_news())
             return;
         reported_at_ = now;
         if (has_news())
@@ -43,32 +46,37 @@ public:
         if (hashes_.has_news())
             send_to_all(encode_fields(group_message::kind::data_hash, hashes_.news()), out);
     }
-    /// The time at which step() sends results.
+    /// The time at which step() sends messages.
     time_point next_report() const
     {
-        if (!has_news() && !hashes_.has_news())
-            return (time_point::max)();
-        return has_much() ? reported_at_ : reported_at_ + report_interval;
+        return (std::min)({next_news(), result_poll_.deadline(), hash_poll_.deadline()});
     }
 
     /// Compares another member's results with this one's.
-    /// @returns whether a new difference was found.
-    bool on_results(member_id from, std::span<std::byte const> bytes, group_effects& out)
+    void on_results(member_id from, std::span<std::byte const> bytes, time_point now,
+                    group_effects& out)
     {
         auto const theirs = group_message::decode_results(bytes);
         if (!theirs)
-            return false;
+            return;
+        if (auto const own = digest(theirs->after, theirs->up_to)) {
+            // Digests of the state count only if they were equal before: see result_comparison.
+            bool const has_state = own->state_after == theirs->state_after && own->state_after != 0;
+            if (result_poll_.on_digest(replica_.members(), from, {own->up_to, own->after},
+                                       {own->sum, own->state_up_to},
+                                       {theirs->sum, (has_state ? theirs : own)->state_up_to}, now))
+                outvoted_ = own->up_to;
+        }
         auto const v = compare(from, *theirs);
         if (v.ask)
             out.control.push_back(
                 {from, group_message::encode(group_message::kind::results_ask, *v.ask)});
         if (v.differs == 0)
-            return false;
+            return;
         // The other member may have lagged when it received these results.
         send_digest(from, v.differs - 1, v.differs, out);
         out.differences.push_back(
             {v.differs, from, " came to another result; do both have the same program?"});
-        return true;
     }
     void on_request(member_id from, std::span<std::byte const> bytes, group_effects& out)
     {
@@ -78,22 +86,26 @@ public:
 
     hash_comparison& hashes() noexcept { return hashes_; }
     /// As on_results(), for the hash of a database.
-    bool on_hash(member_id from, std::span<std::byte const> bytes, group_effects& out)
+    void on_hash(member_id from, std::span<std::byte const> bytes, time_point now,
+                 group_effects& out)
     {
         auto const theirs = decode_fields<hash_report>(bytes);
         if (!theirs)
-            return false;
+            return;
+        if (auto const own = hashes_.ask(theirs->at);
+            own && hash_poll_.on_digest(replica_.members(), from, {own->at, 0}, {own->hash, 0},
+                                        {theirs->hash, 0}, now))
+            outvoted_ = own->at;
         auto const v = hashes_.compare(from, *theirs);
         for (auto const& r : {v.reply, v.ask})
             if (r)
                 out.control.push_back({from, encode_fields(group_message::kind::data_hash, *r)});
         if (v.differs == 0)
-            return false;
+            return;
         auto text = " has other data after command " + std::to_string(v.differs);
         text += v.equal == 0 ? ", and perhaps before"
                              : ", and had the same after command " + std::to_string(v.equal);
         out.differences.push_back({v.differs, from, text + "; do both have the same libraries?"});
-        return true;
     }
 
     /// The first command whose result or data is known to differ on that member, or 0.
@@ -111,14 +123,37 @@ public:
         hashes_.forget(who);
     }
 
-    /// Whether a majority of the voters came to other results or data than this member.
-    bool is_outvoted() const
+    /// A command up to which a majority has agreed against this member, since the last call; or 0.
+    log_index take_outvoted() noexcept { return std::exchange(outvoted_, 0); }
+    /// Whether a majority of the voters differ from this member, and perhaps from each other.
+    bool differs_from_majority() const
     {
         return is_majority(replica_.members(), [this](member_id id) { return differs(id) != 0; });
     }
 
 private:
     static constexpr std::chrono::seconds report_interval{1};
+
+    time_point next_news() const
+    {
+        if (!has_news() && !hashes_.has_news())
+            return (time_point::max)();
+        return has_much() ? reported_at_ : reported_at_ + report_interval;
+    }
+
+    /// Each question comes with this member's own digest, so that the others can poll too.
+    void poll(time_point now, group_effects& out)
+    {
+        auto const [up_to, after] = result_poll_.subject();
+        for (auto const id : result_poll_.step(replica_.members(), self_, now)) {
+            send_digest(id, after, up_to, out);
+            out.control.push_back(
+                {id, group_message::encode(group_message::kind::results_ask, {after, up_to})});
+        }
+        for (auto const id : hash_poll_.step(replica_.members(), self_, now))
+            if (auto const own = hashes_.ask(hash_poll_.subject().up_to))
+                out.control.push_back({id, encode_fields(group_message::kind::data_hash, *own)});
+    }
 
     void send_to_all(std::vector<std::byte> const& bytes, group_effects& out) const
     {
@@ -134,6 +169,8 @@ private:
     }
 
     hash_comparison hashes_;
+    result_poll result_poll_, hash_poll_;
+    log_index outvoted_ = 0;
     member_id self_;
     replica_core const& replica_;
     time_point reported_at_ = time_point() - report_interval;

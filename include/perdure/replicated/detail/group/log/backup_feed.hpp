@@ -12,6 +12,7 @@
 #include <perdure/durable/detail/log/committed_log.hpp>
 #include <perdure/replicated/detail/consensus/entry.hpp>
 #include <perdure/replicated/detail/consensus/replica_core.hpp>
+#include <perdure/replicated/detail/group/health/majority_verdict.hpp>
 #include <perdure/replicated/detail/group/health/result_exchange.hpp>
 #include <perdure/replicated/detail/group/log/older_entries.hpp>
 #include <perdure/replicated/detail/group/pending_requests.hpp>
@@ -33,10 +34,12 @@ public:
     /// @param step      makes the member take a step
     /// @param is_sending answers sends_state()
     backup_feed(std::shared_ptr<replica_core const> r, result_exchange const& results,
-                pending_requests const& requests, older_entries& older, std::size_t kept_max,
-                shared_function<void()> step, shared_function<bool()> is_sending)
+                majority_verdict const& verdict, pending_requests const& requests,
+                older_entries& older, std::size_t kept_max, shared_function<void()> step,
+                shared_function<bool()> is_sending)
         : replica_(std::move(r)),
           results_(results),
+          verdict_(verdict),
           requests_(requests),
           older_(older),
           kept_max_(kept_max),
@@ -60,11 +63,11 @@ public:
     bool sends_state() const override { return is_sending_(); }
     error_code refusal() const override
     {
-        if (!results_.is_outvoted())
+        if (!verdict_.is_outvoted() && !results_.differs_from_majority())
             return {};
         return explained(errc::wrong_type,
                          "the state of this member, which differs from that of a majority and "
-                         "gives no backup; hand over, and start it with an empty directory");
+                         "gives no backup; see its problems");
     }
     std::shared_ptr<committed_reader> follow(position from, shared_function<void()> wake) override
     {
@@ -139,6 +142,7 @@ private:
 
     std::shared_ptr<replica_core const> replica_;
     result_exchange const& results_;
+    majority_verdict const& verdict_;
     pending_requests const& requests_;
     older_entries& older_;
     std::size_t kept_max_;

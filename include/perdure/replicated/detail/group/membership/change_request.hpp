@@ -28,6 +28,15 @@ struct change_request {
     bool is_probe() const noexcept { return what == kind::remove && who == 0; }
 };
 
+/// A probe removes this member, because messages cannot name member 0.
+inline member_id unused_id(configuration const& members)
+{
+    auto id = ~member_id{0};
+    while (members.find(id))
+        --id;
+    return id;
+}
+
 } // namespace perdure::detail
 
 #endif

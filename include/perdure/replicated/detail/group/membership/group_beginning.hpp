@@ -55,7 +55,7 @@ public:
     /// @param newest  the last configuration on this disk; its index is 0 if there is none.
     void open(time_point now, configuration const& newest)
     {
-        if (has_lost_tail_ || has_gap()) {
+        if ((has_lost_tail_ && !has_lost_only_founding(newest)) || has_gap()) {
             tail_.emplace(newest, options_.self, replica_.log().disk());
             opened_at_ = unled_since_ = due_ = now;
             return regain_vote(now);
@@ -205,6 +205,14 @@ private:
                 return false;
         auto const in_force = last_configurations(replica_.log(), replica_.point());
         return !in_force.empty() && is_sole_voter(in_force.back());
+    }
+
+    /// A founder is silent until its first entry is stored. So if that was the lost write, nothing
+    /// was acknowledged, and a lone founder starts as an empty one does.
+    bool has_lost_only_founding(configuration const& newest) const
+    {
+        return is_one_write_ && newest.index == 0 && replica_.log().length() == 0 &&
+               options_.members.size() == 1 && options_.joins == 0;
     }
 
     /// The others dial again after retry_max. After a power cut they first keep their connections,

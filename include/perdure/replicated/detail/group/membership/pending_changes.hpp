@@ -11,6 +11,7 @@
 #include <perdure/replicated/detail/consensus/replica_core.hpp>
 #include <perdure/replicated/detail/group/group_effects.hpp>
 #include <perdure/replicated/detail/group/membership/change_request.hpp>
+#include <perdure/replicated/detail/group/membership/unsafe_founder.hpp>
 #include <perdure/replicated/detail/group/network/group_message.hpp>
 #include <perdure/time.hpp>
 #include <perdure/world/detail/explained.hpp>
@@ -19,8 +20,10 @@
 
 #include <algorithm>
 #include <chrono>
+#include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <span>
 #include <string>
 #include <utility>
 #include <vector>
@@ -100,6 +103,8 @@ public:
         }
         switch (c.what) {
         case change_request::kind::add:
+            if (!founder_objection(c).empty())
+                return !is_judge_of(c);
             return awaits_vote(c) || is_in_effect(c, now) ||
                    replica_.add(c.who, c.address, now, c.role) != change_outcome::refused;
         case change_request::kind::remove:
@@ -118,14 +123,33 @@ public:
         return replica_.lead().settled(replica_.log()) && !is_outdated(c);
     }
 
-    /// The leader has refused this request as impossible.
-    void on_refused(std::uint64_t number, group_effects& out)
+    /// Why this member's options forbid the change. Empty if they do not. Options that are unsafe
+    /// already forbid nothing, because that must not hold up a repair.
+    std::string founder_objection(change_request const& c) const
     {
+        auto const& o = replica_.options();
+        auto const& now = replica_.members();
+        if (c.what != change_request::kind::add || is_unsafe_founder(o, now) ||
+            !is_unsafe_founder(o, with_member(now, c.who, c.address, c.role)))
+            return {};
+        return "member " + std::to_string(c.who) +
+               ", with which a lost disk could found a second group; first " +
+               founder_remedy(o, now);
+    }
+
+    /// The leader has refused a request as impossible.
+    void on_refused(std::span<std::byte const> message, group_effects& out)
+    {
+        byte_reader in(message);
+        auto const number = in.u64();
+        std::string const reason(in.sized_text(255));
         auto const p = std::ranges::find_if(
             all_, [number](pending const& one) { return one.forwarded.number == number; });
         if (p == all_.end())
             return;
-        out.changes.push_back({number, refusal_of(p->forwarded.request)});
+        out.changes.push_back({number, reason.empty()
+                                           ? refusal_of(p->forwarded.request)
+                                           : explained(asio::error::invalid_argument, reason)});
         all_.erase(p);
     }
 
@@ -267,6 +291,8 @@ private:
         auto const leader = replica_.leader(now);
         if (!is_current || leader == 0 || (now < p.next_try && configuration == p.last_based_on))
             return std::nullopt;
+        if (auto objection = founder_objection(request); !objection.empty() && !p.is_sent)
+            return explained(asio::error::invalid_argument, std::move(objection));
         if (auto const* const holder = holder_of_address(request); holder && !p.is_sent) {
             auto const* const r = replica_.others().find(holder->id);
             if (!r || r->asked >= p.began)
@@ -283,8 +309,8 @@ private:
         auto attempt = p.forwarded;
         if (changes_members(request))
             attempt.request.based_on = configuration;
-        if (request.is_probe()) // Messages cannot name member 0.
-            attempt.request.who = unused_id();
+        if (request.is_probe())
+            attempt.request.who = unused_id(replica_.members());
         if (leader != self_)
             out.control.push_back({leader, group_message::encode(attempt)});
         else if (!propose(attempt.request, now))
@@ -299,14 +325,6 @@ private:
         bool const votes = m && m->role == member_role::voter;
         if (std::exchange(p.lacked_vote, !votes) && votes)
             p.forwarded.request.role = member_role::voter;
-    }
-
-    member_id unused_id() const
-    {
-        auto id = ~member_id{0};
-        while (replica_.members().find(id))
-            --id;
-        return id;
     }
 
     /// The member that has the address which a new one shall get; null if there is none.
@@ -324,6 +342,8 @@ private:
     {
         if (replica_.is_outsider())
             return explained(asio::error::invalid_argument, outsider_text);
+        if (auto objection = founder_objection(c); !objection.empty())
+            return explained(asio::error::invalid_argument, std::move(objection));
         auto text = "member " + std::to_string(c.who);
         auto const* const m = replica_.members().find(c.who);
         if (c.what == change_request::kind::hand_over)

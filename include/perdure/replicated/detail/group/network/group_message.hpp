@@ -6,6 +6,7 @@
 
 #include <perdure/bytes/codec.hpp>
 #include <perdure/detail/fields.hpp>
+#include <perdure/replicated/configuration.hpp>
 #include <perdure/replicated/detail/consensus/entry.hpp>
 #include <perdure/replicated/detail/consensus/message.hpp>
 #include <perdure/replicated/detail/group/membership/change_request.hpp>
@@ -28,7 +29,7 @@
  *   2 snapshot_ask   8 index that it has to reach, 8 offset, and twice a byte 1: send me your newest snapshot from there on
  *   4 change         8 number, 1 kind, 4 member, 1 role, 4 size of the address, and the address: asks the leader for a configuration change
  *                    8, if present: the index of the only configuration that it may change
- *   5 refusal        8 number of a configuration change that the leader refuses
+ *   5 refusal        8 number of a configuration change that the leader refuses; if present, 4 size and the reason
  *   6 results        2 size of the rest, and the fields of a result_digest: this is what my commands came to
  *   7 results_ask    the same, without a sum: what did yours come to?
  *   8 announcement   my schema versions, group and limits: see announcement in group_settings.hpp
@@ -39,8 +40,9 @@
  *   18 held_entries, 19 tail_part  a long promise or sync in parts: see tail_exchange.hpp
  *   20 clock         8 my wall time: see group_clock.hpp
  *   25 data_hash     the fields of a hash_report: see hash_comparison.hpp
+ *   26 verdict       1 I am outvoted, 1 I want to fetch the state, 8 index of the snapshot that has replaced mine: see majority_verdict
  *
- * A reader skips unknown kinds, and bytes that a newer version appends to kinds 2, 4 to 8 and 17.
+ * A reader skips unknown kinds, and bytes that a newer version appends to kinds 2, 4 to 8, 17 and 26.
  */
 namespace perdure::detail::group_message {
 
@@ -65,6 +67,7 @@ enum class kind : std::uint8_t {
     tail_part,
     clock = 20,
     data_hash = 25,
+    verdict,
     probe = 30,
     probe_response,
     cancel
@@ -123,6 +126,14 @@ struct snapshot_turn {
     log_index due_at = 0; ///< 0 unless it is a request.
 
     static void fields(auto& io, auto& t) { io(t.what, t.due_at); }
+};
+
+struct verdict {
+    bool is_outvoted = false;
+    bool wants_state = false;
+    log_index fetched_at = 0;
+
+    static void fields(auto& io, auto& v) { io(v.is_outvoted, v.wants_state, v.fetched_at); }
 };
 
 struct forwarded_change {
@@ -223,9 +234,19 @@ inline std::vector<std::byte> encode(snapshot_turn const& t)
     return encode_fields(kind::snapshot_turn, t);
 }
 
-inline std::vector<std::byte> encode_refusal(std::uint64_t number)
+/// A change_request::probe() whose outcome nobody waits for.
+inline std::vector<std::byte> encode_probe(configuration const& members)
 {
-    return encode_fields(kind::refusal, number);
+    auto probe = change_request::probe();
+    probe.who = unused_id(members);
+    probe.based_on = members.index;
+    return encode(forwarded_change{0, std::move(probe)});
+}
+
+inline std::vector<std::byte> encode_refusal(std::uint64_t number, std::string const& reason = {})
+{
+    return reason.empty() ? encode_fields(kind::refusal, number)
+                          : encode_fields(kind::refusal, number, reason);
 }
 
 /// @param k  results or results_ask
