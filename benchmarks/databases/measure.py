@@ -193,15 +193,11 @@ def versions() -> None:
         expect(False, "with equal data")
         members[0].ask("sql INSERT INTO documents SELECT round(id / 100.0 * 1.19, 2) FROM accounts")
         expect(True, "after round()")
-        for n in range(3):
-            restart(n)
-        expect(True, "after restarts")
         names = " and ".join(f"{members[n].ask('differences')[0]:.0f}" for n in (0, 2))
-        members[2].kill()
-        shutil.rmtree(members[2].directory)
-        members[2].start()
+        restart(2)
+        time.sleep(10)  # The outvoted member fetches the others' database.
         expect(False, "with a new copy")
-    print(f"\nSQLite {names}: no alarm after {len(commands)} commands. round() differs, also after restarts, until member 3 gets a new copy.")
+    print(f"\nSQLite {names}: no alarm after {len(commands)} commands. round() differs, until member 3 gets a new copy.")
 
 
 def fill(members: list[Process], megabytes: float) -> None:

@@ -137,6 +137,9 @@ PERDURE_FUZZER(std::uint8_t const* data, std::size_t size)
     case 5:
         check(in, or_error(group::decode_ask), without_kind);
         check(in, or_error(group::decode_turn), without_kind);
+        check(in,
+              or_error([](auto b) { return perdure::detail::decode_fields<group::verdict>(b); }),
+              [](auto const& v) { return perdure::detail::encode_fields(v); });
         break;
     case 6:
         check(in, or_error(group::decode_checked_part), without_kind);
