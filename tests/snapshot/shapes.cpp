@@ -235,7 +235,8 @@ struct erased_codec {
 enum verdict { silent, reported, refused, fails };
 
 struct releases {
-    perdure::snapshot_options options{};
+    // The codec of a save cannot load.
+    perdure::snapshot_options options{.trial_load = [](perdure::byte_source&) {}};
     bool in_slices = false;
     std::uint32_t codec = perdure::portable_codec::id();
     temporary_directory directory{};
