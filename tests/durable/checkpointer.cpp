@@ -713,7 +713,8 @@ TEST_CASE("checkpointer: a state that fits into memory only once is saved withou
             CHECK(!s.complete(checkpoint));
             CHECK(s.saved.detail == (fits ? ""
                                           : "the trial load was skipped, because the process has 4 "
-                                            "MiB left, which is too little for a second state"));
+                                            "MiB left, which is too little for a second state; "
+                                            "give it more memory"));
         }
         CHECK(ledger::loads == (fits ? 2 : 0));
 

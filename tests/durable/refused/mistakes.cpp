@@ -52,9 +52,13 @@ static_assert(sizeof(perdure::durable<shop_of_originals, change>) != 0);
 
 class secretive_shop : public shop {
     static constexpr bool apply_is_strong = true;
-    using previous_version = shop;
 };
-// error: previous_version must be public
 // error: apply_is_strong must be public
 static_assert((perdure::detail::require_public_declarations<secretive_shop>(), true));
+
+class secretive_change : public change {
+    using previous_version = change;
+};
+// error: previous_version must be public
+static_assert((perdure::detail::require_public_versions<secretive_change>(), true));
 #endif

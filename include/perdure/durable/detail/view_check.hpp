@@ -32,7 +32,7 @@ concept view_type = (std::is_pointer_v<T> && std::is_object_v<std::remove_pointe
                     (std::is_trivially_copyable_v<T> && (like_string_view<T> || like_span<T>));
 
 /// @tparam Depth  the levels to look into, because a type may contain itself
-template <class T, int Depth = 6>
+template <class T, int Depth = 12>
 constexpr bool holds_view();
 
 /// Initialises any member of an aggregate. With a Depth, it refuses those that hold a view. Both
