@@ -142,8 +142,7 @@ public:
         auto const deadline = resumed_deadline_.value_or(after(now, patience));
         ec = life_.refusal();
         if (!ec && verdict_.refuses())
-            ec = explained(errc::unavailable, "this member, whose results differ from those of a "
-                                              "majority; send commands to another one");
+            ec = majority_verdict::refusal();
         if (ec)
             return;
         if (!resumed_deadline_ && (!settings_.is_ready() || requests_.deferred() != 0))

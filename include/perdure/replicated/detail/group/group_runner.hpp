@@ -350,7 +350,9 @@ private:
         if (auto const ec = parts_.owner->decided(todo.decided))
             core_.fail({ec});
         if (todo.overdue_reads != 0 && parts_.owner)
-            parts_.owner->on_reads_confirmed(todo.overdue_reads, errc::unavailable);
+            parts_.owner->on_reads_confirmed(todo.overdue_reads, core_.verdict().refuses()
+                                                                     ? majority_verdict::refusal()
+                                                                     : errc::unavailable);
         if (todo.confirmed_reads != 0 && core_.takes_part() &&
             parts_.owner->on_reads_confirmed(todo.confirmed_reads, {}))
             core_.on_reads_done(todo.confirmed_reads);

@@ -7,6 +7,7 @@
 #include <perdure/detail/fields.hpp>
 #include <perdure/detail/id_map.hpp>
 #include <perdure/detail/protocol_level.hpp>
+#include <perdure/error.hpp>
 #include <perdure/replicated/detail/consensus/replica_core.hpp>
 #include <perdure/replicated/detail/group/group_effects.hpp>
 #include <perdure/replicated/detail/group/health/result_exchange.hpp>
@@ -14,6 +15,7 @@
 #include <perdure/replicated/detail/group/network/group_message.hpp>
 #include <perdure/replicated/detail/group/versions/settings_negotiation.hpp>
 #include <perdure/time.hpp>
+#include <perdure/world/detail/explained.hpp>
 
 #include <algorithm>
 #include <chrono>
@@ -109,6 +111,12 @@ public:
     log_index at() const noexcept { return at_; }
     /// Whether this member refuses calls, and gives no snapshot.
     bool refuses() const noexcept { return refuses_; }
+    /// The error of those calls.
+    static error_code refusal()
+    {
+        return explained(errc::unavailable, "this member, whose results differ from those of a "
+                                            "majority; send calls to another one");
+    }
     bool wants_state() const noexcept { return stage_ == stage::fetching; }
     /// Whether this member must take no entries.
     bool is_fetching() const noexcept { return source_ != nullptr && wants_state(); }
