@@ -221,14 +221,12 @@ TEST_CASE("history: a damaged record of the primary stops no standby", "[standby
 {
     constexpr std::uint64_t marked = 0x4847464544434241;
     two_copies m;
-    m.leading.refuse_after = 0s;
-    m.restart(0);
     bool const is_needed = GENERATE(false, true);
     m.cluster.run_for(1s);
     if (!is_needed)
         REQUIRE(!m.execute(0, marked));
     m.cluster.isolate("b");
-    m.cluster.run_for(30s);
+    m.cluster.run_for(8s); // The connection breaks, and commands are not refused yet.
     m.at(0)->lead->wait_for(standbys::none);
     REQUIRE(!m.execute(0, is_needed ? marked : 2));
     auto& disk = m.cluster.disk("a");
