@@ -324,7 +324,8 @@ TEST_CASE("rehearsal: a program whose workflows do something else is found", "[w
     error_code ec;
     SECTION("on one disk")
     {
-        workflow_options const o{.directory = directory / "orders"};
+        workflow_options const o{.directory = directory / "orders",
+                                 .storage = {.snapshot_every_bytes = 0}};
         workflows first(io, o);
         use(io, first);
         finds_all([&](std::ostream& out) {
@@ -340,8 +341,10 @@ TEST_CASE("rehearsal: a program whose workflows do something else is found", "[w
     SECTION("beside another state of a group")
     {
         using shop = replicated<upgraded_shops::tally, long>;
-        replicated_options const o{
-            .directory = directory / "shop", .self = 1, .members = {{1, ""}}};
+        replicated_options const o{.directory = directory / "shop",
+                                   .self = 1,
+                                   .members = {{1, ""}},
+                                   .storage = {.snapshot_every_bytes = 0}};
         {
             shop first(io, o);
             replicated_workflows flows(first, "orders");
@@ -555,7 +558,8 @@ std::string run_depot(workflow_options const& o, char const* carrier = nullptr)
 TEST_CASE("workflow: a kept state and its fields come in two deployments", "[workflow][asio]")
 {
     temporary_directory const directory;
-    workflow_options const plain{.directory = directory.path()};
+    workflow_options const plain{.directory = directory.path(),
+                                 .storage = {.snapshot_every_bytes = 0}};
     auto saving = plain;
     saving.storage.snapshot_every_bytes = 1;
     auto held = saving;
