@@ -97,8 +97,8 @@ enum class errc {
     result_forgotten = 50,
     /// The client is not known (any more), and this is not its first command. It was not applied.
     session_expired = 51,
-    /// The state's `apply` threw, for this command or an earlier one. The outcome is unknown, and the state stops. With
-    /// `apply_is_strong`, the command had no effect and the state continues, except after std::bad_alloc. See state_machine.
+    /// The state's `apply` threw, and the command has no effect. If the state has stopped instead, the outcome of the commands
+    /// that were in flight is unknown. See state_machine.
     apply_threw = 52,
     /// The question threw. It had no effect.
     query_threw = 53,

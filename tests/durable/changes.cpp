@@ -27,6 +27,8 @@ struct fragile_sum {
     void apply(long by)
     {
         value += by;
+        if (by == -2)
+            throw std::bad_alloc(); // It is never skipped.
         if (by < 0)
             throw std::domain_error("half done");
     }
@@ -169,7 +171,7 @@ TEST_CASE("changes: a wait ends with its state", "[durable][sim]")
     SECTION("a state that is half changed is never reported")
     {
         w.add(1);
-        w.add(-1);
+        w.add(-2);
         w.pass();
         CHECK(*waiting == ended_with(errc::apply_threw));
         CHECK(w.ask(0) == ended_with(errc::apply_threw));

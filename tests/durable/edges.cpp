@@ -226,7 +226,9 @@ TEST_CASE("durable: results that an older program kept as another type are forgo
         CHECK(older.answers[1].second == 5);
         CHECK(older.answers[3].second == 5);
     }
-    program<std::string> newer(o);
+    auto changed = o;
+    changed.accepts_changed_results = true;
+    program<std::string> newer(changed);
     REQUIRE(!newer.open());
     CHECK(newer.state->state().values == values{{1, 10}, {2, 1}});
     newer.once({7, 1}, {1, 10});
@@ -439,9 +441,7 @@ using accounts = std::map<std::string, long>;
 
 } // namespace
 
-TEST_CASE("durable: when apply throws half-way its caller gets an error, no other gets a wrong result, and the "
-          "state takes no more",
-          "[durable][asio]")
+TEST_CASE("durable: when apply throws half-way, only that command fails, and has no effect", "[durable][asio]")
 {
     temporary_directory const directory;
     service<bank<false>> s{options(directory / "state")};
@@ -449,34 +449,36 @@ TEST_CASE("durable: when apply throws half-way its caller gets an error, no othe
     s.give({"ann", "bob", 10});
     s.give({"ann", "eve", 20}); // Takes it from ann, and there is no eve.
     s.give({"bob", "ann", 1});
-    error_code asked;
-    s.state->async_query([](auto const& b) { return b.balance.at("ann"); }, [&](error_code ec, long) { asked = ec; });
+    long asked = 0;
+    s.state->async_query([](auto const& b) { return b.balance.at("ann"); }, [&](error_code, long has) { asked = has; });
     using answers = std::vector<std::pair<error_code, long>>;
-    CHECK(s.run() == answers{{{}, 90}, {errc::apply_threw, 0}, {errc::apply_threw, 0}});
-    CHECK(asked == errc::apply_threw);
-    s.give({"bob", "ann", 2});
-    CHECK(s.run() == answers{{errc::apply_threw, 0}});
-    CHECK(s.snapshot() == errc::apply_threw);
+    CHECK(s.run() == answers{{{}, 90}, {errc::apply_threw, 0}, {{}, 16}});
+    CHECK(asked == 91);
     REQUIRE(s.events.size() == 1);
-    CHECK(s.events[0].kind == perdure::durable_event_kind::stopped);
+    CHECK(s.events[0].kind == perdure::durable_event_kind::command_threw);
     CHECK(s.events[0].at == 2);
     CHECK(s.events[0].detail == "map::at");
     CHECK_THROWS_AS(std::rethrow_exception(s.events[0].exception), std::out_of_range);
     if (GENERATE(true, false))
         CHECK(!s.close());
 
-    CHECK(s.open() == errc::apply_threw);
-    CHECK(s.report.refused == 2);
-    CHECK(s.report.detail == "record 2 of the log made the state's apply throw: map::at");
-    s.options.skip_commands = {2};
     REQUIRE(!s.open());
     CHECK(s.report.commands_skipped == 1);
-    CHECK(s.state->state().balance == accounts{{"ann", 91}, {"bob", 16}}); // The third was on disk.
+    CHECK(s.report.commands_replayed == 2);
+    CHECK(s.state->state().balance == accounts{{"ann", 91}, {"bob", 16}});
+
+    // Lack of memory is never skipped, because a replay would not see it again.
+    s.give({"ann", "bob", 13});
+    s.give({"bob", "ann", 1});
+    CHECK(s.run() == answers{{make_error_code(boost::system::errc::not_enough_memory), 0}, {errc::apply_threw, 0}});
+    CHECK(s.snapshot() == errc::apply_threw);
+    CHECK(s.open() == boost::system::errc::not_enough_memory);
+    CHECK(s.report.refused == 5); // The skip has position 4.
+    s.options.skip_commands = {5};
+    REQUIRE(!s.open());
     s.options.skip_commands.clear();
     REQUIRE(!s.open()); // From the snapshot that was taken then.
-    CHECK(s.state->state().balance == accounts{{"ann", 91}, {"bob", 16}});
-    s.give({"bob", "ann", 1});
-    CHECK(s.run() == answers{{{}, 15}});
+    CHECK(s.state->state().balance == accounts{{"ann", 92}, {"bob", 15}}); // The last one was on disk.
 }
 
 TEST_CASE("durable: where an apply that throws has no effect, only its caller is told, also when it is replayed",
@@ -607,8 +609,6 @@ TEST_CASE("durable: a snapshot in slices never holds what an apply left that thr
     s.give({last, throws ? 14u : 15u});
     s.run();
     CHECK(saved == (throws ? error_code(errc::apply_threw) : error_code()));
-    if (throws)
-        s.options.skip_commands = {last + 1};
     REQUIRE(!s.open());
     CHECK(s.state->state().values.at(last) == (throws ? 1u : 15u));
 }

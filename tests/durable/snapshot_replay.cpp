@@ -244,7 +244,7 @@ TEST_CASE("snapshot replay: the live state is saved if the log does not lead to 
     SECTION("skipped commands")
     {
         o.skip_commands = {40};
-        reason = "skip_commands";
+        reason = "skipped";
         --count;
     }
     SECTION("lost ranges")

@@ -42,7 +42,7 @@ ROWS = [
     Row("durable state, killed", "evidence/killed", "killed: a durable*", real=True),
     Row("group of three, killed", "evidence/killed", "killed: a group*", real=True),
     *(Row(f"search: {service}", f"search/{service}", "search: *", 50)
-      for service in ("log", "durable", "standby", "group", "slow_links", "database", "linearizability", "coordination", "workflow", "transaction")),
+      for service in ("log", "durable", "standby", "group", "slow_links", "database", "skips", "linearizability", "coordination", "workflow", "transaction")),
     Row("log, cut writes", "evidence/cut_write_search", "cut write search*", 50),
     Row("durable state, keys", "durable/keys", "keys: results*", 10),
     Row("replica, all faults", "replicated/consensus/search", "*together*", 50),

@@ -8,6 +8,8 @@
 
 #include "fuzz/fuzz.hpp"
 #include <perdure/durable/detail/commands/record.hpp>
+#include <perdure/durable/detail/commands/result_sums.hpp>
+#include <perdure/durable/detail/commands/skip_record.hpp>
 #include <perdure/durable/detail/directory/epochs.hpp>
 #include <perdure/durable/detail/directory/manifest.hpp>
 #include <perdure/wal/detail/read/log_lock.hpp>
@@ -69,10 +71,19 @@ PERDURE_FUZZER(std::uint8_t const* data, std::size_t size)
     auto const* const same = fast(in);
     auto const record = perdure::detail::decode_durable_record(in);
     fuzz::require(record.has_value() == (same != nullptr), "both decoders accept the same records");
+    auto const bare =
+        in.subspan(perdure::detail::stamp_of(in) ? perdure::detail::command_stamp::size : 0);
     if (record && same)
         for (auto const& r : {*record, *same})
-            fuzz::require(std::ranges::equal(perdure::detail::encode_durable_record(r), in),
+            fuzz::require(std::ranges::equal(perdure::detail::encode_durable_record(r), bare),
                           "a record has one encoding");
+    if (auto const skip = perdure::detail::skip_record_of(in))
+        fuzz::require(!record && std::ranges::equal(skip->encode(), in), "a skip is no command");
+    if (auto const digest = perdure::detail::digest_in(in)) {
+        std::vector again(bare.begin(), bare.end());
+        digest->prepend_to(again);
+        fuzz::require(std::ranges::equal(again, in), "a digest has one encoding");
+    }
 
     namespace manifest_format = perdure::detail::manifest_format;
     std::vector<std::byte> file(in.begin(), in.end());

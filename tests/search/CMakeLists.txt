@@ -9,6 +9,7 @@ perdure_test(standby.cpp PARTS backup standby ${packing} LABELS sim search addre
 perdure_test(group.cpp PARTS backup replicated standby ${packing} LABELS sim search address)
 perdure_test(slow_links.cpp PARTS backup replicated standby ${packing} LABELS sim extended) # Its seeds are too slow for the label `search`.
 perdure_test(database.cpp PARTS backup replicated standby ${packing} LABELS sim search address)
+perdure_test(skips.cpp PARTS backup replicated standby simulation LABELS sim search address)
 perdure_test(linearizability.cpp PARTS replicated ${packing} LABELS sim search address)
 perdure_test(coordination.cpp PARTS replicated ${packing} LABELS sim search address)
 perdure_test(workflow.cpp PARTS workflow ${packing} LABELS sim search address)

@@ -327,6 +327,7 @@ private:
         auto o = m.options;
         o.self = m.id;
         o.joins = joins_ != 0 ? joins_ : m.joins;
+        o.storage.accepts_changed_results = m.may_stop; // The other members must notice it.
         if (!keeps_lists_)
             o.members = addresses();
         std::erase_if(o.members, [&](auto const& other) { return other.id == m.id; });

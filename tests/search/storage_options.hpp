@@ -112,6 +112,7 @@ inline void draw(run const& r, cluster& c, perdure::durable_options& o)
     // Not drawn: directory, on_progress, on_event, skip_commands, because each service sets them.
     // Not drawn: snapshot_executor, because a simulated process has one thread.
     // Not drawn: lost_ranges, because it needs another copy. Standbys and groups fetch their own.
+    // Not drawn: accepts_changed_results, because every replay must give the same results.
     // Not drawn: on_health, because it only reports.
     // Not drawn: written_versions, because it needs two programs. tests/month deploys them.
     r.draw("snapshot_every_bytes", o.snapshot_every_bytes, {0, 1, 2'000, 2'000, 20'000}, 8);

@@ -11,6 +11,7 @@
 #include "output.hpp"
 #include "shared_log.hpp"
 #include <perdure/durable/detail/commands/record.hpp>
+#include <perdure/durable/detail/commands/skip_record.hpp>
 #include <perdure/durable/detail/durable_types.hpp>
 #include <perdure/repair/repair.hpp>
 #include <perdure/replicated/detail/consensus/lone_member.hpp>
@@ -1057,7 +1058,8 @@ private:
             [&](position p, std::span<std::byte const> record, std::uint64_t) {
                 dropped += p > last;
                 has_only_commands =
-                    has_only_commands && perdure::detail::decode_durable_record(record).has_value();
+                    has_only_commands && (perdure::detail::decode_durable_record(record) ||
+                                          perdure::detail::skip_record_of(record));
             },
             [](position_range) {});
         if (before.error) {

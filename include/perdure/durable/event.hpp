@@ -17,7 +17,7 @@ namespace perdure {
 
 /// The kind of a durable_event: an incident that may have reached no caller.
 enum class durable_event_kind : std::uint8_t {
-    /// `apply` threw and had no effect, as the state's type promises. The state continues.
+    /// `apply` threw, and the command has no effect. The state continues.
     command_threw,
     /// The state accepts nothing until it is reopened. With an `exception`, `apply` threw and may
     /// have left it half changed. Otherwise `cause` and `detail` name the reason, such as a disk.

@@ -53,7 +53,7 @@ struct durable_report {
     /// From async_open to its completion.
     std::chrono::nanoseconds took{0};
     std::string detail{}; ///< For people: where an error of the system came from; mostly empty.
-    std::uint64_t commands_skipped = 0; ///< As durable_options::skip_commands says.
+    std::uint64_t commands_skipped = 0; ///< Because they threw, or by `skip_commands`.
     position refused = 0; ///< The record that cannot be applied and ended the opening; 0 if none did.
     /// For people: the parts of a SQLite schema for which commands would be refused. Only the opening
     /// that adopts an existing database lists them.

@@ -215,6 +215,7 @@ public:
     }
 
 private:
+    friend void takes_only_own_commands(coordination_state*) {} // So none is ever skipped.
     // After a restore, later revisions must exceed those that the lost group gave out.
     friend void raise_fencing_tokens(coordination_state& s, std::uint64_t floor)
     {

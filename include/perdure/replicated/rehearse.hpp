@@ -111,6 +111,8 @@ public:
         auto const ec = recovery_.replay(command, at, record, refused);
         if (refused)
             return refuse(at, recovery_.reason);
+        if (skip_record_of(record))
+            return;
         if (report_.commands++ == 0)
             report_.first = at;
         report_.last = at;
@@ -342,6 +344,14 @@ inline rehearsal_report rehearse(durable_types const& types, durable_options opt
     if (!is_member)
         read_all(
             log,
+            [&](position, std::span<std::byte const> record) {
+                all.recovery().look_ahead(record);
+                return true;
+            },
+            [] {}, ec);
+    if (!is_member && !ec)
+        read_all(
+            log,
             [&](position at, std::span<std::byte const> record) {
                 if (at > next)
                     all.refuse(next, "is lost here");
@@ -352,6 +362,12 @@ inline rehearsal_report rehearse(durable_types const& types, durable_options opt
             [] {}, ec);
     auto const& entries = member.log();
     // The last entries may not be committed yet, but most likely they will be.
+    auto ahead = point;
+    for (auto i = next; is_member && i <= entries.length() && !ec && !all.refused(); ++i)
+        if (auto const e = entries.at(i); e.kind() == entry_kind::configuration)
+            ahead.members = decode_configuration(e.bytes(), ec);
+        else if (e.kind() == entry_kind::command && ahead.take(e.from()))
+            all.recovery().look_ahead(e.bytes());
     for (auto i = next; is_member && i <= entries.length() && !ec && !all.refused(); ++i) {
         auto const e = entries.at(i);
         if (e.kind() == entry_kind::lost && i > entries.chosen())

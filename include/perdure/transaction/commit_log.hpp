@@ -257,6 +257,7 @@ private:
 
     /// Among the coordinators: lives up to its life or its fence may have made lost decisions.
     static std::string restored_note() { return {"\0restored", 9}; }
+    friend void takes_only_own_commands(commit_log*) {} // So none is ever skipped.
     // A restored group calls this. It takes no life, so the log gives the same answers without it.
     friend void raise_fencing_tokens(commit_log& log, std::uint64_t)
     {

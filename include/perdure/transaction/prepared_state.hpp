@@ -211,6 +211,12 @@ public:
         return false;
     }
 
+    /// A decision must take effect, so it is never skipped if the user's code throws.
+    friend bool is_own_command(prepared_state*, command const& c) noexcept
+    {
+        return c.what != command::kind::prepare && c.what != command::kind::at_once;
+    }
+
     /// The user's state, including the reservations of prepared changes.
     State const& value() const noexcept { return value_; }
 

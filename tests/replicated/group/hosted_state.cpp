@@ -56,6 +56,8 @@ struct till {
 
     long apply(payment const& p, apply_info info)
     {
+        if (p.cents == -2)
+            throw std::bad_alloc(); // It is never skipped.
         if (p.cents < 0)
             throw std::domain_error("no refunds");
         owner.applied.push_back(info);
@@ -185,10 +187,12 @@ TEST_CASE("hosted state: it keeps its host through snapshots and replays", "[dur
         m.run(t.async_open());
         CHECK(m.get<long>(t.async_execute(4L)) == 7);
         CHECK(m.error_of(t.async_execute(-1L)) == errc::apply_threw);
+        CHECK(t.state().sum == 7); // It was rebuilt.
+        CHECK(m.error_of(t.async_execute(-2L)) == boost::system::errc::not_enough_memory);
         m.error_of(t.async_close());
 
         durable_till refused(m.world(), {.directory = "till"}, made_for<till>(before));
-        CHECK(m.error_of(refused.async_open()) == errc::apply_threw);
+        CHECK(m.error_of(refused.async_open()) == boost::system::errc::not_enough_memory);
         CHECK(refused.state().sum == 0);
     }
     SECTION("the live state installs it, after an upgrade")

@@ -362,6 +362,7 @@ std::string restart_that_throws(std::size_t bytes_kept)
     using state = picky_letters<Strong>;
     using member = basic_replicated<state, std::string, simulation::world>;
     std::ostringstream seen;
+    std::string opening;
     member* m = nullptr;
     simulation::cluster machines(1);
     state::is_corrected = true;
@@ -376,12 +377,12 @@ std::string restart_that_throws(std::size_t bytes_kept)
                      : e.kind == durable_event_kind::stopped     ? "stopped"
                                                                  : "other")
                  << (e.cause == errc::apply_threw && e.exception ? " " : " without a cause ")
-                 << e.detail << ", ";
+                 << e.detail.substr(0, e.detail.find(';')) << ", ";
         };
         auto made = std::make_shared<member>(w, std::move(o));
         m = made.get();
         m->async_open([&](error_code ec, replicated_report const& report) {
-            seen << (ec || !report.detail.empty() ? "refused, " : "open, ");
+            opening = ec || !report.detail.empty() ? "refused, " : "open, ";
         });
         return made;
     });
@@ -396,6 +397,7 @@ std::string restart_that_throws(std::size_t bytes_kept)
         state::is_corrected = is_corrected;
         machines.restart("1");
         machines.run_for(5s);
+        seen << std::exchange(opening, "");
     };
     machines.run_for(5s);
     for (int i = 0; i != 40; ++i)

@@ -14,6 +14,8 @@
 #include <perdure/durable/detail/commands/command_limit.hpp>
 #include <perdure/durable/detail/commands/command_shapes.hpp>
 #include <perdure/durable/detail/commands/record.hpp>
+#include <perdure/durable/detail/commands/result_sums.hpp>
+#include <perdure/durable/detail/commands/skip_record.hpp>
 #include <perdure/durable/detail/commands/stored_errors.hpp>
 #include <perdure/durable/detail/durable_image.hpp>
 #include <perdure/durable/detail/durable_types.hpp>
@@ -30,6 +32,7 @@
 #include <memory>
 #include <new>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <string_view>
@@ -44,12 +47,15 @@ namespace perdure::detail {
  *  Otherwise broken() becomes true, because the state may be half changed. Running out of memory
  *  always breaks it, because a replay would not see that again.
  *
+ *  A skip_record follows its command in the log, so the owner must look ahead, and call add_skip().
+ *
  *  A snapshot in slices may hold effects of later records. So it is loaded beside the visible
  *  state, and replaces that state once these records are applied.
  *
  * Invariants:
  *   1. a client's command is remembered only if it is new;
- *   2. a loaded state becomes visible when it is whole, and not before.
+ *   2. a loaded state becomes visible when it is whole, and not before;
+ *   3. a skip is passed only by a state that has skipped its command.
  */
 template <class Types>
 class applied_state {
@@ -82,6 +88,38 @@ public:
         return thrown_;
     } ///< By the last `apply`; null if it did not.
 
+    result_sums& results() noexcept { return results_; }
+
+    // -- skips
+
+    /// The command at this position fails without an effect. Returns whether that is news.
+    bool add_skip(position at) { return skips_.insert(at).second; }
+    void copy_skips(applied_state const& from) { skips_ = from.skips_; }
+    void forget_skips_before(position at) { skips_.erase(skips_.begin(), skips_.lower_bound(at)); }
+    bool will_skip(position at) const { return !skips_.empty() && skips_.contains(at); }
+    /// Whether it has skipped that command, and has not passed its skip_record yet.
+    bool has_skipped(position at) const { return sessions_.skipped().contains(at); }
+    /// Whether the last record was a command that it has skipped.
+    bool is_skipped() const noexcept { return is_skipped_; }
+    /// Whether a skip could take back the command that has broken the state.
+    bool may_skip() const noexcept { return broken_ && may_skip_; }
+    /// It has the effect of a command that is skipped.
+    void distrust() noexcept { broken_ = true; }
+
+    /// Takes the contents of a whole state, which gets the old ones.
+    void replace(applied_state& rebuilt)
+    {
+        BOOST_ASSERT(!rebuilt.coming_ && !rebuilt.broken_);
+        reached_ = rebuilt.reached_;
+        take(*rebuilt.value_);
+        sessions_ = std::move(rebuilt.sessions_);
+        coming_ = nullptr;
+        complete_ = 0;
+        broken_ = false;
+    }
+
+    // -- the state
+
     /// Adds a named state. Call it before anything is applied.
     any_state& add(named_types const& type)
     {
@@ -101,6 +139,8 @@ public:
             take(*new_states(types_, state_use::incoming));
         coming_ = nullptr;
         sessions_ = {};
+        broken_ = false;
+        results_.restart(0);
     }
 
     /// Loads a snapshot's contents, which end before `next`.
@@ -112,6 +152,8 @@ public:
         sessions_ = std::move(image.sessions);
         loaded_complete_ = complete_ = image.sliced ? image.complete : 0;
         sessions_when_complete_ = std::move(image.sessions_when_complete);
+        broken_ = false;
+        results_.restart(next - 1);
         skip(next - 1);
     }
 
@@ -136,6 +178,7 @@ public:
     {
         BOOST_ASSERT(whole() && at > reached_);
         reached_ = value_->changed_at = at;
+        results_.restart(at);
         value_->raise_tokens(at);
         for (auto& [name, other] : value_->beside) {
             other->changed_at = at;
@@ -168,6 +211,7 @@ public:
     {
         if (at != 0)
             reached_ = at;
+        is_skipped_ = will_skip(at);
         guarded(command,
                 {.from = from,
                  .apply = types_for(types_, command).apply_version,
@@ -207,7 +251,12 @@ public:
     void apply_record(any_command& command, position at, std::span<std::byte const> bytes,
                       error_code& ec, char const*& reason, error_code& refused)
     {
+        is_skipped_ = false;
         auto const* const record = decode_(bytes);
+        if (auto const r = record ? std::nullopt : skip_record_of(bytes))
+            return pass(*r, at, reason, refused);
+        if (auto const d = results_.find_difference(at, bytes))
+            return refuse_results(*d, reason, refused);
         auto* const watch =
             command.archives ? shapes_.begin(at, bytes, command.is_proposed) : nullptr;
         if (watch)
@@ -223,6 +272,7 @@ public:
         if (refused)
             return;
         reached_ = at;
+        is_skipped_ = will_skip(at);
         if (!record->from || !command.state)
             return apply_decoded(command, *record, ec);
         auto numbered = *record; // A client numbers its commands for each state.
@@ -232,10 +282,36 @@ public:
     }
 
 private:
+    /// The digest of a command that threw without an effect.
+    static constexpr std::uint64_t thrown_digest = ~std::uint64_t{0};
+
+    void pass(skip_record const& r, position at, char const*& reason, error_code& refused)
+    {
+        thrown_ = nullptr;
+        if (r.what != skip_record::step::skip || sessions_.skipped().erase(r.at) != 0)
+            return skip(at);
+        refusal_ = "skips command " + std::to_string(r.at) +
+                   ", whose effect this copy has in its snapshot; start a member or a standby with "
+                   "an empty directory";
+        reason = refusal_.c_str();
+        refused = errc::wrong_type;
+    }
+
+    void refuse_results(logged_digest const& d, char const*& reason, error_code& refused)
+    {
+        refusal_ = "shows that commands " + std::to_string(d.after + 1) + " to " +
+                   std::to_string(d.up_to) +
+                   " had other results than this replay gives. If apply has changed, raise "
+                   "apply_version and keep the old code; it must not use clocks or random numbers. "
+                   "To take the new results, set accepts_changed_results";
+        reason = refusal_.c_str();
+        refused = errc::wrong_type;
+    }
+
     void apply_decoded(any_command& command, durable_record const& record, error_code& ec)
     {
         bool const known = whole();
-        if (known || !command.state) {
+        if (known || !command.state || is_skipped_) {
             guarded(command, record, ec);
         } else { // A named state is as of the slices' end. Its clients may evict the first state's.
             thrown_ = nullptr;
@@ -244,6 +320,8 @@ private:
         }
         if (!ec && !known)
             ec = errc::result_forgotten; // The result may reflect the command's own earlier effect.
+        if (!known)
+            results_.restart(reached_);
         if (!broken_)
             skip(reached_);
     }
@@ -275,21 +353,49 @@ private:
     void guarded(any_command& command, durable_record const& how, error_code& ec)
     {
         thrown_ = nullptr;
+        if (is_skipped_)
+            return fail_skipped(command, how, ec);
         try {
             // It may be a duplicate, even of a command that was still in flight.
             if ((how.from || !how.key.text.empty()) && types_for(types_, command).exactly_once)
                 apply_once(command, how, ec);
             else
-                command.apply(changed_by(command), {reached_, is_replay_, how.apply});
+                run(command, how);
             return;
         } catch (std::bad_alloc const&) {
             thrown_ = std::current_exception();
             broken_ = true;
+            may_skip_ = false;
         } catch (...) {
             thrown_ = std::current_exception();
             broken_ = !types_for(types_, command).strong_apply;
+            may_skip_ = whole() && !command.is_own();
         }
+        if (!broken_ && !command.is_own())
+            results_.add(reached_, thrown_digest);
         ec = code_of(thrown_, errc::apply_threw);
+        refuse_client(how);
+    }
+
+    void run(any_command& command, durable_record const& how)
+    {
+        command.apply(changed_by(command), {reached_, is_replay_, how.apply});
+        if (auto const digest = command.result_digest(); digest != 0)
+            results_.add(reached_, digest);
+    }
+
+    /// As if a strong `apply` had thrown. So a late copy with the same key has no effect either.
+    void fail_skipped(any_command& command, durable_record const& how, error_code& ec)
+    {
+        sessions_.skipped().insert(reached_);
+        if (!how.from && !how.key.text.empty() && is_new(command, how, ec))
+            remember_error(command, how, errc::apply_threw);
+        ec = errc::apply_threw;
+        refuse_client(how);
+    }
+
+    void refuse_client(durable_record const& how)
+    {
         if (how.from && types_.opens_sessions_late && !has_session(how.from->client))
             sessions_.refused().add(how.from->client, reached_, limits_.clients);
     }
@@ -304,7 +410,7 @@ private:
         if (!is_new(command, how, ec))
             return;
         try {
-            command.apply(changed_by(command), {reached_, is_replay_, how.apply});
+            run(command, how);
         } catch (...) {
             // The caller is told that the command has no effect, so a late copy must have none.
             if (!how.from && how.key.leaves_tombstones)
@@ -413,6 +519,11 @@ private:
     record_decoder decode_;
     command_shapes shapes_;
     stored_errors errors_;
+    result_sums results_;
+    std::set<position> skips_; ///< Since the snapshot from which a rebuild would start.
+    std::string refusal_;
+    bool is_skipped_ = false;
+    bool may_skip_ = false;
     bool is_replay_ = false;
     bool broken_ = false;
     std::exception_ptr thrown_;

@@ -46,26 +46,48 @@ public:
         return request.command ? take_waiter(all_->waiters) : nullptr;
     }
 
+    /// Undoes take(), for state_core::hold.
+    void put_back(waiting_operation& who)
+    {
+        waiting_list later(std::move(all_->waiters));
+        all_->waiters.push_back(who);
+        all_->waiters.append(std::move(later));
+    }
+
     /// Aborts the callers of one named state. Their commands may still take effect.
     void abort(named_types const& type)
     {
-        waiting_list aborted;
-        auto* next = all_->waiters.front();
-        core_.withdraw_if([&](state_request const& r) {
-            auto* const who = next;
-            next = who ? all_->waiters.next(*who) : nullptr;
-            if (!who || r.command->state != &type)
-                return false;
-            all_->waiters.remove(*who);
-            who->abort();
-            aborted.push_back(*who);
-            return true;
-        });
-        post_waiters(std::move(aborted));
+        end_if(asio::error::operation_aborted,
+               [&type](state_request const& r) { return r.command->state == &type; });
+    }
+
+    /// Ends all waits for the log. The commands may still take effect.
+    void time_out()
+    {
+        end_if(errc::timed_out, [](state_request const& r) { return !r.refused; });
     }
     void abort_all() { all_->abort_all(); }
 
 private:
+    template <class F>
+    void end_if(error_code const& why, F is_chosen)
+    {
+        waiting_list ended;
+        auto* next = all_->waiters.front();
+        core_.withdraw_if([&](state_request const& r) {
+            auto* const who = next;
+            next = who ? all_->waiters.next(*who) : nullptr;
+            if (!who || !is_chosen(r))
+                return false;
+            all_->waiters.remove(*who);
+            r.command->conclude(why);
+            ended.push_back(*who);
+            return true;
+        });
+        if (!ended.empty())
+            post_waiters(std::move(ended));
+    }
+
     state_core& core_;
     std::shared_ptr<waiting_state> all_;
 };

@@ -31,7 +31,7 @@ public:
         bool const was_whole = state().whole();
         error_code refused;
         auto const result = parts().recovery.replay(command, c.at, c.record, refused);
-        if (!refused)
+        if (!refused && !skip_record_of(c.record))
             parts().report_result(c.at, command, was_whole ? result : errc::result_forgotten, true);
         return refused;
     }
@@ -85,6 +85,7 @@ public:
     void save(durable_snapshots& to, durable_image image, bool may_be_ahead, bool is_large,
               durable_snapshots::saved_function done) override
     {
+        throw_if_broken();
         auto const kind = usual_snapshot();
         if (kind == snapshot_kind::view || (kind == snapshot_kind::slices && may_be_ahead))
             save_in_slices(to, std::move(image), done);
@@ -109,6 +110,13 @@ public:
 private:
     applied_state<Types>& state() const noexcept { return parts().state; }
 
+    /// No snapshot may have a half changed state. Slices ask before each step.
+    void throw_if_broken() const
+    {
+        if (state().broken())
+            throw boost::system::system_error(make_error_code(errc::apply_threw));
+    }
+
     /// Applies a command from its bytes, as all other copies do.
     void apply_record(decided_command const& c, any_command* own, error_code& ec)
     {
@@ -125,9 +133,10 @@ private:
                 host.tell({durable_event_kind::stopped,
                            c.at,
                            refused,
-                           std::string("the command ") + reason,
+                           std::string(skip_record_of(c.record) ? "the record " : "the command ") +
+                               reason,
                            {}});
-            } else {
+            } else if (!state().broken() && !skip_record_of(c.record)) {
                 parts().report_result(c.at, command, ec, was_whole);
             }
         }
@@ -145,6 +154,7 @@ private:
         durable_slices::end_function at_end;
         if (!types.slices_own_a_view) // The generator refers to the state.
             at_end = [this, runner = parts().lifetime.lock()] {
+                throw_if_broken();
                 return std::pair(state().reached() + 1, &state().sessions());
             };
         to.save(durable_slices(std::move(image), types, options.archive, std::move(slices),

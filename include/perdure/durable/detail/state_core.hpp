@@ -65,6 +65,8 @@ struct state_effect {
  * program's code runs between them and may give new inputs. The inbox pauses while the state is
  * encoded on another thread, and then drains by one batch in each turn of the loop.
  *
+ * After a throw, the inbox holds the command until the state is rebuilt: see state_skipper.
+ *
  * A database works ahead of the inbox, which holds each input until the database has done it.
  *
  * Invariants:
@@ -72,7 +74,8 @@ struct state_effect {
  *   2. reads complete once, in order. A local read sees all earlier requests and no later one;
  *   3. no command is applied while the state is encoded, or after one could not be applied;
  *   4. one snapshot is taken at a time;
- *   5. the log closes only when nothing is in flight.
+ *   5. the log closes only when nothing is in flight;
+ *   6. nothing reads the state between hold() and release_held().
  */
 class state_core {
     using phase = life_cycle::phase;
@@ -92,7 +95,8 @@ public:
     /// False after a failure, because the state may be half changed, or differ from the group's.
     bool may_be_shown() const noexcept
     {
-        return has_opened_ && (!life_.failure() || life_.failure() == errc::closed);
+        return has_opened_ && !is_rebuilding() &&
+               (!life_.failure() || life_.failure() == errc::closed);
     }
     /// Why the state will not change again. No error if it may.
     error_code end_of_changes(bool log_has_failed) const noexcept
@@ -215,6 +219,35 @@ public:
         reached_ = reached;
         whole_ = whole;
     }
+    /// Takes the last effect `apply` back. It comes again after release_held().
+    /// @param passes_barriers  until on_skip_committed(). A standby must confirm its records, or
+    ///                         its primary would never apply them, and never log the skip.
+    void hold(bool passes_barriers)
+    {
+        BOOST_ASSERT(!is_held_ && inbox_.front().next != 0);
+        --inbox_.front().next;
+        if (decision_->awaited)
+            requests_.push_front(request_);
+        is_held_ = is_damaged_ = true;
+        passes_barriers_ = passes_barriers;
+    }
+
+    /// Whether it is half changed, or lacks commands from before a barrier that has passed.
+    bool is_rebuilding() const noexcept { return is_damaged_ || is_behind_barriers_; }
+
+    void on_skip_committed() noexcept { passes_barriers_ = false; }
+
+    /// A snapshot follows, which has the commands in the inbox. Their callers get `why`.
+    void drop_held(error_code const& why)
+    {
+        for (auto& in : inbox_)
+            in.dropped_by = why;
+        is_held_ = false;
+    }
+
+    /// The state is rebuilt or replaced, or has stopped.
+    void release_held() noexcept { is_held_ = is_damaged_ = passes_barriers_ = false; }
+
     /// The state stops for good.
     void fail(error_code const& why) noexcept
     {
@@ -282,6 +315,8 @@ public:
         if (!reads_.empty() || !flushes_.empty())
             if (auto const e = next_read(); e.what != kind::none)
                 return e;
+        if (is_held_)
+            return pass_barrier();
         while (!inbox_.empty() && pauses_ == 0 && !yielded_) {
             auto& in = inbox_.front();
             if (in.next != in.batch.size()) {
@@ -338,6 +373,7 @@ private:
         std::size_t next = 0;
         std::uint64_t index = 0;
         std::uint64_t memory = 0;
+        error_code dropped_by;
         std::vector<decided_command> copy;
         std::vector<std::vector<std::byte>> records;
     };
@@ -370,9 +406,22 @@ private:
         decision_ = &c;
         if (c.ec)
             return {kind::reject, false, c.ec};
+        if (is_damaged_ && inbox_.front().dropped_by)
+            return {kind::drop, false, inbox_.front().dropped_by};
         if (halted_ || !is_running())
             return {kind::drop, false, halted_ ? halted_ : life_.refusal()};
         return {kind::apply};
+    }
+
+    state_effect pass_barrier()
+    {
+        for (auto in = inbox_.begin(); passes_barriers_ && in != inbox_.end(); ++in)
+            if (in->what == input::kind::barrier) {
+                inbox_.erase(in);
+                is_behind_barriers_ = true;
+                return {kind::barrier};
+            }
+        return {};
     }
 
     state_effect finish_input()
@@ -398,11 +447,14 @@ private:
         }
         backlog_ -= in.memory;
         inbox_.pop_front();
+        is_behind_barriers_ = is_behind_barriers_ && !inbox_.empty();
         return e;
     }
 
     bool may_run(waiting_read const& r) const noexcept
     {
+        if (is_rebuilding())
+            return false;
         if (r.index != 0)
             return r.index <= read_index_ && whole_;
         return requests_.empty() || r.behind < requests_.front().number;
@@ -421,7 +473,8 @@ private:
         if (r.index != 0 && r.index <= failed_index_)
             e.ec = read_failure_;
         // A read may destroy the bytes of a group's batch, so it waits for the batch's end.
-        bool const within_batch = !inbox_.empty() && inbox_.front().next != 0;
+        bool const within_batch =
+            !inbox_.empty() && inbox_.front().next != 0 && !(is_held_ && inbox_.front().kept);
         if (r.index == 0 ? !may_run(r) : within_batch || !(e.ec || may_run(r)))
             return {};
         reads_.pop_front();
@@ -430,6 +483,8 @@ private:
 
     state_effect when_idle()
     {
+        if (is_damaged_ && !halted_)
+            return {};
         if (std::exchange(moved_, false)) {
             batch_moved_ = true;
             if (is_running())
@@ -463,6 +518,10 @@ private:
     decided_command const* decision_ = nullptr;
     unsigned pauses_ = 0;
     bool yielded_ = false;
+    bool is_held_ = false;
+    bool is_damaged_ = false; ///< It may be half changed.
+    bool passes_barriers_ = false;
+    bool is_behind_barriers_ = false; ///< The inbox has commands from before a passed barrier.
     bool has_database_ = false;
     std::size_t releases_ = 0;
 

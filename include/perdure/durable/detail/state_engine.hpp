@@ -42,6 +42,7 @@ struct state_status {
     std::size_t under_way = 0;
     std::size_t clients = 0;
     error_code snapshot_error{};
+    bool is_rebuilding = false; ///< A command threw, and the state has not caught up since.
 };
 
 /// The engine that runs the first state of a log, as all states on that log share it.

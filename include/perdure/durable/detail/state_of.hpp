@@ -102,6 +102,7 @@ public:
     void take(any_state& other) override
     {
         auto& incoming = static_cast<state_of&>(other);
+        points_into_itself_ = incoming.points_into_itself_; // A rebuilt state is taken again.
         if (incoming.points_into_itself_)
             copy(incoming.value);
         else

@@ -83,6 +83,9 @@ public:
     /// The exceptions that apply_early() has met, with the positions of their commands.
     auto take_thrown() noexcept { return std::exchange(thrown_, {}); }
 
+    /// A standby's last records, from the one that threw. Its primary may have their skip.
+    auto take_unapplied() noexcept { return std::exchange(unapplied_, {}); }
+
     /// Completes the report. `in` is the subdirectory that an error of the system is about.
     void conclude(error_code const& ec, char const* in)
     {
@@ -234,6 +237,7 @@ private:
         auto const log = opener_->scanned();
         parts_.options.snapshots.log_id = {log.id_in_snapshots.high, log.id_in_snapshots.low};
         parts_.snapshots = parts_.make_snapshots(parts_.options);
+        load_step_ = steps_begun_;
         choose_snapshot(log.oldest_usable_snapshot);
     }
 
@@ -307,7 +311,29 @@ private:
         auto const next = parts_.state.reached() + 1;
         parts_.restart_comparison(next - 1);
         replay_since_ = world_.now();
-        opener_->replay(next, resume_, next_step());
+        opener_->replay(next, resume_, guard([this](error_code ec) { replayed(ec); }));
+    }
+
+    /// A skip follows its command, so the first replay meets it too late. The second one knows all.
+    void replayed(error_code ec)
+    {
+        if (!ec || report_.refused == 0)
+            return advance(ec);
+        if (!std::exchange(has_late_skip_, false)) {
+            if (!follows_ || !parts_.state.may_skip() || unapplied_from_ != 0)
+                return advance(ec);
+            unapplied_from_ = report_.refused;
+        }
+        report_.detail.clear();
+        report_.loaded = {};
+        report_.refused = report_.commands_replayed = 0;
+        report_.commands_skipped = report_.commands_fetched = 0;
+        replayed_bytes_ = replayed_count_ = 0;
+        resume_.clear();
+        unapplied_.clear();
+        parts_.state.clear();
+        steps_begun_ = load_step_;
+        choose_snapshot(opener_->scanned().oldest_usable_snapshot);
     }
 
     void identify()
@@ -365,7 +391,12 @@ private:
         }));
     }
 
-    void start_log() { opener_->start(next_step()); }
+    void start_log()
+    {
+        if (!parts_.checks_results()) // A member has read that only after its first pass.
+            parts_.state.results().check_up_to(0, 0);
+        opener_->start(next_step());
+    }
 
     // -- the opener's calls
 
@@ -381,8 +412,18 @@ private:
         return parts_.log != nullptr;
     }
 
+    void look_ahead(position at, std::span<std::byte const> record) override
+    {
+        has_late_skip_ = parts_.recovery.look_ahead(record) || has_late_skip_;
+        parts_.state.results().check_up_to(parts_.checks_results() ? at : 0, parts_.author());
+    }
+
     error_code replay(decided_command const& c) override
     {
+        if (unapplied_from_ != 0 && c.at >= unapplied_from_) {
+            unapplied_.emplace_back(c.at, std::vector(c.record.begin(), c.record.end()));
+            return {};
+        }
         if (!parts_.log || parts_.recovery.skip(c.at))
             return {};
         auto const ec = parts_.storage->replay(c);
@@ -437,6 +478,10 @@ private:
     std::unique_ptr<log_opener> opener_; ///< Only during the opening.
     done_function done_;
     std::size_t steps_begun_ = 0;
+    std::size_t load_step_ = 0; ///< steps_begun_ while the snapshot is loaded.
+    bool has_late_skip_ = false;
+    position unapplied_from_ = 0;
+    std::vector<std::pair<position, std::vector<std::byte>>> unapplied_;
 
     durable_report& report_ = parts_.recovery.report;
     std::optional<std::pair<durable_image, snapshot_info>> chosen_; ///< Until the storage has it.

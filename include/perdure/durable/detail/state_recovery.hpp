@@ -88,11 +88,30 @@ public:
         return next;
     }
 
+    /// Notes the skip in a record. Returns true if the replay has passed its command already.
+    bool look_ahead(std::span<std::byte const> record)
+    {
+        auto const r = skip_record_of(record);
+        return r && r->what == skip_record::step::skip && state_.add_skip(r->at) &&
+               r->at <= state_.reached() && !state_.has_skipped(r->at);
+    }
+
+    /// Whether a replay must give the results that the log shows.
+    bool checks_results() const noexcept
+    {
+        return !options_.accepts_changed_results && !has_skipped_ && report.log.lost.empty() &&
+               report.commands_fetched == 0;
+    }
+
+    /// Whether the options skip this record, and the log does not.
+    bool is_named(position at) const { return contains(skipped_, at) && !state_.will_skip(at); }
+
     /// Passes over the record if the options say so, and then returns true.
     bool skip(position at)
     {
-        if (!contains(skipped_, at))
+        if (!is_named(at))
             return false;
+        has_skipped_ = true;
         ++report.commands_skipped;
         state_.skip(at);
         return true;
@@ -110,7 +129,9 @@ public:
                 report.detail += "; skip_commands named this position before it had this command, "
                                  "so remove the file `skipped` to skip this one";
             report.refused = at;
-        } else {
+        } else if (state_.is_skipped()) {
+            ++report.commands_skipped;
+        } else if (!skip_record_of(record)) {
             ++report.commands_replayed;
         }
         return ec;
@@ -126,6 +147,7 @@ private:
     durable_codec const& codec_;
     applied_state<Types>& state_;
     std::vector<position> skipped_;
+    bool has_skipped_ = false; ///< By the options, so later results may differ.
 };
 
 } // namespace perdure::detail

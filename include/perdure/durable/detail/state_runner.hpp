@@ -17,6 +17,7 @@
 #include <perdure/durable/detail/log/command_log.hpp>
 #include <perdure/durable/detail/log/committed_log.hpp>
 #include <perdure/durable/detail/memory_storage.hpp>
+#include <perdure/durable/detail/skips/state_skipper.hpp>
 #include <perdure/durable/detail/state_core.hpp>
 #include <perdure/durable/detail/state_engine.hpp>
 #include <perdure/durable/detail/state_health.hpp>
@@ -94,7 +95,8 @@ public:
     detail::manifest const& manifest() const noexcept override { return parts_.manifest; }
     state_status status() const noexcept override
     {
-        return {applied(), core_.requests(), parts_.storage->clients(), saver_.error()};
+        return {applied(), core_.requests(), parts_.storage->clients(), saver_.error(),
+                core_.is_rebuilding()};
     }
     state_metrics metrics() const override
     {
@@ -198,6 +200,7 @@ public:
     void abandon() override
     {
         core_.abandon();
+        skipper_.cancel();
         parts_.member = nullptr;
         if (auto const l = std::exchange(parts_.log, nullptr)) {
             parts_.storage->abandon();
@@ -265,6 +268,8 @@ public:
         bool const is_known = !ec && from && core_.requests() == 0 &&
                               !parts_.rules().waits_for_others &&
                               parts_.storage->recall(command, *from, ec);
+        if (parts_.rebuilds.is_spent())
+            parts_.rebuilds.advance(world_.now());
         if (!ec && !is_known)
             parts_.propose(request, core_.requests(), ec);
         request.refused = ec || is_known;
@@ -318,7 +323,7 @@ public:
             return refuse(who, ec, snapshot_info());
         if (options().log.read_only)
             return refuse(who, errc::read_only, snapshot_info());
-        if (!is_applying_)
+        if (!is_applying_ && !skipper_.is_active())
             return saver_.take(who);
         // The snapshot would have the command's position, but not all its effects, nor its key.
         saver_.defer(who);
@@ -340,6 +345,7 @@ public:
 private:
     friend runner<state_runner, World>;
     friend state_saver<state_runner, World>;
+    friend state_skipper<state_runner, World>;
 
     position applied() const noexcept { return parts_.state.reached(); }
 
@@ -392,6 +398,7 @@ private:
 
     void opened()
     {
+        auto const self = this->shared_from_this();
         auto const& report = opening_.report();
         core_.on_opened(applied(), parts_.state.whole());
         parts_.storage->opened();
@@ -415,6 +422,7 @@ private:
         // The next opening would meet a skipped command again, and a fallback would meet the gap.
         if (core_.may_save() &&
             (saver_.schedule().exceeds_log_bound() || report.commands_skipped != 0 ||
+             (options().accepts_changed_results && report.commands_replayed != 0) ||
              !report.log.lost.empty() || saver_.keeps_copy()))
             saver_.take(true);
         saver_.replace_plain();
@@ -422,6 +430,13 @@ private:
             log()->prepare_close();
         this->call_last([this] { tell_change(core_.life().refusal()); });
         this->run();
+        auto const unapplied = opening_.take_unapplied();
+        std::vector<decided_command> batch;
+        batch.reserve(unapplied.size());
+        for (auto const& [at, record] : unapplied)
+            batch.push_back({at, record});
+        if (!batch.empty() && !has_ended())
+            decided(batch);
     }
 
     void save_restored(std::vector<std::byte> log_metadata, callback const& done)
@@ -519,6 +534,8 @@ private:
     {
         auto const self = this->shared_from_this();
         auto const inside = this->enter();
+        if (parts_.member || following_ || skipper_.is_active()) // Others write no skips.
+            skipper_.look_ahead(batch);
         parts_.storage->decided(batch);
         return core_.halted();
     }
@@ -539,6 +556,7 @@ private:
     {
         auto const self = this->shared_from_this();
         ++installations_;
+        skipper_.on_installing();
         replay_base const fetched{image.fetched_id, at + 1};
         parts_.storage->install(std::move(image), at,
                                 [this, fetched] { saver_.state_replaced(fetched); });
@@ -548,6 +566,7 @@ private:
     {
         auto status = saver_.status();
         status.is_installing = installations_ != 0;
+        status.is_overloaded = status.is_overloaded && !skipper_.awaits_skip(); // It needs entries.
         return status;
     }
     void save_last(std::vector<std::byte> metadata, shared_function<void()> done) override
@@ -627,7 +646,7 @@ private:
             check_health();
         tell_watchers();
         PERDURE_COSTLY_ASSERT(core_.check_invariants() == 0);
-        return false;
+        return skipper_.is_active() && !has_ended() && skipper_.advance();
     }
 
     /// Leaves the list empty.
@@ -655,18 +674,44 @@ private:
         auto* const who = callers_.take(request);
         if (!who && c.record.empty() && c.awaited)
             return core_.halt(asio::error::operation_aborted); // The loop has shut down.
-        saver_.logged((std::max)(who ? request.bytes : 0, c.record.size()));
-        auto const thrown = parts_.storage->apply(c, who ? request.command : nullptr);
+        if (auto const r = skip_record_of(c.record); r && skipper_.must_rebuild_before(*r, c.at))
+            return core_.hold(false);
+        auto const bytes = (std::max)(who ? request.bytes : 0, c.record.size());
+        auto* const own = who ? request.command : nullptr;
+        auto const thrown = parts_.storage->apply(c, own);
+        if (thrown && !has_ended() && skipper_.on_thrown(c, own, thrown)) {
+            if (who)
+                callers_.put_back(*who);
+            return core_.hold(following_);
+        }
+        // It is not skipped, so it takes effect once the members have a program that can apply it.
+        if (own && thrown && parts_.member && parts_.state.broken())
+            own->conclude(errc::timed_out);
+        saver_.logged(bytes);
         save_shapes();
         core_.on_progress(applied(), parts_.state.whole());
         if (who && !request.command->key.text.empty()) // The table of keys may be full.
             parts_.refusals.count(request.command->outcome());
         if (who)
             completed.push_back(*who);
+        if (parts_.state.is_skipped() && (own || !c.record.empty()) && !has_ended())
+            return skipped(c.at, own, completed);
         if (!thrown)
             return;
         post(completed);
         threw(c.at, thrown);
+    }
+
+    void skipped(position at, any_command* own, waiting_list& completed)
+    {
+        saver_.on_skipped();
+        auto const thrown = skipper_.take_thrown(at);
+        if (!thrown)
+            return;
+        if (own)
+            own->conclude(code_of(thrown, errc::apply_threw));
+        post(completed);
+        threw(at, thrown);
     }
 
     void threw(position at, std::exception_ptr const& thrown)
@@ -764,6 +809,7 @@ private:
             save_restored(std::move(log_metadata), done);
         }};
     state_saver<state_runner, World> saver_{world_, parts_, core_};
+    state_skipper<state_runner, World> skipper_{*this, world_, parts_, core_};
     mutable state_health<World> health_{world_, parts_, core_, saver_.error()};
     std::vector<shared_function<bool()>> batch_listeners_;
     std::vector<std::weak_ptr<close_listener>> close_listeners_;

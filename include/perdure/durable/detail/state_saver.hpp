@@ -314,6 +314,12 @@ public:
         replay_rules_.set_base({s.id, s.id != 0 ? parts_.codec.next_position(s.position) : 1});
     }
 
+    /// The snapshot from which the log leads to the live state.
+    replay_base base() const noexcept { return replay_rules_.base(); }
+
+    /// A snapshot_replay does not look ahead for skips.
+    void on_skipped() { forbid_replay({{}, "the log has a command that is skipped"}); }
+
     /// Another member's snapshot replaces the state.
     void state_replaced(replay_base fetched)
     {

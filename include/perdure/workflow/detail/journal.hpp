@@ -421,6 +421,7 @@ public:
 private:
     friend class detail::workflow_state;
 
+    friend void takes_only_own_commands(workflow_journals*) {} // So none is ever skipped.
     // After a restore, later epochs must exceed those that the lost group gave out.
     friend void raise_fencing_tokens(workflow_journals& j, std::uint64_t floor)
     {

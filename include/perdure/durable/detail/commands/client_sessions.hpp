@@ -15,6 +15,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <set>
 #include <span>
 #include <string>
 #include <utility>
@@ -100,13 +101,20 @@ public:
     /// The same, to read.
     detail::refused_clients const& refused() const noexcept { return refused_; }
 
+    /// The commands that were skipped, and whose skip_record is still to come. A snapshot from that
+    /// time thus shows that it lacks their effects.
+    std::set<std::uint64_t>& skipped() noexcept { return skipped_; }
+    /// The same, to read.
+    std::set<std::uint64_t> const& skipped() const noexcept { return skipped_; }
+
     /// Writes all sessions.
     template <class Archive>
     void save(Archive& ar) const
     {
         ar << static_cast<std::uint64_t>((sessions_.size() + refused_.by_client().size()) |
                                          (keys_.size() != 0 ? keys_follow : 0) |
-                                         (evicted_.size() != 0 ? evicted_follow : 0));
+                                         (evicted_.size() != 0 ? evicted_follow : 0) |
+                                         (skipped_.empty() ? 0 : skipped_follow));
         for (auto const& [client, used] : refused_.by_client()) {
             session const none{0, used, {}};
             ar << client << none.last << none.used << none.results;
@@ -117,6 +125,10 @@ public:
             keys_.save(ar);
         if (evicted_.size() != 0)
             evicted_.save(ar);
+        if (!skipped_.empty())
+            ar << static_cast<std::uint64_t>(skipped_.size());
+        for (auto const at : skipped_)
+            ar << at;
     }
     /// Replaces all sessions by those of an archive.
     template <class Archive>
@@ -125,7 +137,7 @@ public:
         *this = {};
         std::uint64_t count = 0;
         ar >> count;
-        for (auto left = count & ~(keys_follow | evicted_follow); left != 0; --left) {
+        for (auto left = count & ~(keys_follow | evicted_follow | skipped_follow); left != 0; --left) {
             std::uint64_t client = 0;
             session s;
             ar >> client >> s.last >> s.used >> s.results;
@@ -140,11 +152,19 @@ public:
             keys_.load(ar);
         if (count & evicted_follow)
             evicted_.load(ar);
+        std::uint64_t skipped = 0;
+        if (count & skipped_follow)
+            ar >> skipped;
+        for (std::uint64_t at = 0; skipped != 0; --skipped) {
+            ar >> at;
+            skipped_.insert(at);
+        }
     }
 
 private:
     static constexpr std::uint64_t keys_follow = std::uint64_t(1) << 63; // in the number of sessions
     static constexpr std::uint64_t evicted_follow = std::uint64_t(1) << 62;
+    static constexpr std::uint64_t skipped_follow = std::uint64_t(1) << 61;
 
     static std::string as_key(std::uint64_t client)
     {
@@ -174,6 +194,7 @@ private:
     detail::remembered_keys keys_;
     detail::remembered_keys evicted_; // the tombstones of clients
     detail::refused_clients refused_;
+    std::set<std::uint64_t> skipped_;
 };
 
 } // namespace perdure::detail

@@ -9,10 +9,12 @@
 #include <perdure/durable/detail/durable_types.hpp>
 #include <perdure/durable/detail/log/log_opener.hpp>
 #include <perdure/durable/detail/log/log_owner.hpp>
+#include <perdure/durable/detail/skips/skip_decision.hpp>
 #include <perdure/durable/detail/state_metrics.hpp>
 #include <perdure/durable/options.hpp>
 #include <perdure/world/detail/any_world.hpp>
 
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -48,6 +50,15 @@ public:
     virtual command_forms const* negotiated_versions() const = 0;
     /// Corrects the times of a new record by the clocks of the other members.
     virtual void correct_times(command_key&) = 0;
+    virtual std::uint32_t self() const = 0;
+    /// Marks this member's logged digests. It is not 0, and changes with the member's disk.
+    virtual std::uint32_t author() const = 0;
+    /// Whether a majority had other results, so that its state will be replaced.
+    virtual bool is_outvoted() const = 0;
+    /// See replicated_options::patience.
+    virtual std::chrono::nanoseconds patience() const = 0;
+    virtual skip_decision::support support_of(skip_decision::members const& throwers) const = 0;
+
     /// Starts a linearizable read. Returns its ticket for member_state::on_reads_confirmed.
     virtual std::uint64_t begin_read() = 0;
     /// Members compare the digests of each result and state, to detect a non-deterministic `apply`.
@@ -101,6 +112,9 @@ public:
     virtual void propose(std::span<std::byte const> record, error_code& ec) = 0;
     /// Why queries are refused: the state is known to be outdated.
     virtual error_code read_refusal() const { return {}; }
+
+    /// As propose(), but it has no deadline, and is decided with its bytes and without a caller.
+    virtual void propose_skip(skip_record::bytes const&, error_code& ec) { ec = errc::read_only; }
 
     /// Starts a snapshot, and returns the log's metadata to store in it. Returns std::nullopt if no
     /// snapshot may start now. Otherwise snapshot_taken() or snapshot_failed() follows.

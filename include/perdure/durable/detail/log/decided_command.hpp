@@ -20,6 +20,7 @@ struct decided_command {
     std::span<std::byte const> record{};
     bool awaited = false; ///< It is the oldest undecided command that was proposed here.
     error_code ec{};      ///< Why it is not applied.
+    bool is_own = false;  ///< A group: it was proposed here, even if its caller has timed out.
 };
 
 } // namespace perdure::detail

@@ -77,6 +77,7 @@ public:
     {
         replayed_ = std::move(done);
         disk_->newest_snapshot = next;
+        refused_ = {};
         replay_after_snapshot();
     }
 
@@ -180,6 +181,7 @@ private:
 
     void pass_on(position at, bytes record)
     {
+        target_.look_ahead(at, record);
         if (!refused_)
             refused_ = target_.replay({at, record});
     }

@@ -32,6 +32,10 @@ public:
 
     /// Reports a durable_progress. Returns false if the program has destroyed the state.
     virtual bool progress(durable_progress::stage, position until) = 0;
+    /// Shows a committed record that takes effect, before its replay. If a skip comes too late for
+    /// its command, the engine calls log_opener::replay again. So continue after a refusal.
+    virtual void look_ahead(position, std::span<std::byte const> record) = 0;
+
     /// Applies a committed command. Returns why the opening fails.
     virtual error_code replay(decided_command const&) = 0;
     /// False after loading a fuzzy snapshot, which may hold some effects of later commands. The

@@ -158,6 +158,15 @@ public:
             return;
         requests_.add_command(ticket, deadline, identity_expires(record));
     }
+    /// See command_log::propose_skip.
+    void propose_skip(bytes record, error_code& ec)
+    {
+        if (takes_part())
+            replica_.execute(record, ec);
+        else
+            ec = errc::closed;
+    }
+
     /// The number of commands that have waited for the settings, and must be proposed again now.
     std::size_t resumable() const noexcept
     {

@@ -67,6 +67,34 @@ public:
             ec = overloaded_by(command_limit::memory_budget);
         runner_->run_later(); // The step also corrects the budget, if the core has refused.
     }
+    void propose_skip(skip_record::bytes const& record, error_code& ec) override
+    {
+        auto const inside = runner_->enter();
+        core_.propose_skip(record, ec);
+        runner_->run_later();
+    }
+
+    std::uint32_t self() const override { return parts_.options.self; }
+    std::uint32_t author() const override
+    {
+        return static_cast<std::uint32_t>(core_.consensus().log().disk()) | 1;
+    }
+    bool is_outvoted() const override { return core_.verdict().is_outvoted(); }
+    std::chrono::nanoseconds patience() const override { return parts_.options.patience; }
+
+    skip_decision::support support_of(skip_decision::members const& throwers) const override
+    {
+        auto const& c = core_.consensus().members();
+        auto const has_thrown = [&](member_id id) { return throwers.contains(id); };
+        skip_decision::support s{is_majority(c, has_thrown), true, true};
+        for (auto const& m : c.members)
+            if (!has_thrown(m.id)) {
+                s.has_all = false;
+                s.has_all_connected = s.has_all_connected && !core_.settings().is_connected(m.id);
+            }
+        return s;
+    }
+
     std::uint64_t begin_read() override
     {
         runner_->run_later();
@@ -88,7 +116,8 @@ public:
 
     std::optional<std::vector<std::byte>> begin_snapshot() override
     {
-        return runner_->may_save() ? std::optional(core_.begin_saving()) : std::nullopt;
+        bool const may_save = runner_->may_save() && !parts_.replay.awaits_skip();
+        return may_save ? std::optional(core_.begin_saving()) : std::nullopt;
     }
     void snapshot_taken(position, bool whole, kept_snapshots const& kept) override
     {

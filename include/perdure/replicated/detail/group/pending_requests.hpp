@@ -136,6 +136,7 @@ public:
             d.at = c.index;
             d.record = c.bytes;
             d.awaited = c.ticket != 0 && take_awaited(c.ticket);
+            d.is_own = c.ticket != 0;
         }
         end_before(~std::uint64_t(0));
         bool const is_probe = todo.members_changed && repeats_members() && todo.commands.empty();

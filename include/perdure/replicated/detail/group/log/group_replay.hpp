@@ -5,6 +5,7 @@
 #define PERDURE_REPLICATED_DETAIL_GROUP_LOG_GROUP_REPLAY_HPP
 
 #include <perdure/detail/invariant.hpp>
+#include <perdure/durable/detail/commands/skip_record.hpp>
 #include <perdure/durable/detail/log/log_opener.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/detail/consensus/log_point.hpp>
@@ -50,6 +51,8 @@ public:
                      std::type_info const& state, durable_report& report)
     {
         report_ = &report;
+        failed_ = {}; // See replay_target::look_ahead.
+        restored_.reset();
         error_code ec;
         if (!resume.empty())
             replica_.restore(decode_log_point(resume, ec));
@@ -82,6 +85,8 @@ public:
             failed_ = restored_->take(at, record, target);
             return;
         }
+        if (restored_ && restored_->refusal())
+            return void(failed_ = restored_->refusal());
         restored_.reset(); // The new group was founded.
         pass_gap(at);
         next_ = at + 1;
@@ -105,6 +110,7 @@ public:
         if (!failed_) {
             pass_gap(next);
             examine_commands(target);
+            look_ahead(target, begins_alone() ? replica_.log().length() : replica_.log().chosen());
         }
         if (!failed_ && is_applying_ && !starts_without_entries()) {
             failed_ = make_error_code(boost::system::errc::resource_unavailable_try_again);
@@ -160,6 +166,13 @@ public:
         return newest;
     }
 
+    /// Whether the log has a skip_record that is not delivered yet. A corrected program applies its
+    /// command until then, and a snapshot with that effect could not be taken back.
+    bool awaits_skip() const noexcept
+    {
+        return replica_.point().index < (std::min)(last_skip_, replica_.log().length());
+    }
+
     /// The last entry of the snapshot.
     log_index loaded() const noexcept { return loaded_; }
     /// Whether this disk has lost a part of the log.
@@ -171,6 +184,8 @@ private:
     error_code end_restored(replay_target const& target, replicated_options const& options)
     {
         replica_.restore({}); // It never takes part in the lost group.
+        if (auto const ec = restored_->refusal())
+            return ec;
         return restored_->end(options, target, report_->detail);
     }
 
@@ -213,6 +228,8 @@ private:
         bool const takes_effect = e.kind() != entry_kind::configuration && point_.take(e.from());
         point_.index = at;
         point_.proposed = e.proposed();
+        if (takes_effect)
+            target.look_ahead(at, e.bytes());
         if (is_applying_ && takes_effect)
             failed_ = target.apply_early({.at = at, .record = e.bytes()});
         else if (is_applying_)
@@ -229,6 +246,23 @@ private:
         incomplete_ = true;
     }
 
+    /// Shows the entries in memory that the state will get next.
+    void look_ahead(replay_target& target, log_index last) const
+    {
+        auto const& all = replica_.log();
+        error_code ec;
+        for (auto point = point_;
+             !ec && all.base() <= point.index && point.index < (std::min)(last, all.length());) {
+            auto const e = all.at(++point.index);
+            if (e.kind() == entry_kind::lost)
+                return;
+            if (e.kind() == entry_kind::configuration)
+                point.members = decode_configuration(e.bytes(), ec);
+            else if (point.take(e.from()))
+                target.look_ahead(point.index, e.bytes());
+        }
+    }
+
     void examine_commands(replay_target& target)
     {
         auto const& all = replica_.log();
@@ -242,8 +276,11 @@ private:
     {
         std::string reason;
         error_code ec;
-        if (auto const e = replica_.log().at(i); e.kind() == entry_kind::command)
+        if (auto const e = replica_.log().at(i); e.kind() == entry_kind::command) {
             target.examine(e.bytes(), reason, ec);
+            if (skip_record_of(e.bytes()))
+                last_skip_ = (std::max)(last_skip_, i);
+        }
         if (ec && ec != errc::unsupported_version) {
             failed_ = ec;
             report_->detail = "log: entry " + std::to_string(i) + " " + reason;
@@ -282,6 +319,7 @@ private:
     position next_ = 1;
     error_code failed_;
     log_index loaded_ = 0;
+    log_index last_skip_ = 0;
     log_point point_{}; ///< After the last entry that the snapshot has, or that was dropped.
     std::size_t memory_max_ = unlimited;
     bool keeps_indexes_ = false;

@@ -125,6 +125,9 @@ public:
         return errc::acknowledged_data_lost;
     }
 
+    /// Why a command could not be applied. No later one was.
+    error_code refusal() const noexcept { return refusal_; }
+
     /// The index at which the new group begins, once end() has succeeded.
     log_index first() const noexcept { return first_; }
     /// The point after the last entry of a member that continues alone. Null after a restore.
@@ -135,16 +138,23 @@ private:
                           std::span<std::byte const> bytes, replay_target& target)
     {
         auto const at = ++point_.index;
-        if (kind == entry_kind::command && point_.take(from))
-            return target.replay({.at = at, .record = bytes});
+        if (kind == entry_kind::command && point_.take(from)) {
+            if (!is_alone_)
+                target.look_ahead(at, bytes);
+            if (!refusal_)
+                refusal_ = target.replay({.at = at, .record = bytes});
+            return {};
+        }
         error_code ec;
         if (kind == entry_kind::configuration)
             point_.members = decode_configuration(bytes, ec);
-        target.pass_over(at);
+        if (!refusal_)
+            target.pass_over(at);
         return ec;
     }
 
     log_point point_; ///< After the last entry that was applied.
+    error_code refusal_;
     bool is_alone_ = false;
     bool is_complete_ = false;
     log_index first_ = 0;
