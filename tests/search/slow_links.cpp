@@ -20,25 +20,34 @@ using namespace search;
 
 /** A group with default options and without faults, on links that are slow or long.
  *
- *  Members and a client send bursts of commands. The promises:
+ *  Each seed draws one situation. In all, every member applies each acknowledged command once, and
+ *  in the same order. The other promises:
+ *
+ *  Members and a client send bursts of commands over equal links.
  *  1. A burst succeeds if the links carry it in a fraction of the callers' patience.
  *  2. Once any burst has drained, commands are quick again at all members.
- *  3. Little is sent twice. A short burst causes at most one change of leader, and all bursts three.
- *  4. All members apply each acknowledged command once, and in the same order.
+ *  3. Little is sent twice, and the leader stays.
  *
- *  Other seeds have a fast network and a steady load, and draw a rate and a delay for each member:
+ *  Callers keep equal links full.
+ *  4. The leader stays, no call fails, and the commands use nearly all of the leader's link.
+ *
+ *  On a fast network with a steady load, single members get a rate and a delay, at once or gradually.
  *  5. While a majority is well connected, its commands are quick again within 10 s, and it leads.
- *  6. A frozen leader is replaced within 1.5 election timeouts, if a majority has good links without it.
+ *
+ *  A busy leader freezes, on a fast network or beside a slow member.
+ *  6. It is replaced within 1.5 election timeouts, if a majority has good links without it.
  */
 class slow_links {
 public:
     explicit slow_links(run const& r) : run_(r), simulator_(r.seed(), links_of(r))
     {
         perdure::member_id founders = 3;
-        if (has_uneven_links(r))
+        if (situation_of(r) == situation::uneven_links)
             r.draw("founders", founders, {4, 5, 5, 5}, 4);
-        else
+        else if (situation_of(r) == situation::bursts)
             r.draw("founders", founders, {2, 5});
+        else
+            r.draw("founders", founders, {5}, 2);
         perdure::replicated_options o{.directory = "disk", .group = "ledgers"};
         for (perdure::member_id id = 1; id <= founders; ++id)
             o.members.push_back({id, hosts_.emplace_back(simulator_, text('m', id)).address(7000)});
@@ -67,8 +76,12 @@ public:
             return made;
         });
         simulator_.trace().listen([this](simulation::trace_record const& t) {
+            auto const is_follower = [this](std::uint32_t id) {
+                return id != leader_ && id <= members_.size();
+            };
             if (t.event == simulation::event::bytes_delivered)
-                delivered_ += t.amount;
+                (is_follower(t.process) && is_follower(t.peer) ? between_followers_ : delivered_) +=
+                    t.amount;
         });
     }
 
@@ -79,7 +92,7 @@ public:
         for (auto const* const step : {"0", "1"}) {
             auto random = run_.random_for(text("burst ", step));
             if (run_.makes(step))
-                has_uneven_links(run_) ? uneven_links(random) : burst(random);
+                go_through(situation_of(run_), random);
         }
         check_histories();
         for (auto const& host : hosts_)
@@ -90,15 +103,41 @@ private:
     static constexpr std::uint64_t command_overhead =
         150; ///< In bytes, with its share of the answers.
 
-    static bool has_uneven_links(run const& r) { return r.random_for("uneven").chance(0.4); }
+    enum class situation : std::uint8_t { bursts, full_links, uneven_links, frozen_leader };
+
+    static situation situation_of(run const& r)
+    {
+        if (r.random_for("uneven").chance(0.4))
+            return situation::uneven_links;
+        using enum situation;
+        auto random = r.random_for("situation");
+        return one_of<situation>(random, {bursts, bursts, full_links, full_links, frozen_leader});
+    }
+    void go_through(situation s, random_stream& random)
+    {
+        switch (s) {
+        case situation::bursts:
+            return burst(random);
+        case situation::full_links:
+            return full_links(random);
+        case situation::uneven_links:
+            return uneven_links(random);
+        case situation::frozen_leader:
+            return frozen_leader(random);
+        }
+    }
+
     static simulation::options links_of(run const& r)
     {
         auto random = r.random_for("links");
         simulation::options o;
         o.network.stream_window = 4 << 20;
-        if (has_uneven_links(r))
+        auto const s = situation_of(r);
+        if (s == situation::uneven_links || s == situation::frozen_leader)
             return o;
-        auto const megabits = one_of<std::uint64_t>(random, {10, 10, 50, 100});
+        auto const megabits = s == situation::bursts
+                                  ? one_of<std::uint64_t>(random, {10, 10, 50, 100})
+                                  : one_of<std::uint64_t>(random, {2, 2, 5});
         note("with ", megabits, " Mbit/s");
         o.network.bytes_per_second = megabits * 125'000;
         r.draw("network.delay_min", o.network.delay_min, {5ms, 30ms, 150ms, 250ms}, 3);
@@ -133,19 +172,75 @@ private:
         auto const failure = execute(caller, count, size);
         note("  they end after ", simulator_.now() - began, ", and the links need ", ideal);
         reached(failure ? "overloaded link" : "burst on a slow link");
-        while (simulator_.now() < began + static_cast<int>(2 + elections_) * ideal + 1s)
+        while (simulator_.now() < began + 2 * ideal + 1s)
             pass();
         note("  ", delivered_, " bytes for ", needed, ", and ", elections_, " changes of leader");
         auto const heartbeats = members_.size() * members_.size() * 10'000 *
                                 static_cast<std::uint64_t>((simulator_.now() - began) / 1s);
         require_quick_commands("a group does not recover from a burst");
         require(!failure || ideal > 4s, "commands fail that the links can carry; ", failure);
-        elections_in_bursts_ += elections_;
-        require(elections_ <= 1 || (ideal > 5s && elections_in_bursts_ <= 3),
-                "a burst changes the leader ", elections_, " times");
-        // A new leader must send the uncommitted commands once more.
-        require(delivered_ <= (1 + elections_) * needed * 5 / 4 + heartbeats,
-                "a burst is sent repeatedly; ", delivered_, " bytes for ", needed);
+        require(elections_ == 0, "a burst changes the leader; ", elections_, " times");
+        require(delivered_ <= needed * 5 / 4 + heartbeats, "a burst is sent repeatedly; ",
+                delivered_, " bytes for ", needed);
+    }
+
+    /// Each caller begins its next command when the last one has ended.
+    void full_links(random_stream& random)
+    {
+        auto size = one_of<std::uint64_t>(random, {10'000, 10'000, 100'000, 900'000});
+        while (time_for(size * members_.size()) + 4 * round_trip() > 8s)
+            size = size * 3 / 4; // One command must fit into the callers' patience.
+        auto const each = time_for((size + command_overhead) * (members_.size() - 1));
+        auto const callers = static_cast<std::size_t>(std::max<std::int64_t>(5s / each, 1));
+        auto const* const where = one_of<char const*>(random, {"leader", "members", "client"});
+        note(simulator_.now(), ' ', callers, " callers in the ", where, " send commands of ", size,
+             " bytes, while m", leader_, " leads");
+
+        constexpr auto length = 25s;
+        auto const end = simulator_.now() + length;
+        auto const ended = ended_;
+        failure_ = {};
+        elections_ = delivered_ = between_followers_ = 0;
+        for (std::size_t i = 0; i != callers; ++i)
+            begin_commands(*where == 'l'   ? leader_ - 1
+                           : *where == 'm' ? (leader_ + i) % members_.size()
+                                           : members_.size(),
+                           1, size, end);
+        while (simulator_.now() < end)
+            pass();
+        auto const done = static_cast<std::int64_t>(ended_ - ended);
+        await_commands();
+        reached("links that stay full");
+        require(elections_ == 0, "equal links change the leader; ", elections_, " times");
+        require(!failure_, "commands fail that the links can carry; ", failure_);
+        auto const followers = members_.size() - 1;
+        note("  followers exchange ", between_followers_, " bytes, and the leader ", delivered_);
+        require(between_followers_ <= followers * delivered_ / 3,
+                "measurements load the links too much; ", between_followers_, " bytes");
+        // The link rests while the commands of a few callers travel to the leader.
+        auto const rest = callers < 8 ? time_for(size) + 2 * round_trip() : duration();
+        auto const possible = (length - time_for(size * callers)) / (each + rest);
+        note("  ", done, " commands end, and the links can carry ", possible);
+        require(done + 1 >= possible * 85 / 100, "commands leave full links unused; ", done, " of ",
+                possible);
+        simulator_.run_for(2 * each);
+        require_quick_commands("a group does not recover from full links");
+    }
+
+    void frozen_leader(random_stream& random)
+    {
+        auto const size = one_of<std::uint64_t>(random, {10, 256, 10'000});
+        auto const caller = (leader_ + random.below(members_.size() - 1)) % members_.size();
+        note(simulator_.now(), " 8 callers in ", hosts_[caller].name, " send ", size, " bytes");
+        auto const freezes_at = simulator_.now() + 600ms + 1ms * static_cast<int>(random.below(75));
+        while (simulator_.now() < freezes_at) {
+            begin_commands(caller, 8, size);
+            simulator_.run_for(10ms);
+        }
+        begin_commands(caller, 8, size);
+        require_failover(caller, "frozen leader under load");
+        while (simulator_.now() < freezes_at + 5s)
+            pass();
     }
 
     void limit_link(std::size_t member, std::uint64_t rate, duration delay)
@@ -154,11 +249,16 @@ private:
                                                        delay);
     }
 
-    /// Gives a minority slow links, most often with the leader among them. @returns the others.
-    std::vector<std::size_t> draw_links(random_stream& random)
+    struct slow_link {
+        std::size_t member = 0;
+        std::uint64_t rate = 0;
+        duration delay{};
+    };
+    /// Draws slow links for a minority, most often with the leader among them.
+    /// @param good  all members; it keeps the others
+    std::vector<slow_link> draw_links(random_stream& random, std::vector<std::size_t>& good)
     {
-        std::vector<std::size_t> good(members_.size());
-        std::iota(good.begin(), good.end(), 0);
+        std::vector<slow_link> slow;
         std::uint64_t const thinnest = run_.has("connections") ? 125'000 : 20'000;
         for (auto left = 1 + random.below(2); left != 0 && 2 * (good.size() - 1) > members_.size();
              --left) {
@@ -170,16 +270,18 @@ private:
                                          : one_of<duration>(random, {0ms, 0ms, 50ms});
             note(simulator_.now(), ' ', hosts_[*bad].name, " gets ", rate,
                  " bytes a second and a delay of ", delay, ", while m", leader_, " leads");
-            limit_link(*bad, rate, delay);
+            slow.push_back({*bad, rate, delay});
             good.erase(bad);
         }
-        return good;
+        return slow;
     }
 
     void uneven_links(random_stream& random)
     {
         pass();
-        auto const good = draw_links(random);
+        std::vector<std::size_t> good(members_.size());
+        std::iota(good.begin(), good.end(), 0);
+        auto const slow = draw_links(random, good);
         auto const caller = good[random.below(good.size())];
         bool const uses_client = random.chance(0.3);
         note("  200 kB a second come from ", uses_client ? "the client" : hosts_[caller].name);
@@ -187,8 +289,15 @@ private:
             for (auto const end = simulator_.now() + time; simulator_.now() < end; pass())
                 begin_commands(from, 1, 10'000);
         };
-        load_for(run_.has("connections") ? 20s
-                                         : 10s); // Those have the timeout of their slowest process.
+        int const steps = random.chance(0.3) ? 10 : 1;
+        note("  the links change in ", steps, " steps");
+        for (int step = 1; step <= steps; ++step) {
+            load_for(step == 1 ? 0ms : 500ms);
+            for (auto const& [member, rate, delay] : slow)
+                limit_link(member, rate << (steps - step) / 2, delay * step / steps);
+        }
+        // Shared connections have the timeout of their slowest process.
+        load_for(run_.has("connections") ? 20s : 10s);
         leader_ = members_[caller]->group().status().leader; // A slow member may not know yet.
         elections_ = 0;
         slowest_ = {};
@@ -199,7 +308,8 @@ private:
                 "a well connected majority makes no progress; ", ended_ - ended,
                 " commands end, after up to ", slowest_, statuses());
         if (2 * (good.size() - 1) > members_.size() && !run_.has("connections"))
-            require_failover(good[good[0] == leader_ - 1 ? 1 : 0]);
+            require_failover(good[good[0] == leader_ - 1 ? 1 : 0],
+                             "frozen leader beside a slow member");
 
         note(simulator_.now(), " all links are good again");
         for (std::size_t i = 0; i != members_.size(); ++i)
@@ -208,12 +318,12 @@ private:
         require_quick_commands("a group does not recover from slow links");
     }
 
-    void require_failover(std::size_t caller)
+    void require_failover(std::size_t caller, char const* name)
     {
         auto const& frozen = hosts_[leader_ - 1].name;
         auto const began = simulator_.now();
         note(began, ' ', frozen, " freezes");
-        reached("frozen leader beside a slow member");
+        reached(name);
         simulator_.freeze(frozen);
         auto const ec = execute(caller, 1, 10);
         // execute() looks every 50 ms.
@@ -233,7 +343,9 @@ private:
         }
     }
 
-    void begin_commands(std::size_t caller, std::uint64_t count, std::uint64_t size)
+    /// Until `repeats_until`, another command follows each one that succeeds.
+    void begin_commands(std::size_t caller, std::uint64_t count, std::uint64_t size,
+                        duration repeats_until = {})
     {
         ledger_access* const at = caller == members_.size() ? client_ : members_[caller];
         begun_ += count;
@@ -248,18 +360,24 @@ private:
                                     failure_ = ec;
                                 else
                                     acknowledged_.insert(id);
+                                if (!ec && simulator_.now() < repeats_until)
+                                    begin_commands(caller, 1, size, repeats_until);
                             });
             }
         });
+    }
+    void await_commands()
+    {
+        for (auto const end = simulator_.now() + 60s; ended_ != begun_ && simulator_.now() < end;)
+            pass();
+        require(ended_ == begun_, "an operation never completes;", statuses());
     }
     /// Runs concurrent commands to their ends, and returns the last error.
     error_code execute(std::size_t caller, std::uint64_t count, std::uint64_t size)
     {
         failure_ = {};
         begin_commands(caller, count, size);
-        for (auto const end = simulator_.now() + 60s; ended_ != begun_ && simulator_.now() < end;)
-            pass();
-        require(ended_ == begun_, "an operation never completes;", statuses());
+        await_commands();
         return failure_;
     }
 
@@ -308,8 +426,8 @@ private:
     std::set<command_id> acknowledged_;
     perdure::member_id leader_ = 0;
     std::uint64_t delivered_ = 0, elections_ = 0; ///< Since the last burst began.
-    std::uint64_t elections_in_bursts_ = 0;
-    std::uint64_t begun_ = 0, ended_ = 0; ///< Commands.
+    std::uint64_t between_followers_ = 0;         ///< These bytes do not count as `delivered_`.
+    std::uint64_t begun_ = 0, ended_ = 0;         ///< Commands.
     duration slowest_{};
     error_code failure_;
     simulation::cluster simulator_;

@@ -186,6 +186,21 @@ TEST_CASE("replica: a leader whose process has ended is replaced at once, by one
     }
 }
 
+TEST_CASE("replica: after a leader has ended, the longest log goes first", "[replicated][core]")
+{
+    for (std::uint64_t seed = 1; seed <= 20; ++seed) {
+        CAPTURE(seed);
+        running g(calling(3, seed));
+        auto const old = g.leader();
+        auto const ahead = g.follower(seed % 2), behind = g.follower(1 - seed % 2);
+        g.cut(old, behind);
+        g.gap(ahead);
+        g.crash(old);
+        CHECK(g.gap(ahead) < timeout / 8);
+        CHECK(g.leader() == ahead);
+    }
+}
+
 TEST_CASE("replica: where the first in turn stands still, the next one leads", "[replicated][core]")
 {
     running g(calling(5));

@@ -8,6 +8,7 @@
 #include <perdure/durable/detail/problem_list.hpp>
 #include <perdure/replicated/client.hpp>
 #include <perdure/replicated/detail/consensus/catch_up.hpp>
+#include <perdure/replicated/detail/consensus/link_measurement.hpp>
 #include <perdure/replicated/detail/consensus/transit.hpp>
 #include <perdure/replicated/detail/group/network/member_links.hpp>
 #include <perdure/replicated/detail/group/network/tail_exchange.hpp>
@@ -18,9 +19,11 @@
 #include <algorithm>
 #include <array>
 #include <chrono>
+#include <cmath>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <numeric>
 #include <optional>
 #include <span>
 #include <sstream>
@@ -105,11 +108,14 @@ public:
             at(id).async_execute(std::string(size, 'x'), [](error_code, std::size_t) {});
     }
     /// Runs until the living members have applied so many bytes. @returns the network's traffic.
-    double traffic_until(std::size_t bytes)
+    /// @param of  counts only the connections of this member; 0: all
+    double traffic_until(std::size_t bytes, member_id of = 0)
     {
         std::uint64_t traffic = 0;
         machines.trace().listen([&](simulation::trace_record const& r) {
-            traffic += r.event == simulation::event::bytes_delivered ? r.amount : 0;
+            if (r.event == simulation::event::bytes_delivered &&
+                (of == 0 || r.process == of || r.peer == of))
+                traffic += r.amount;
         });
         for (member_id id = 1; id <= 3; ++id)
             CHECK(machines.run_until(
@@ -237,6 +243,54 @@ TEST_CASE("transit: only the response to a later heartbeat proves a delivery", "
     CHECK(!t.carries(12, attempt));
 }
 
+TEST_CASE("link measurement: only links that are clearly faster for seconds succeed",
+          "[replicated][core]")
+{
+    // The links carry the copies one after the other, which favours the first quorum most.
+    struct row {
+        char const* name;
+        double leader, own; ///< In bytes a second.
+        std::chrono::milliseconds distance;
+        double burst; ///< The bytes that a traffic shaper lets pass at once.
+        bool succeeds;
+    };
+    auto const r = GENERATE(row{"equal", 250e3, 250e3, 0ms, 0, false},
+                            row{"slightly faster", 250e3, 450e3, 0ms, 0, false},
+                            row{"much faster", 250e3, 2e6, 0ms, 0, true},
+                            row{"equal behind a shaper", 250e3, 250e3, 0ms, 200e3, false},
+                            row{"equal beyond the limit", 125e6, 125e6, 0ms, 0, false},
+                            row{"faster beyond the limit", 25e6, 1e9, 0ms, 0, true},
+                            row{"equal, and too thin for a rate", 0, 20e3, 0ms, 0, false},
+                            row{"almost as late", 1e3, 1e9, 55ms, 0, false},
+                            row{"much nearer", 1e3, 1e9, 20ms, 0, true});
+    std::size_t const voters = GENERATE(3U, 5U, 7U);
+    CAPTURE(r.name, voters);
+    std::vector<member_id> peers(voters - 2);
+    std::iota(peers.begin(), peers.end(), 2);
+
+    detail::link_measurement m;
+    time_point now{};
+    std::uint64_t heartbeat = 0;
+    auto burst = r.burst;
+    do {
+        m.begin_round({++heartbeat, peers, voters / 2, 60ms, 1 << 20}, {r.leader, true, 100ms},
+                      now);
+        auto arrival = now + r.distance;
+        for (auto const& [to, bytes] : m.take_fillers()) {
+            REQUIRE(bytes <= 1U << 20);
+            auto const passes = std::min(burst, static_cast<double>(bytes));
+            burst -= passes;
+            arrival += 1ns * std::llround((static_cast<double>(bytes) - passes) * 1e9 / r.own);
+            m.on_response(to, heartbeat - 1, now); // It has left before the filler.
+            m.on_response(to, heartbeat, arrival);
+        }
+        m.end_round(now += 75ms);
+    } while (m.is_running() && heartbeat != 100);
+    CHECK(m.result().has_value() == r.succeeds);
+    CHECK(now - time_point() < (r.succeeds || r.burst != 0 ? 2100ms : 400ms));
+    CHECK(!m.is_due(now));
+}
+
 TEST_CASE(
     "tail exchange: a long message travels in parts, without the entries that its receiver has",
     "[replicated][core]")
@@ -352,9 +406,11 @@ TEST_CASE("slow links: a full link causes no election and no repetition", "[repl
                                                  {1000, true, false}}));
     CAPTURE(count, forwards, shares);
     constexpr std::size_t bytes = 1'800'000;
-    slow_group g(700'000, 2ms, shares); // The burst ends before link_watch::patience.
+    slow_group g(700'000, 2ms, shares);
     g.submit(forwards ? g.follower : g.leader, count, bytes / count);
-    CHECK(g.traffic_until(bytes) / bytes < (forwards ? 3.3 : 2.3));
+    auto const traffic = g.traffic_until(bytes, g.leader) / bytes; // Followers exchange filler.
+    CHECK(traffic > 2);
+    CHECK(traffic < (forwards ? 3.3 : 2.3));
     CHECK(!g.has_lost_leader);
 
     g.machines.run_for(10s); // The timeout returns to the configured one.
@@ -409,6 +465,20 @@ TEST_CASE("slow links: a connection that stalls in a burst causes no election", 
     g.machines.run_for(600ms);
     g.machines.heal();
     g.traffic_until(600'000);
+    CHECK(!g.has_lost_leader);
+}
+
+TEST_CASE("slow links: a follower that hears nothing of a burst keeps the leader",
+          "[replicated][sim]")
+{
+    slow_group g(250'000, 2ms);
+    g.machines.run_for(GENERATE(0ms, 25ms, 50ms));
+    g.submit(g.leader, 1, 100'000);
+    g.machines.run_for(30ms); // The announcement has arrived, and no frame with entries has.
+    g.machines.isolate(g.name(g.leader));
+    g.machines.run_for(600ms);
+    g.machines.heal();
+    g.traffic_until(100'000);
     CHECK(!g.has_lost_leader);
 }
 
@@ -553,6 +623,24 @@ TEST_CASE("slow links: each bad leader in turn is replaced, and does not lead ne
     CHECK(g.leaders.back() != bad);
 }
 
+TEST_CASE("slow links: the member with the fastest links succeeds a slow leader",
+          "[replicated][sim]")
+{
+    // Member 5 has the highest id. Its link is no better than the leader's, or only a little.
+    auto const [rate, delay] = GENERATE(
+        table<std::uint64_t, simulation::duration>({{150'000, 0ms}, {900'000, 0ms}, {0, 20ms}}));
+    CAPTURE(rate, delay.count());
+    uneven_group g(5);
+    g.limit(1, 150'000);
+    g.limit(5, rate, delay);
+    g.load(g.at(2), 10'000, 200ms);
+    g.machines.run_for(5s);
+    REQUIRE(g.leaders.size() == 1); // No timeout has chosen the successor.
+    g.machines.run_for(3s);
+    REQUIRE(g.leaders.size() == 2);
+    CHECK(g.leaders.back() != 5);
+}
+
 TEST_CASE("slow links: a leader stays if no other would do better", "[replicated][sim]")
 {
     uneven_group g;
@@ -571,11 +659,17 @@ TEST_CASE("slow links: a leader stays if no other would do better", "[replicated
         for (member_id id = 1; id <= 3; ++id)
             g.limit(id, 0, 20ms);
     }
+    SECTION("the others are hardly nearer")
+    {
+        g.limit(1, 0, 20ms);
+        g.limit(2, 0, 13ms);
+        g.limit(3, 0, 13ms);
+    }
     CHECK(g.calls_within(20s).failed == 0);
     CHECK(g.leaders.size() == 1);
 }
 
-TEST_CASE("slow links: equally thin links cause few elections, and are named as the cause",
+TEST_CASE("slow links: equally thin links cause no election, and are named as the cause",
           "[replicated][sim]")
 {
     uneven_group g;
@@ -588,9 +682,7 @@ TEST_CASE("slow links: equally thin links cause few elections, and are named as 
     bool const uses_client = GENERATE(true, false);
     CAPTURE(uses_client);
     uses_client ? g.load(c, 10'000, 50ms) : g.load(g.at(1), 10'000, 50ms);
-    g.machines.run_for(1min);
-    auto const early = g.leaders.size();
-    CHECK(early <= 4);
+    g.machines.run_for(20s);
     auto const names_the_leader = [&](member_id id) {
         return std::ranges::any_of(g.at(id).status().problems, [&](health_problem const& p) {
             return p.kind == problem_kind::calls_time_out &&
@@ -601,10 +693,10 @@ TEST_CASE("slow links: equally thin links cause few elections, and are named as 
         return std::max({g.at(1).state().count, g.at(2).state().count, g.at(3).state().count});
     };
     auto const before = applied();
-    g.machines.run_for(2min);
+    g.machines.run_for(30s);
     CHECK(applied() - before >
-          std::size_t{120} * 100'000); // The leader can send 125 kB a second to each follower.
-    CHECK(g.leaders.size() == early);
+          std::size_t{30} * 100'000); // The leader can send 125 kB a second to each follower.
+    CHECK(g.leaders.size() == 1);
     CHECK((names_the_leader(1) || names_the_leader(2) || names_the_leader(3)));
 
     g.is_loading = false;
@@ -681,11 +773,7 @@ TEST_CASE("slow links: equally thin links recover from a passing overload", "[re
     g.machines.run_for(1ms);
     basic_replicated_client<byte_count, std::string, simulation::world> c(
         g.machines.world_of("client"), {.members = g.listed});
-    for (int round = 0; round != 4; ++round) {
-        if (round == 2) { // The first overload costs an election, and with it a few calls.
-            CHECK(g.calls.failed < g.calls.done / 10);
-            g.calls = {};
-        }
+    for (int round = 0; round != 2; ++round) {
         for (auto const& [interval, length] : {std::pair(100ms, 30s), {55ms, 8s}}) {
             g.is_loading = true;
             g.load(c, 10'000, interval);
@@ -695,7 +783,7 @@ TEST_CASE("slow links: equally thin links recover from a passing overload", "[re
         }
     }
     CHECK(g.calls.failed == 0);
-    CHECK(g.leaders.size() <= 3);
+    CHECK(g.leaders.size() == 1);
 }
 
 TEST_CASE("slow links: a distant member gets its vote, and takes a handover", "[replicated][sim]")

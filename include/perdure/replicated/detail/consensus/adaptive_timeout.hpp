@@ -62,7 +62,11 @@ public:
     /// The same without that margin, which a longer route gets too for a while.
     bool is_slow(member_id id, duration configured) const
     {
-        return round_trips * round_trip(id) > configured;
+        return round_trip(id) > longest_good_round_trip(configured);
+    }
+    static duration longest_good_round_trip(duration configured)
+    {
+        return configured / round_trips;
     }
     /// Whether such a round trip has waited in no queue that matters.
     bool is_prompt(member_id id, duration round_trip, duration configured) const

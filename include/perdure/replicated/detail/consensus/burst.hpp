@@ -7,7 +7,9 @@
 #include <cstddef>
 
 // A burst overflows the queue of a slow link. TCP then delivers nothing for one or two of its own
-// timeouts, of 200 ms and 400 ms, and no earlier round trip gives a warning.
+// timeouts, of 200 ms and 400 ms, and no earlier round trip gives a warning. The entries for
+// one follower may also keep another from hearing anything. So a leader announces each burst to its
+// followers, ahead of all those entries.
 
 namespace perdure::detail {
 

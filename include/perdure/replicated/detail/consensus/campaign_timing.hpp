@@ -16,6 +16,7 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <utility>
 
 // When a member may campaign and with which ballot, and when it may promise to a candidate. Only
 // read leases depend on these times for their safety.
@@ -69,6 +70,20 @@ inline std::chrono::nanoseconds election_backoff(member_view const& me)
     return me.options.election_timeout * (std::min)(doubled, election_backoff_max);
 }
 
+/// After a quorum has rejected a leader that still runs, the member with the fastest links goes
+/// first. Members without a successful measurement wait for all others. The election timer cannot
+/// keep that order, because its timeout has just fallen, and so expired for all at once.
+inline time_point turn_after_rejection(member_view const& me)
+{
+    auto const& [leader, at, measured] = me.connections.watch().last_rejection();
+    if (!leader || leader != me.election_timer.leader() ||
+        (leader.member != me.options.self && !me.connections.is_connected(leader.member)))
+        return (time_point::min)();
+    // A round takes a fifth of the timeout at most. Turns separate members with equal links.
+    return at + (measured ? 8 * *measured + me.election_timer.wait_for_turn()
+                          : 3 * me.options.election_timeout);
+}
+
 /// The time from which this member may campaign, unless it hears of a leader.
 inline time_point election_deadline(member_view const& me)
 {
@@ -88,11 +103,13 @@ inline time_point election_deadline(member_view const& me)
                            ? me.options.election_timeout
                        : lags ? me.options.election_timeout / 2
                               : std::chrono::nanoseconds(0);
-    return (std::max)(expiry, me.election_timer.due() + delay + election_backoff(me));
+    return (std::max)(
+        {expiry, turn_after_rejection(me), me.election_timer.due() + delay + election_backoff(me)});
 }
 
 /// Starts the election early if a quorum cannot connect to the leader, or rejects it. Those members
-/// campaign in descending order of ids, because the highest id wins among concurrent ballots.
+/// take turns. The longest log goes first, because it need not catch up, and then the highest id,
+/// which wins among concurrent ballots.
 /// @returns whether there is such a quorum.
 inline bool check_leader_reachable(member_view const& me, election& timer, time_point now)
 {
@@ -100,11 +117,16 @@ inline bool check_leader_reachable(member_view const& me, election& timer, time_
     if (!leader || !me.quorum)
         return false;
     std::size_t disconnected = me.is_voter() && me.unreachable_leader() ? 1 : 0;
+    // While entries still arrive, each member's own log looks longer than the others' reports.
+    bool const logs_grow = me.connections.is_connected(leader.member);
+    auto const rank = [&](log_index length, member_id id) {
+        return std::pair(logs_grow ? 0 : length, id);
+    };
     std::size_t turn = 0;
     for (auto const& r : me.heartbeats.reports())
         if (r.misses == leader && me.is_active(r, now) && pulse::counts(r, me.applied.members)) {
             ++disconnected;
-            turn += r.id > me.options.self;
+            turn += rank(r.length, r.id) > rank(me.log.length(), me.options.self);
         }
     auto const [promises, acceptances] = me.quorum->sizes();
     bool const is_missed = disconnected >= (std::max)(promises, acceptances);

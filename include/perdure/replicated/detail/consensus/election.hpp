@@ -14,7 +14,6 @@
 
 namespace perdure::detail {
 
-class replica_elections;
 struct replica_state;
 
 /** The election timer: decides when a member may campaign.
@@ -85,8 +84,12 @@ public:
         auto const timed_out = quorum_contact_ + timeout_ + jitter();
         if (unreachable_since_ <= quorum_contact_)
             return timed_out;
-        return (std::min)(timed_out,
-                          unreachable_since_ + timeout_ / 8 * static_cast<std::int64_t>(turn_));
+        return (std::min)(timed_out, unreachable_since_ + wait_for_turn());
+    }
+    /// The time that the last call of missed() has left to the others.
+    std::chrono::nanoseconds wait_for_turn() const
+    {
+        return timeout_ / 8 * static_cast<std::int64_t>(turn_);
     }
 
     /// Grants a read lease. Until `until`, only the leader with ballot `to` may get a promise, so
@@ -108,7 +111,6 @@ public:
     }
 
 private:
-    friend detail::replica_elections;
     friend detail::replica_state;
 
     void draw_jitter()

@@ -5,12 +5,10 @@
 #define PERDURE_REPLICATED_DETAIL_CONSENSUS_LEADER_ENTRIES_HPP
 
 #include <perdure/replicated/detail/consensus/entry.hpp>
-#include <perdure/replicated/detail/consensus/pulse.hpp>
 #include <perdure/time.hpp>
 
 #include <algorithm>
 #include <chrono>
-#include <utility>
 
 namespace perdure::detail {
 
@@ -22,13 +20,9 @@ class leader_entries {
 public:
     using duration = std::chrono::nanoseconds;
 
-    /// @param own  the length of this member's log
-    void update(member_report const& leader, log_index own, time_point now)
+    /// Takes the lengths of the leader's log, and of this member's.
+    void update(log_index reported, log_index own, time_point now)
     {
-        auto const reported = leader.length;
-        reported_at_ = leader.asked;
-        if (std::exchange(reported_, reported) != reported)
-            grew_at_ = reported_at_;
         if (own >= awaited_) {
             last_took_ = own < reported && awaited_ != 0 ? now - awaited_since_ : duration(0);
             awaited_ = own < reported ? reported : 0;
@@ -41,12 +35,8 @@ public:
     {
         return awaited_ == 0 ? duration(0) : (std::max)(last_took_, now - awaited_since_);
     }
-    /// Whether the leader's log has grown in the second before its last report.
-    bool grows() const { return reported_at_ < grew_at_ + std::chrono::seconds(1); }
 
 private:
-    log_index reported_ = 0;
-    time_point reported_at_{}, grew_at_{};
     log_index awaited_ = 0; ///< 0: this member has all entries.
     time_point awaited_since_{};
     duration last_took_{0};

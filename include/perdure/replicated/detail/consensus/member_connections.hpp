@@ -11,6 +11,7 @@
 #include <perdure/replicated/detail/consensus/burst.hpp>
 #include <perdure/replicated/detail/consensus/entry.hpp>
 #include <perdure/replicated/detail/consensus/leader_entries.hpp>
+#include <perdure/replicated/detail/consensus/link_measurement.hpp>
 #include <perdure/replicated/detail/consensus/link_watch.hpp>
 #include <perdure/replicated/detail/consensus/message_bodies.hpp>
 #include <perdure/replicated/detail/consensus/pulse.hpp>
@@ -20,7 +21,10 @@
 
 #include <algorithm>
 #include <chrono>
+#include <cstddef>
+#include <cstdint>
 #include <optional>
+#include <vector>
 
 namespace perdure::detail {
 
@@ -62,7 +66,15 @@ public:
     void on_disconnected(member_id id)
     {
         all_.erase(id);
+        std::erase(takes_filler_, id);
         measured_.on_disconnected(id);
+    }
+    /// Until its connection ends, that peer may get filler of up to so many bytes.
+    void allow_filler(member_id id, std::size_t bytes_max)
+    {
+        std::erase(takes_filler_, id);
+        takes_filler_.push_back(id);
+        filler_bytes_max_ = bytes_max;
     }
     /// Peers that get no heartbeats can prove no delivery.
     void on_members_changed(pulse const& heartbeats)
@@ -102,6 +114,7 @@ public:
         auto const round_trip = now - r.heartbeat_sent_at;
         measured_.on_response(from, round_trip, t->is_loaded());
         t->on_response(r.round, measured_.is_prompt(from, round_trip, configured_));
+        watch_.measurement().on_response(from, r.round, now);
         if (from != leader.member || r.known_leader != leader)
             return;
         if (r.since_quorum_contact > heartbeat_interval() + configured_ / 5)
@@ -125,8 +138,11 @@ public:
     /// Call it with each regular round of heartbeats.
     void on_heartbeats(standing const& s, time_point now)
     {
+        std::uint64_t leader_traffic = 0;
         for (auto const& r : s.heartbeats.reports())
             if (auto* const t = find(r.id)) {
+                if (auto const bytes = t->take_traffic(); r.id == s.leader.member)
+                    leader_traffic = bytes;
                 if (auto const wait = t->take_wait())
                     measured_.on_waiting(r.id, *wait);
                 if (t->waits_behind_burst())
@@ -137,10 +153,13 @@ public:
         measured_at_ = now;
         measured_.tick(configured_, elapsed);
         quorum_timeout_ = quickest_quorum(s, now);
-        watch_.set_voters(count_voters(s.members, [](member_id) { return true; }));
-        if (any())
-            watch_.tick(s.leader, judge_leader(s, now),
-                        (std::min)(elapsed, 2 * heartbeat_interval()), now);
+        if (!any())
+            return;
+        note_leader_traffic(leader_traffic, elapsed);
+        watch_.tick(s.leader, judge_leader(s, now), (std::min)(elapsed, 2 * heartbeat_interval()),
+                    now);
+        if (watch_.wants_round(now))
+            measure_links(s, now);
     }
 
 private:
@@ -174,15 +193,59 @@ private:
         auto const& report = *s.heartbeats.find(leader);
         if (s.leader != watch_.leader())
             entries_ = {};
-        entries_.update(report, s.follows ? s.length : report.length, now);
+        entries_.update(report.length, s.follows ? s.length : report.length, now);
         if (entries_.delay(now) <= shortest_ && !is_slow(leader))
             return leader_link::good;
-        if (!is_quorum(s.members, [&](member_id id) {
-                return id == s.self || (id != leader && answers(s, id, now) && !is_slow(id));
-            }))
-            return leader_link::slow_like_others;
-        bool const is_full = s.length < report.length || find(leader)->has_entries();
-        return is_full && !entries_.grows() ? leader_link::draining : leader_link::slow_alone;
+        auto const is_good = [&](member_id id) { return id == s.self || looks_good(s, id, now); };
+        return is_quorum(s.members, is_good) ? leader_link::slow_alone
+                                             : leader_link::slow_like_others;
+    }
+
+    /// Whether that member could take the leader's place in a quorum.
+    bool looks_good(standing const& s, member_id id, time_point now) const
+    {
+        return id != s.leader.member && answers(s, id, now) && !is_slow(id);
+    }
+
+    /// Keeps a moving average, which bridges the stalls of an overloaded connection.
+    void note_leader_traffic(std::uint64_t bytes, duration elapsed)
+    {
+        auto const seconds = std::chrono::duration<double>(elapsed).count();
+        leader_rate_ +=
+            (static_cast<double>(bytes) - leader_rate_ * seconds) / (std::max)(seconds, 2.0);
+    }
+
+    /// Precondition: the leader's link is slow.
+    void measure_links(standing const& s, time_point now)
+    {
+        auto const is_voter = [&](member_id id) {
+            auto const* const m = s.members.find(id);
+            return m && m->role == member_role::voter;
+        };
+        auto const needed = larger_quorum(s.members) - 1;
+        std::vector<member_id> peers;
+        for (auto const id : takes_filler_)
+            if (is_voter(id) && looks_good(s, id, now))
+                peers.push_back(id);
+        if (!is_voter(s.self) || needed == 0)
+            return;
+        if (peers.size() < needed)
+            peers.clear(); // The round fails anyway.
+
+        auto const leader = s.leader.member;
+        auto const followers = std::ranges::count_if(
+            s.heartbeats.reports(), [&](member_report const& r) { return is_connected(r.id); });
+        watch_.measurement().begin_round(
+            {.heartbeat = s.heartbeats.round() + 1,
+             .peers = peers,
+             .needed = needed,
+             .longest = adaptive_timeout::longest_good_round_trip(configured_),
+             .bytes_max = filler_bytes_max_},
+            {.bytes_per_second = leader_rate_ * static_cast<double>(followers),
+             .has_backlog = s.length < s.heartbeats.find(leader)->length ||
+                            find(leader)->has_entries() || is_arriving(leader),
+             .delay = (std::max)(entries_.delay(now), measured_.round_trip(leader))},
+            now);
     }
 
     duration configured_, shortest_;
@@ -190,6 +253,9 @@ private:
     adaptive_timeout measured_;
     link_watch watch_;
     leader_entries entries_;
+    double leader_rate_ = 0; ///< The bytes a second between the leader and this member.
+    std::vector<member_id> takes_filler_;
+    std::size_t filler_bytes_max_ = 0;
     std::optional<time_point> measured_at_;
     id_map<member_id, transit> all_;
 };

@@ -12,6 +12,7 @@
 #include <perdure/replicated/detail/consensus/command_queue.hpp>
 #include <perdure/replicated/detail/consensus/entry.hpp>
 #include <perdure/replicated/detail/consensus/leadership.hpp>
+#include <perdure/replicated/detail/consensus/link_measurement.hpp>
 #include <perdure/replicated/detail/consensus/log.hpp>
 #include <perdure/replicated/detail/consensus/log_point.hpp>
 #include <perdure/replicated/detail/consensus/membership.hpp>
@@ -294,6 +295,28 @@ public:
             t->on_written(written, s_.heartbeats.round() + 1);
             t->on_arriving(arriving, now);
         }
+    }
+    /// Whether the receiver of this message of a step should get an on_burst() ahead of all of them.
+    bool announces_burst(outgoing_message const& sent)
+    {
+        if (sent.message.kind != message_kind::accept || entry_count(sent.message) == 0)
+            return false;
+        auto* const t = s_.connections.find(sent.to);
+        return t && t->swells_burst(sent.message);
+    }
+    void on_burst(member_id from)
+    {
+        if (auto* const t = s_.connections.find(from); t && s_.heartbeats.find(from))
+            t->on_burst(s_.heartbeats.round() + 1);
+    }
+    void allow_filler(member_id id, std::size_t bytes_max)
+    {
+        s_.connections.allow_filler(id, bytes_max);
+    }
+    /// Call it after each step, and send these ahead of that step's messages.
+    std::vector<filler> take_fillers()
+    {
+        return s_.connections.watch().measurement().take_fillers();
     }
     bool is_heartbeat_due(time_point now) const { return now >= heartbeat_timer_.next_heartbeat(); }
     member_connections const& connections() const { return s_.connections; }

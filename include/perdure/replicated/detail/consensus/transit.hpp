@@ -41,9 +41,20 @@ public:
         sent_.push_back({m.kind, m.attempt, m.first, entry_count(m), bytes_of(m), end});
         sent_bytes_ += sent_.back().bytes;
     }
+    /// Whether this message, which is about to be queued, begins a burst or doubles it.
+    bool swells_burst(message const& m)
+    {
+        auto const bytes = sent_bytes_ + bytes_of(m);
+        if (!is_unusual(bytes, (std::max)(load_bytes_min, 2 * announced_)))
+            return false;
+        announced_ = bytes;
+        return true;
+    }
     /// The socket has the channel's bytes up to `end`, before heartbeat round `next` begins.
     void on_written(std::uint64_t end, std::uint64_t next)
     {
+        // Other groups may share the channel.
+        traffic_out_ += std::min<std::uint64_t>(end - std::exchange(written_, end), sent_bytes_);
         for (auto& s : sent_)
             if (s.end <= end && !s.proving_round)
                 s.proving_round = next;
@@ -69,8 +80,12 @@ public:
     void on_received(message const& m, time_point now)
     {
         heard_at_ = now;
-        received_ += bytes_of(m);
+        auto const bytes = bytes_of(m);
+        received_ += bytes;
+        traffic_in_ += bytes + message_overhead;
     }
+    /// The member announces a burst, before heartbeat round `next` begins.
+    void on_burst(std::uint64_t next) { round_after_burst_ = next; }
     /// So many bytes of an incomplete message have arrived.
     void on_arriving(std::size_t bytes, time_point now)
     {
@@ -78,6 +93,14 @@ public:
             heard_at_ = now;
     }
     bool is_arriving() const noexcept { return arriving_ != 0; }
+
+    /// The bytes in the busier direction since the last call, including parts of messages.
+    std::uint64_t take_traffic()
+    {
+        auto const in = std::exchange(traffic_in_, 0) + arriving_;
+        auto const counted = std::exchange(counted_arriving_, arriving_);
+        return (std::max)(in - (std::min)(in, counted), std::exchange(traffic_out_, 0));
+    }
 
     // -- heartbeats
 
@@ -96,6 +119,8 @@ public:
     void on_response(std::uint64_t round, bool is_prompt = true)
     {
         asked_at_.reset();
+        if (round_after_burst_ <= round)
+            round_after_burst_.reset();
         if (!is_prompt)
             prompt_intervals_ = 0;
         delivered_ += std::exchange(received_, 0);
@@ -105,6 +130,7 @@ public:
             delivered_ += s->bytes;
         }
         sent_.erase(sent_.begin(), s);
+        announced_ = (std::min)(announced_, sent_bytes_);
         if (sent_.empty())
             sent_ = std::vector<sent>(); // A process may have many idle groups.
     }
@@ -120,17 +146,23 @@ public:
     /// Whether enough entries were on their way to delay the next response.
     bool has_entries() const { return load(sent_bytes_) >= load_bytes_min; }
     /// The same, unless the link has just carried as much without delay.
-    bool is_loaded() const { return is_unusual(load(sent_bytes_), load_bytes_min); }
+    bool is_loaded() const
+    {
+        return round_after_burst_ || is_unusual(load(sent_bytes_), load_bytes_min);
+    }
     /// Whether a heartbeat has no response yet, while a burst is on its way in either direction.
     /// Entries that left after that heartbeat cannot have caused the silence.
     bool waits_behind_burst() const
     {
-        return asked_at_ && is_unusual(load(sent_before_asking_), is_arriving() ? 1 : burst_bytes);
+        auto const least = is_arriving() ? 1 : announced_ != 0 ? load_bytes_min : burst_bytes;
+        return asked_at_ && (round_after_burst_ || is_unusual(load(sent_before_asking_), least));
     }
 
 private:
     /// Fewer bytes explain no wait. The link is more likely cut in one direction.
-    static constexpr std::size_t load_bytes_min = std::size_t{16} << 10;
+    static constexpr std::size_t load_bytes_min = std::size_t{8} << 10;
+    /// About the headers of a message, of TLS and of TCP. They outweigh small entries.
+    static constexpr std::size_t message_overhead = 200;
 
     struct sent {
         message_kind kind = message_kind::accept;
@@ -164,6 +196,12 @@ private:
     std::size_t delivered_ = 0;          ///< In both directions, in this heartbeat interval.
     std::size_t carried_ = 0;            ///< The most in a recent interval without delay.
     std::uint64_t prompt_intervals_ = 0; ///< In a row.
+    std::size_t announced_ = 0; ///< The part of `sent_bytes_` that swells_burst() has seen.
+    /// While an announced burst may be on its way here: the first heartbeat round after it.
+    std::optional<std::uint64_t> round_after_burst_;
+    std::uint64_t written_ = 0;
+    std::uint64_t traffic_in_ = 0, traffic_out_ = 0; ///< Since take_traffic().
+    std::uint64_t counted_arriving_ = 0;             ///< `arriving_` at that time.
 };
 
 } // namespace perdure::detail

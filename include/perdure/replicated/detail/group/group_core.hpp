@@ -234,6 +234,8 @@ public:
             on_consensus(from, body, now);
         else if (!listens_to(from) || (group_message::reads_state(what) && !replica_.admits(from)))
             return true;
+        else if (what == kind::burst)
+            replica_.on_burst(from);
         else if (what == kind::held_entries)
             tails_.on_report(from, body);
         else if (what == kind::tail_part)
@@ -577,6 +579,7 @@ private:
         voters_.update(now, disk_is_full, writer_.stored_length());
         older_.step(disk_.reads, now, next_);
         next_.consensus = todo.messages;
+        send_ahead_of(todo.messages);
         if (!disk_.records.empty()) {
             writer_.write(todo, disk_.records);
             std::swap(next_.records, disk_.records);
@@ -611,6 +614,20 @@ private:
                     (!replica_.has_bad_link(r.id) && !verdict_.is_outvoted(r.id, now))) &&
                    replica_.hand_over(r.id, now);
         });
+    }
+
+    /// Control messages leave first, so no entry delays these, and no heartbeat overtakes them.
+    void send_ahead_of(std::span<outgoing_message const> messages)
+    {
+        for (auto const& m : messages)
+            if (replica_.announces_burst(m) && settings_.level_of(m.to) >= protocol_level::v0_8)
+                next_.control.push_back({m.to, group_message::begin(kind::burst), true});
+        for (auto [to, left] : replica_.take_fillers())
+            while (left != 0) {
+                auto const size = (std::min)(left, group_message::filler_part_bytes);
+                next_.control.push_back({to, group_message::encode_filler(size)});
+                left -= size;
+            }
     }
 
     bool has_own_work() const
@@ -690,6 +707,10 @@ private:
             settings_.on_announcement(from, std::move(*a), now);
         else
             identities_.refuse(from);
+        // Filler that a full queue drops would make the link look fast.
+        if (settings_.level_of(from) >= protocol_level::v0_8)
+            replica_.allow_filler(from,
+                                  (std::min)(options_.network.waiting_bytes_max / 2, 1U << 20));
     }
 
     void on_change(member_id from, bytes body, time_point now)

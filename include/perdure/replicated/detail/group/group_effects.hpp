@@ -34,6 +34,7 @@ struct group_effects {
     struct control_message {
         member_id to = 0;
         std::vector<std::byte> bytes{};
+        bool is_urgent = false; ///< It must leave before later messages to any peer.
     };
     /// The outcome of group_core::change().
     struct change_result {

@@ -272,7 +272,8 @@ private:
         if (todo.idle)
             peers_.set_idle(*todo.idle);
         for (auto const& m : todo.control)
-            peers_.send(m.to, 0, m.bytes);
+            if (!peers_.send(m.to, 0, m.bytes) && m.is_urgent)
+                peers_.flush_to(m.to);
         sender_.send(todo.consensus, core_);
     }
 

@@ -93,6 +93,8 @@ public:
     {
         return send_parts(to, channel, {&message, 1});
     }
+    /// Offers the peer's queued messages to its socket now, and not at the end of the loop's turn.
+    virtual void flush_to(member_id) = 0;
     /// Shows which of the channel's messages are still queued.
     virtual channel_progress progress(member_id to, std::uint8_t channel) const = 0;
     /// The part of a long message that has arrived so far. It is valid until the loop continues.

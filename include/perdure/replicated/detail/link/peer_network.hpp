@@ -217,6 +217,14 @@ public:
         return {};
     }
 
+    void flush_to(member_id to) override
+    {
+        auto const found = peers_.find(to);
+        if (found != peers_.end() && found->second.established &&
+            found->second.established->stream.is_open())
+            flush(found->second.established);
+    }
+
     channel_progress progress(member_id to, std::uint8_t channel) const override
     {
         auto const found = peers_.find(to);

@@ -158,14 +158,8 @@ public:
         if (!check_leader_reachable(s.me(), s.election, now) ||
             !(s.role.leading() ? s.connections.any() : s.connections.is_connected(leader.member)))
             return false;
-        if (s.connections.watch().on_rejected(leader)) {
-            s.update_timeout();
-            // The shorter timeout has expired for all at once, which must not undo their turns.
-            bool const is_last = s.connections.watch().was_rejected(s.options.self);
-            no_campaign_before_ =
-                now + s.options.election_timeout / 8 *
-                          static_cast<std::int64_t>(is_last ? 8 : s.election.turn_);
-        }
+        s.connections.watch().on_rejected(leader, now);
+        s.update_timeout();
         if (s.role.leading())
             s.step_down();
         return true;

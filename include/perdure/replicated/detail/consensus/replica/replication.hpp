@@ -137,7 +137,6 @@ inline void apply_committed_entries(replica_state& s, replica_membership& member
             c.index = s.applied.index;
             c.ticket = is_own ? s.commands.applied() : 0;
             c.bytes = e.bytes();
-            s.connections.watch().on_committed(c.bytes.size());
         }
     }
 }

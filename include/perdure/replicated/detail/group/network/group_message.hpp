@@ -41,6 +41,8 @@
  *   20 clock         8 my wall time: see group_clock.hpp
  *   25 data_hash     the fields of a hash_report: see hash_comparison.hpp
  *   26 verdict       1 I am outvoted, 1 I want to fetch the state, 8 index of the snapshot that has replaced mine: see majority_verdict
+ *   28 burst         nothing: many entries follow, so my next responses may be late
+ *   29 filler        bytes without meaning: see link_measurement.hpp
  *
  * A reader skips unknown kinds, and bytes that a newer version appends to kinds 2, 4 to 8, 17 and 26.
  */
@@ -68,6 +70,8 @@ enum class kind : std::uint8_t {
     clock = 20,
     data_hash = 25,
     verdict,
+    burst = 28,
+    filler,
     probe = 30,
     probe_response,
     cancel
@@ -232,6 +236,15 @@ inline std::vector<std::byte> encode(forwarded_change const& w)
 inline std::vector<std::byte> encode(snapshot_turn const& t)
 {
     return encode_fields(kind::snapshot_turn, t);
+}
+
+/// Every member can receive a message of this size, so longer filler travels in several.
+inline constexpr std::size_t filler_part_bytes = std::size_t{64} << 10;
+inline std::vector<std::byte> encode_filler(std::size_t size)
+{
+    auto bytes = begin(kind::filler);
+    bytes.resize(1 + size);
+    return bytes;
 }
 
 /// A change_request::probe() whose outcome nobody waits for.

@@ -135,6 +135,11 @@ public:
     {
         return link_ ? link_->send(*group_, to, channel, message) : errc::closed;
     }
+    void flush_to(member_id to) override
+    {
+        if (link_)
+            link_->engine().flush_to(to);
+    }
     channel_progress progress(member_id to, std::uint8_t channel) const override
     {
         return link_ ? link_->engine().progress(to, link::channel_of(group_->number, channel))
