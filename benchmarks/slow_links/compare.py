@@ -1,7 +1,7 @@
 # Copyright (c) 2026 The perdure authors
 # SPDX-License-Identifier: BSL-1.0
-"""Measures groups of perdure and etcd on slow links, with default options and TLS, and prints Markdown. All rows take about half an hour.
-A row fails only if it cannot be measured."""
+"""Measures groups of perdure, of its earlier releases and of etcd on slow links, with default options and TLS, and prints Markdown.
+All rows take about 45 minutes. A row fails only if it cannot be measured."""
 
 import concurrent.futures
 import contextlib
@@ -16,15 +16,21 @@ import traceback
 from collections.abc import Callable
 from typing import NamedTuple
 
+import releases
 import situations
 from command import in_own_process, parser_of, programs_in
 from etcd import Etcd
 from hosts import run
-from service import CLIENT, Service
+from service import CLIENT, Group, Service
 from situations import Figures
 
 Row = tuple[int | str, ...]
-SYSTEMS = {"perdure": Service, "etcd": Etcd}
+SYSTEMS: dict[str, Callable[[pathlib.Path, int], Group]] = {
+    "perdure": Service, "etcd": Etcd,
+    "0.6.0": functools.partial(releases.Release, version="0.6.0"),  # It never replaces a leader for its link.
+    "0.7.0": functools.partial(releases.Release, version="0.7.0"),
+    "mixed": functools.partial(releases.Release, version="0.7.0", hosts=[2])}
+RELEASE_OF = {"0.6.0": "0.6.0", "0.7.0": "0.7.0", "mixed": "0.7.0"}
 
 
 class Table(NamedTuple):
@@ -32,7 +38,7 @@ class Table(NamedTuple):
     parameters: list[str]
     rows: list[Row]
     concurrent: int = 1  # Groups that mostly wait can share the machine.
-    systems: tuple[str, ...] = tuple(SYSTEMS)
+    systems: tuple[str, ...] = ("perdure", "etcd")
 
     def names(self, row: Row) -> list[str]:
         """The words that choose a row, such as large, large-100 and large-100-64."""
@@ -40,12 +46,16 @@ class Table(NamedTuple):
 
 
 RATES_AND_CALLERS: list[Row] = list(itertools.product([10, 100, 1000], [1, 64]))
+EQUAL_LINKS: list[Row] = [(members, *load, callers) for members in (3, 5) for load in [(2, 0, 10), (10, 0, 900), (2, 200, 100)]
+                          for callers in ("leader", "members", "client")]
 TABLES = [Table(situations.small, ["Mbit/s", "callers"], RATES_AND_CALLERS),
           Table(situations.large, ["Mbit/s", "callers"], RATES_AND_CALLERS, systems=("perdure",)),
           Table(situations.overload, ["Mbit/s"], [(10,)], concurrent=2),
           Table(situations.lasting, ["Mbit/s"], [(10,)], systems=("perdure",)),
+          Table(situations.equal, ["members", "Mbit/s", "round trip in ms", "kB", "callers in"], EQUAL_LINKS, 12, ("perdure", "0.6.0")),
           Table(situations.bad_leader, ["link", "change in s"], list(itertools.product(["thin", "late"], [0, 20])), 2, ("perdure",)),
-          Table(situations.busy_failover, ["slow member"], [("none",), ("observer",), ("voter",)], systems=("perdure",)),
+          Table(situations.busy_failover, ["slow member"], [("none",), ("observer",), ("voter",)], systems=("perdure", "mixed")),
+          Table(situations.kills, ["kills"], [(20,)], systems=("perdure", "0.7.0")),
           Table(situations.pause, ["ms"], [(400,)], systems=("perdure",)),
           Table(situations.distance, ["round trip in ms"], [(100,), (300,), (500,)], concurrent=6),
           Table(situations.transfer, ["state in MB"], [(150,)]),
@@ -53,7 +63,7 @@ TABLES = [Table(situations.small, ["Mbit/s", "callers"], RATES_AND_CALLERS),
 
 
 def measure(programs: pathlib.Path, callers: str, table: Table, row: Row, system: str) -> Figures:
-    with contextlib.closing(SYSTEMS[system](programs)) as group:
+    with contextlib.closing(SYSTEMS[system](programs, int(dict(zip(table.parameters, row)).get("members", 3)))) as group:
         group.found()
         leader = group.leader()
         host = {"client": CLIENT, "leader": leader, "follower": group.others(leader)[0]}[callers]
@@ -91,6 +101,11 @@ def main() -> None:
     if not any(cases for _, cases in chosen):
         parser.error(f"{asked.only} has none of these rows")
     programs = programs_in(asked.programs, parser, "network_wire", "network_lists", "perdure-ctl")
+    versions = {RELEASE_OF[system] for _, cases in chosen for _, system in cases if system in RELEASE_OF}
+    if asked.programs:
+        programs_in(programs, parser, *map(releases.program_name, versions))
+    for version in versions:
+        releases.build(version, programs)
 
     congestion = pathlib.Path("/proc/sys/net/ipv4/tcp_congestion_control").read_text().strip()
     print(f"{time.strftime('%Y-%m-%d')}, {os.cpu_count()} cores with a load of {os.getloadavg()[0]:.1f}, TCP with {congestion}, "

@@ -24,8 +24,8 @@ PATIENCE = 10  # In seconds, as perdure's.
 
 
 class Etcd(Group):
-    def __init__(self, programs: pathlib.Path) -> None:
-        super().__init__(programs)
+    def __init__(self, programs: pathlib.Path, size: int) -> None:
+        super().__init__(programs, size)
         self.ids: dict[int, str] = {}
         self.entrance = 0  # The member that callers ask; 0: the leader at their start.
 

@@ -1,11 +1,12 @@
 # Copyright (c) 2026 The perdure authors
 # SPDX-License-Identifier: BSL-1.0
-"""The measurements. Each gets a new group of three members, and returns its figures by the headings of their columns.
+"""The measurements. Each gets a new group, and returns its figures by the headings of their columns.
 
-compare.py prints the first comment of each above its table.
+A group has three members, unless its row has a number of them. compare.py prints the first comment of each above its table.
 """
 
 import concurrent.futures
+import contextlib
 import itertools
 import pathlib
 import signal
@@ -136,6 +137,30 @@ def lasting(group: Group, host: int, mbit: int) -> Figures:
         return {"elections in five minutes": str(early), "later": str(meter.elections()), "health": health_of(group)}
 
 
+def equal(group: Group, _host: int, members: int, mbit: int, milliseconds: int, kilobytes: int, where: str) -> Figures:
+    """Each host sends at the given rate, and callers keep the leader's link full for a minute. Each begins its next command when the
+    last has ended. There are as many callers as the leader can serve in 4 s."""
+    group.kill(CLIENT, *group.members)  # Their connections have learned a rate that such links never had.
+    group.network.cards(HOSTS, up=mbit)
+    group.network.link(HOSTS, HOSTS, delay=milliseconds / 2000)
+    for host in *group.members, CLIENT:
+        group.start(host)
+    group.leader()
+    with group.putting(CLIENT, LIGHT):
+        group.expect_progress(CLIENT)
+    leader, size = group.leader(), kilobytes * 1000
+    hosts = {"leader": [leader], "members": [*group.others(leader), leader], "client": [CLIENT]}[where]
+    callers = 4 * mbit * BYTES_IN_MBIT // (size * (members - 1))
+    meter = Meter(group)
+    with contextlib.ExitStack() as loads:
+        for turn, host in enumerate(hosts):
+            loads.enter_context(group.putting(host, Load(len(range(turn, callers, len(hosts))), size)))
+        time.sleep(60)
+        ended = [call.outcome for call in meter.calls()]
+        elections = meter.elections()
+    return {"elections": str(elections), "calls succeed": str(ended.count("ok")), "fail": str(len(ended) - ended.count("ok"))}
+
+
 def health_of(group: Group) -> str:
     assert isinstance(group, Service)
     is_healthy = group.try_ctl("health")
@@ -188,6 +213,26 @@ def busy_failover(group: Group, _host: int, slow: str) -> Figures:
         times.append(max(b - a for a, b in itertools.pairwise(sorted(call.ended for call in meter.calls()))))
         time.sleep(4)
     return {"median": f"{statistics.median(times):.2f} s", "least": f"{min(times):.2f} s", "most": f"{max(times):.2f} s"}
+
+
+def kills(group: Group, _host: int, count: int) -> Figures:
+    """The leader is killed on a fast network, while a follower begins a command every 2 ms. The time is the longest in which no call
+    ends, from the kill on."""
+    times = []
+    for turn in range(count):
+        leader = group.leader()
+        caller = group.others(leader)[turn % 2]
+        with group.putting(caller, Load(callers=8, size=256, interval=0.002)):
+            time.sleep(0.5)
+            began = time.monotonic()
+            group.kill(leader)
+            killed = time.monotonic()
+            group.expect_progress(caller)
+            recovered = min(call.ended for call in group.writes(caller, killed))
+        ends = sorted(call.ended for call in group.calls if began < call.ended <= recovered)
+        times.append(1000 * max(b - a for a, b in itertools.pairwise([began, *ends])))
+        group.start(leader)
+    return {"median": f"{statistics.median(times):.0f} ms", "least": f"{min(times):.0f} ms", "most": f"{max(times):.0f} ms"}
 
 
 def pause(group: Group, _host: int, milliseconds: int) -> Figures:

@@ -132,12 +132,15 @@ class Service(Group):
     def address(self, member: int) -> str:
         return f"{self.network.address(member) if self.numeric else self.network.name(member)}:7001"
 
+    def program_of(self, _host: int) -> pathlib.Path:
+        return self.programs / "network_lists"
+
     def found(self) -> None:
         super().found()
         self.start(CLIENT)
 
     def start(self, host: int) -> None:
-        command = [*self.network.on(host).split(), str(self.programs / "network_lists"), str(host), str(self.identity), self.reads,
+        command = [*self.network.on(host).split(), str(self.program_of(host)), str(host), str(self.identity), self.reads,
                    *(f"{member}={self.address(member)}" for member in self.members)]
         self.processes[host] = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
         self.answers[host] = queue.SimpleQueue()
