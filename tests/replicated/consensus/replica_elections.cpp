@@ -195,6 +195,7 @@ TEST_CASE("replica: after a leader has ended, the longest log goes first", "[rep
         auto const ahead = g.follower(seed % 2), behind = g.follower(1 - seed % 2);
         g.cut(old, behind);
         g.gap(ahead);
+        g.heal();
         g.crash(old);
         CHECK(g.gap(ahead) < timeout / 8);
         CHECK(g.leader() == ahead);

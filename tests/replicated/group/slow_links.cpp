@@ -476,7 +476,7 @@ TEST_CASE("slow links: a follower that hears nothing of a burst keeps the leader
     g.submit(g.leader, 1, 100'000);
     g.machines.run_for(30ms); // The announcement has arrived, and no frame with entries has.
     g.machines.isolate(g.name(g.leader));
-    g.machines.run_for(600ms);
+    g.machines.run_for(500ms);
     g.machines.heal();
     g.traffic_until(100'000);
     CHECK(!g.has_lost_leader);

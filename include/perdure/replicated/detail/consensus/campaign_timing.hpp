@@ -126,7 +126,7 @@ inline bool check_leader_reachable(member_view const& me, election& timer, time_
     for (auto const& r : me.heartbeats.reports())
         if (r.misses == leader && me.is_active(r, now) && pulse::counts(r, me.applied.members)) {
             ++disconnected;
-            turn += rank(r.length, r.id) > rank(me.log.length(), me.options.self);
+            turn += rank(r.length_at_miss, r.id) > rank(me.log.length(), me.options.self);
         }
     auto const [promises, acceptances] = me.quorum->sizes();
     bool const is_missed = disconnected >= (std::max)(promises, acceptances);

@@ -51,6 +51,8 @@ struct member_report {
     bool reachable = true;
     /// The unreachable leader: the one to which it cannot connect, or the default.
     ballot misses{};
+    /// The last index of its log when it reported that. A heartbeat may have brought both.
+    log_index length_at_miss = 0;
 
     /// The commit index on its disk.
     log_index stored = 0;
@@ -116,7 +118,7 @@ public:
         r->chosen = m.chosen;
         r->leads = response.is_settled_leader;
         r->leased = response.holds_lease;
-        r->misses = response.unreachable_leader;
+        misses(m.from, response.unreachable_leader, m.length);
         r->stored = response.stored_commit;
         r->called_by = response.contacted_by_group;
         r->disk_delay = response.disk_delay;
@@ -134,10 +136,12 @@ public:
             r->reachable = yes;
     }
     /// Records which leader that member cannot reach; a default ballot means none.
-    void misses(member_id id, ballot leader)
+    void misses(member_id id, ballot leader, log_index length)
     {
-        if (auto* const r = report(id))
+        if (auto* const r = report(id)) {
             r->misses = leader;
+            r->length_at_miss = leader ? length : 0;
+        }
     }
 
     /// Records the member has committed another entry at this index.

@@ -524,7 +524,7 @@ private:
     void on_heartbeat(message const& m, time_point now)
     {
         auto const request = heartbeat_request::of(m);
-        s_.heartbeats.misses(m.from, request.unreachable_leader);
+        s_.heartbeats.misses(m.from, request.unreachable_leader, m.length);
         // A response renews the lease, and the next election must wait for its end.
         if (elections_.check_leader(s_, now) && request.lease.count() > 0 &&
             m.attempt == s_.election.leader())
