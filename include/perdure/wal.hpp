@@ -7,10 +7,11 @@
 /* From a call to the disk, and back. All but the first file are in detail/write/:
  *
  *   basic_wal.hpp      async_append() and all else that users call: small templates in front of log_engine.hpp
- *   log_state.hpp      the engine: what its parts share. log_calls.hpp has the calls that wait, log_life.hpp opens and closes
- *   log_pump.hpp       write() -> written(): has a group written, and tells who waits
+ *   log_runner.hpp     the engine: it has the lock, asks the cores, and acts. log_timers.hpp has its timers
+ *   log_pump.hpp       runs the job that writes a group, for the loop or in a thread that waits
  *   collector.hpp      where appends of all threads meet in one group
  *   log_core.hpp       decides what is written where (log_writing.hpp), what may go (log_keeping.hpp), what is next. No I/O
+ *   space_core.hpp     decides what happens on a full disk
  *   group_job.hpp      seals, writes and syncs one group, off the loop
  *   log_files.hpp      the files: writing, the next segment, closing
  *   direct_writer.hpp  makes whole blocks of a group, for wal_options::direct_io

@@ -75,7 +75,7 @@ def wrong_includes(compiler: str) -> Iterator[str]:
         return included(["perdure/src.hpp"], *(f"COMPILE_PART_{part}" for part in parts))
 
     texts = {path.relative_to(INCLUDE).as_posix(): path.read_text() for path in INCLUDE.rglob("*.hpp")}
-    engines = {h for h in texts if re.search(r"/detail/(\w+/)?(make_\w+_engines?|\w+_core|log_state|log_writing)\.hpp", h)}
+    engines = {h for h in texts if re.search(r"/detail/(\w+/)?(make_\w+_engines?|\w+_core|log_runner|log_writing)\.hpp", h)}
     engines.remove("perdure/snapshot/detail/store/make_snapshot_engine.hpp")  # A program compiles it for each back end that it chooses.
     # Only programs with a database compile its engine.
     public = [h for h in sorted(texts) if "/detail/" not in h and h != "perdure/src.hpp"

@@ -17,7 +17,9 @@
 
 using namespace perdure;
 using namespace std::chrono_literals;
+using detail::job_outcome;
 using detail::log_core;
+using detail::space_answer;
 using perdure::detail::group_builder;
 using perdure::detail::log_holds;
 using outcome = log_core::outcome;
@@ -73,7 +75,7 @@ struct fixture {
     /// Takes a group of records from the next position on.
     detail::group_plan plan(std::vector<std::size_t> const& sizes, bool sync = true)
     {
-        auto& flight = core.flight();
+        auto& flight = core.in_flight();
         flight.group.begin(core.writing().active().header, core.writing().written() + 1);
         for (auto const n : sizes)
             flight.group.add_record(std::vector<std::byte>(n));
@@ -84,6 +86,7 @@ struct fixture {
     static detail::write_result done(detail::group_plan& p)
     {
         detail::write_result r;
+        r.outcome = job_outcome::written;
         r.size = p.group.size() + group_builder::seal_size;
         r.digest = 77;
         r.rotated = p.next.has_value();
@@ -95,7 +98,7 @@ struct fixture {
     {
         auto p = plan(sizes, sync);
         auto r = done(p);
-        return core.written({}, r, start);
+        return core.written(r, start);
     }
 };
 
@@ -149,7 +152,7 @@ TEST_CASE("wal: a group goes where there is room for it", "[wal][core]")
         // The segment before is synced first, so all of it is durable then.
         CHECK(p.seal.claimed == 30);
         auto r = f.done(p);
-        CHECK(f.core.written({}, r, start) == outcome::written);
+        CHECK(f.core.written(r, start) == outcome::written);
         auto const& w = f.core.writing();
         CHECK(w.written() == 30 + row.records.size());
         CHECK(w.durable() == w.written());
@@ -192,14 +195,15 @@ TEST_CASE("wal: what becomes of a group that was not written", "[wal][core]")
         f.open();
         auto p = f.plan({10});
         detail::write_result r;
-        r.failed = row.failed;
+        r.outcome = row.failed ? job_outcome::failed : job_outcome::short_of_space;
         r.group = std::move(p.group);
-        CHECK(f.core.written(row.ec, r, start) == row.result);
+        CHECK(f.core.written(r, start) == row.result);
         CHECK(!f.core.is_working());
         CHECK(f.core.writing().written() == 30);
         if (row.result == outcome::no_space) {
-            f.core.gave_up(row.ec);
-            CHECK(f.core.lacked() != 0);
+            CHECK(f.core.answer_shortage(r, start, 0) == space_answer::refuse);
+            f.core.not_written(space_answer::refuse, row.ec);
+            CHECK(f.core.space().lacked() != 0);
             CHECK(!f.core.refusal());
         } else {
             f.core.fail(row.ec);
@@ -214,12 +218,77 @@ TEST_CASE("wal: what becomes of a group that was not written", "[wal][core]")
     }
 }
 
+TEST_CASE("wal: each shortage has one answer", "[wal][core]")
+{
+    using enum space_answer;
+    constexpr std::uint64_t large = 64 << 20;
+    struct owner {
+        bool waits = false, hurries = false, keeps_last = false, uses_last = false;
+    };
+    detail::shortage_facts const no_next{.lacks_next = true, .next_bytes = large, .segments = 2};
+    struct {
+        char const* situation;
+        owner is;
+        detail::shortage_facts facts;
+        space_answer answer;
+    } const table[] = {
+        {"nothing helps", {}, {}, refuse},
+        {"the owner waits", {.waits = true}, {}, wait},
+        {"that owner closes", {.waits = true, .hurries = true}, {}, refuse},
+        {"the group may come back", {}, {.may_count = true}, wait},
+        {"the same during a close", {.hurries = true}, {.may_count = true}, fail},
+        {"segments have gone", {}, {.has_freed = true, .seal_may_free = true}, retry},
+        {"the segment need not end", {}, {.ends_early = true, .seal_may_free = true}, retry},
+        {"a trim needs its seal", {.waits = true}, {.seal_may_free = true}, seal_first},
+        {"the next segment is large", {}, no_next, shrink},
+        {"it is the smallest", {}, {.lacks_next = true, .next_bytes = 4096}, refuse},
+        {"a snapshot needs the rest", {.keeps_last = true}, no_next, refuse},
+        {"that snapshot is there", {.keeps_last = true, .uses_last = true}, no_next, shrink},
+        {"no trim can remove the only segment",
+         {.keeps_last = true},
+         {.lacks_next = true, .next_bytes = large},
+         shrink},
+    };
+    for (auto const& row : table) {
+        INFO(row.situation);
+        wal_options o;
+        o.waits_for_space = row.is.waits;
+        detail::space_core space(o);
+        space.lack(errc::no_space, 1);
+        if (row.is.hurries)
+            space.stop_waiting();
+        if (row.is.keeps_last)
+            space.keep_last_space();
+        if (row.is.uses_last)
+            space.use_last_space();
+        CHECK(space.answer(row.facts, start) == row.answer);
+        CHECK(space.keeps_segment(start + 9s) == row.facts.ends_early);
+        CHECK(!space.keeps_segment(start + 10s));
+    }
+}
+
+TEST_CASE("wal: a group that may be on the disk waits until it is written", "[wal][core]")
+{
+    wal_options const o;
+    detail::space_core space(o);
+    CHECK(space.answer({.may_count = true}, start) == space_answer::wait);
+    CHECK(space.not_written(space_answer::wait, errc::no_space, 100, true));
+    CHECK(space.answer({}, start) == space_answer::wait);
+    CHECK(!space.not_written(space_answer::wait, errc::no_space, 100, true)); // One event.
+    space.written(false); // A seal alone proves no room for records.
+    CHECK(space.cause() == errc::no_space);
+    space.written(true);
+    space.end_group();
+    CHECK(!space.cause());
+    CHECK(space.answer({}, start) == space_answer::refuse);
+}
+
 TEST_CASE("wal: a group that breaks an invariant is not acknowledged, and stops the log",
           "[wal][core]")
 {
     struct {
         char const* bug;
-        void (*plant)(detail::log_flight&, detail::write_result&);
+        void (*plant)(detail::group_in_flight&, detail::write_result&);
     } const table[] = {
         {"the sync is left out", [](auto&, auto& r) { r.synced = false; }},
         {"a position is skipped", [](auto& flight, auto&) { ++flight.first; }},
@@ -234,9 +303,9 @@ TEST_CASE("wal: a group that breaks an invariant is not acknowledged, and stops 
         CHECK(!f.core.trim(20));
         auto p = f.plan({10});
         auto r = f.done(p);
-        row.plant(f.core.flight(), r);
-        REQUIRE(f.core.written({}, r, start) == outcome::failed);
-        f.core.fail({}); // As the pump does, with the job's result.
+        row.plant(f.core.in_flight(), r);
+        REQUIRE(f.core.written(r, start) == outcome::failed);
+        f.core.fail({}); // As the runner does, with the job's result.
         CHECK(f.core.cause() == errc::broken_invariant);
         CHECK(f.core.answer(31, 32) == errc::log_failed);
         CHECK(f.core.writing().durable() == 30);
@@ -249,15 +318,16 @@ TEST_CASE("wal: a log without a segment to write to gets one before the group is
 {
     fixture f;
     f.open(6000, 65536);
-    CHECK(f.core.lacked() == 65536);
+    CHECK(f.core.space().lacked() == 65536);
     auto p = f.plan({10});
     CHECK(p.begins);
     detail::write_result r;
     r.group = std::move(p.group);
-    r.begun = {f.core.writing().active()};
-    r.begun.push_back({header(4), {3, 6000, 30, 3, {}}, {31, 30}, wal_format::page_bytes, 3, 0});
-    CHECK(f.core.written({}, r, start) == outcome::again);
-    CHECK(f.core.flight().group.records() == 1);
+    r.outcome = job_outcome::begun;
+    r.chain = {f.core.writing().active()};
+    r.chain.push_back({header(4), {3, 6000, 30, 3, {}}, {31, 30}, wal_format::page_bytes, 3, 0});
+    CHECK(f.core.written(r, start) == outcome::again);
+    CHECK(f.core.in_flight().group.records() == 1);
     f.core.name_next(5, 0);
     p = f.core.plan(start, 0);
     CHECK(!p.begins);
@@ -265,7 +335,8 @@ TEST_CASE("wal: a log without a segment to write to gets one before the group is
     // The log was closed meanwhile: nobody waits for what is not written.
     f.core.closed();
     r = {};
-    CHECK(f.core.written(errc::no_space, r, start) == outcome::dropped);
+    r.outcome = job_outcome::short_of_space;
+    CHECK(f.core.written(r, start) == outcome::dropped);
 }
 
 TEST_CASE("wal: what a trim gives back", "[wal][core]")
@@ -312,7 +383,7 @@ TEST_CASE("wal: a trim waits for a group that says so", "[wal][core]")
     auto p = f.plan({10});
     CHECK(!f.core.trim(20)); // While the group is under way.
     auto r = f.done(p);
-    CHECK(f.core.written({}, r, start) == outcome::written);
+    CHECK(f.core.written(r, start) == outcome::written);
     CHECK(f.core.take_trimmed().empty());
     CHECK(f.core.wants_removal());
     CHECK(f.write({}) == outcome::written);
@@ -429,7 +500,8 @@ TEST_CASE("wal: a log is marked as closed unless there is nothing to be marked",
     torn.open(8000);
     auto p = torn.plan({10});
     auto r = torn.done(p);
-    CHECK(torn.core.written(errc::no_space, r, start) == outcome::no_space);
+    r.outcome = job_outcome::short_of_space;
+    CHECK(torn.core.written(r, start) == outcome::no_space);
     torn.core.begin_closing();
     CHECK(!torn.core.plan_closing(start, 0));
 }
@@ -453,7 +525,7 @@ TEST_CASE("wal: a log looks for stalls while it writes, and seals when it rests"
     CHECK(!f.core.timeout(start + 1500ms));
     CHECK(!f.core.next_deadline()); // One event a stall.
     auto r = f.done(p);
-    CHECK(f.core.written({}, r, start + 2000ms) == outcome::written);
+    CHECK(f.core.written(r, start + 2000ms) == outcome::written);
     auto const events = f.core.take_events();
     REQUIRE(events.size() == 2);
     CHECK(events.front().kind == wal_event_kind::disk_stalled);
@@ -489,6 +561,6 @@ TEST_CASE("wal: a front that has passed a hold reaches no seal", "[wal][core]")
     CHECK(p.seal.front == 1);
     CHECK(p.trimmed.empty());
     auto r = f.done(p);
-    CHECK(f.core.written({}, r, start) == outcome::failed);
+    CHECK(f.core.written(r, start) == outcome::failed);
     CHECK(f.core.cause() == errc::broken_invariant);
 }

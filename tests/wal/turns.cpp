@@ -266,7 +266,7 @@ TEST_CASE("wal: a group that changes segments is not gone through on the loop", 
     opened.sequence_max = 1;
     writing.open(opened);
     writing.name_next(1, false, 77, 0);
-    auto& group = writing.flight().group;
+    auto& group = writing.in_flight().group;
     group.begin(writing.active().header, 6);
     for (int i = 0; i != 10; ++i)
         group.add_record(record);

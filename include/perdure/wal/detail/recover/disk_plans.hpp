@@ -41,19 +41,31 @@ struct opened_log {
 
 using footer_bytes = std::array<std::byte, wal_format::frame_bytes + wal_format::footer_bytes>;
 
-/// What became of a group_job. The group comes back, with its memory.
+enum class job_outcome : std::uint8_t {
+    written,
+    begun,          ///< The log has got its segment: see group_plan::begins.
+    short_of_space, ///< Or of descriptors or memory. The log has all that it had before.
+    failed,         ///< An unknown part of the group was written.
+};
+
+/// The result of a group_job. The group comes back, with its memory.
 struct write_result {
+    job_outcome outcome = job_outcome::failed;
+    error_code cause; ///< Of a shortage or a failure.
     group_builder group;
     std::uint64_t digest = 0; ///< Of the log, after the group.
     std::uint64_t size = 0;   ///< Of what was sealed, without the link.
-    bool rotated = false;     ///< The segment is another one now.
-    bool synced = false;
-    bool failed = false;  ///< More than a shortage.
-    bool removed = false; ///< After a shortage: group_plan::trimmed has left the log,
-    error_code removal;   ///< and this error has left some of its files.
-    std::vector<chain_segment> begun; ///< If that was to be done: see group_plan::begins.
-    bool may_count = false;  ///< A write found no space, and neither did the erasure of its seal.
-    bool lacks_next = false; ///< There was no space for the next segment.
+    bool rotated = false;     ///< With any outcome: the segment is another one now.
+
+    bool synced = false;              ///< Only if `written`.
+    std::vector<chain_segment> chain; ///< Only if `begun`.
+    struct shortage_details {
+        bool lacks_next = false; ///< There was no space for the next segment.
+        bool may_count = false;  ///< There was none to erase the group's seal either.
+        /// Set if group_plan::trimmed has left the log. An error has left some of its files.
+        std::optional<error_code> removal;
+    };
+    shortage_details shortage; ///< Only if `short_of_space`.
 };
 
 /// What is to be written of a group, and where.

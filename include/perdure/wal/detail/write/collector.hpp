@@ -28,10 +28,10 @@
 namespace perdure::detail {
 
 /* Where appends on any thread meet: they copy their records into one group. Then somebody gets the
- * *baton*, takes the group, writes it, and gives the baton back: the pump on the log's executor, or
+ * *writer lock*, takes the group, writes it, and gives the writer lock back: the pump on the log's executor, or
  * a thread in a blocking call, which so writes for all others (the leader; they follow).
  *
- * While the pump waits for a file job or a timer, it *offers* the baton. A thread in a blocking call
+ * While the pump waits for a file job or a timer, it *offers* the writer lock. A thread in a blocking call
  * then takes it, and finishes the pump's group, because the loop may not run before that call returns.
  *
  * The lock is held for the copy, never for input or output.
@@ -40,20 +40,20 @@ namespace perdure::detail {
  *   1. every waiter waits for a position that was given out;
  *   2. no more cuts have ended than began, and blocked appends are in the order of their cuts;
  *   3. the next leader is one of the threads that wait;
- *   4. only the baton's holder takes a group, and only after the one before has landed.
+ *   4. only the writer lock's holder takes a group, and only after the one before is complete.
  */
 class log_collector {
 public:
     /// What whoever added something has to do now.
     enum class duty : std::uint8_t {
-        none,        ///< The baton's holder or the posted pump will see it.
+        none,        ///< The writer lock's holder or the posted pump will see it.
         wake,        ///< Post the pump.
         wake_behind, ///< Post it behind the completions that are under way.
-        lead,        ///< The calling thread has got the baton.
+        lead,        ///< The calling thread has got the writer lock.
     };
-    /// Who has to be told when the baton was given back.
+    /// Who has to be told when the writer lock was given back.
     struct next_holder {
-        thread_waiter* thread = nullptr; ///< Has got the baton: wake() it.
+        thread_waiter* thread = nullptr; ///< Has got the writer lock: wake() it.
         log_collector::duty duty = duty::none;
     };
 
@@ -182,9 +182,9 @@ public:
         return next_duty(false);
     }
 
-    // -- the baton
+    // -- the writer lock
 
-    /// The pump runs. Whether it has got the baton.
+    /// The pump runs. Whether it has got the writer lock.
     bool begin_pump()
     {
         std::lock_guard lock(mutex_);
@@ -192,18 +192,18 @@ public:
         return !std::exchange(held_, true);
     }
 
-    /// Lets a thread that waits, now or later, take the pump's baton. Returns the offer's number.
+    /// Lets a thread that waits, now or later, take the pump's writer lock. Returns the offer's number.
     /// Returns 0 and offers nothing if a handler awaits the group, because only the pump's own work
     /// keeps run() from returning before that handler is called.
     std::uint64_t offer()
     {
         std::lock_guard lock(mutex_);
         BOOST_ASSERT(held_ && !is_offered_);
-        if (!flying_.all_of([](log_waiter const& w) { return !w.handler; }))
+        if (!in_flight_.all_of([](log_waiter const& w) { return !w.handler; }))
             return 0;
         auto* taker = next_thread();
-        if (!taker && flying_.has_threads())
-            flying_.for_each([&](log_waiter const& w) { taker = taker ? taker : w.thread; });
+        if (!taker && in_flight_.has_threads())
+            in_flight_.for_each([&](log_waiter const& w) { taker = taker ? taker : w.thread; });
         is_offered_ = taker == nullptr;
         if (taker) {
             taker->lead();
@@ -218,7 +218,7 @@ public:
         return offer == 0 || (offer == offers_ && std::exchange(is_offered_, false));
     }
 
-    /// Gives the baton back.
+    /// Gives the writer lock back.
     next_holder release(bool wake_anyway)
     {
         std::lock_guard lock(mutex_);
@@ -256,7 +256,7 @@ public:
         return waiters_.size() >= last_threads_;
     }
 
-    /** Gives the holder of the baton what was collected, and puts what need not wait for the disk
+    /** Gives the holder of the writer lock what was collected, and puts what need not wait for the disk
      *  into `at_once`. False if there is nothing to do.
      *
      *  For direct I/O, `offset` is the likely place of `out` in its segment. The next group is then
@@ -272,10 +272,10 @@ public:
         }
         if (group_.empty() && !sync_)
             return false;
-        BOOST_ASSERT(flying_.empty());
+        BOOST_ASSERT(in_flight_.empty());
         PERDURE_COSTLY_ASSERT(check_invariants() == 0);
         std::swap(out, group_);
-        flying_ = std::exchange(waiters_, {});
+        in_flight_ = std::exchange(waiters_, {});
         first_thread_ = nullptr;
         sync = last_sync_ = std::exchange(sync_, false);
         group_.begin(segment_, out.last() + 1);
@@ -285,7 +285,7 @@ public:
             group_.align_with(*offset + out.size() + group_builder::seal_size);
         last_threads_ = std::exchange(threads_, 0);
         if (std::exchange(memory_only_, false))
-            flying_.for_each([&](log_waiter& w) {
+            in_flight_.for_each([&](log_waiter& w) {
                 if (w.how == durability::memory && w.waits()) {
                     in_memory_ = (std::max)(in_memory_, w.at);
                     at_once.add(std::move(w), {}, w.at);
@@ -295,7 +295,7 @@ public:
     }
 
     /** Lets appends in that wait for room, some at a time, so that nobody holds the lock for long.
-     *  Returns whether there are more. Called by the holder of the baton, who comes back to write them,
+     *  Returns whether there are more. Called by the holder of the writer lock, who comes back to write them,
      *  or as long as there are more.
      */
     bool admit(completion_batch& at_once)
@@ -323,10 +323,10 @@ public:
     }
 
     /// Who waits for the group that was taken.
-    waiter_list land()
+    waiter_list take_in_flight()
     {
         std::lock_guard lock(mutex_);
-        return std::exchange(flying_, {});
+        return std::exchange(in_flight_, {});
     }
 
     /// A new segment is in use. What was collected for the one before is moved when it is sealed.
@@ -350,10 +350,10 @@ public:
         BOOST_ASSERT(held_ && next <= group_.first());
         if (in_memory_ >= next)
             return false;
-        flying_.for_each([&](log_waiter& w) { // Also those who wait for what was written before.
+        in_flight_.for_each([&](log_waiter& w) { // Also those who wait for what was written before.
             at_once.add(std::move(w), errc::no_space, w.at < next ? w.at : 0);
         });
-        flying_.clear();
+        in_flight_.clear();
         drop_collected(errc::no_space, next, at_once);
         group_.begin(segment_, next);
         return true;
@@ -389,7 +389,7 @@ public:
                 blocked_.erase(b);
                 return;
             }
-        for (auto* list : {&waiters_, &flying_})
+        for (auto* list : {&waiters_, &in_flight_})
             list->for_each([&](log_waiter& w) {
                 if (w.id == id && w.handler)
                     at_once.add(std::move(w), asio::error::operation_aborted, w.at);
@@ -397,10 +397,10 @@ public:
     }
 
     /// Ends the waits for the group that is being written; it may be written.
-    void cancel_flying(completion_batch& at_once)
+    void cancel_in_flight(completion_batch& at_once)
     {
         std::lock_guard lock(mutex_);
-        at_once.add(std::move(flying_), asio::error::operation_aborted);
+        at_once.add(std::move(in_flight_), asio::error::operation_aborted);
     }
 
     /// Lets go of all handlers; they are destroyed by the caller.
@@ -409,7 +409,7 @@ public:
         std::lock_guard lock(mutex_);
         refusal_ = asio::error::operation_aborted;
         first_thread_ = nullptr;
-        return std::tuple(std::exchange(waiters_, {}), std::exchange(flying_, {}),
+        return std::tuple(std::exchange(waiters_, {}), std::exchange(in_flight_, {}),
                           blocked_.take_all());
     }
 
@@ -496,7 +496,7 @@ private:
         return !blocked_.empty() && blocked_.front().behind <= resumes_;
     }
 
-    // Who gets the baton before the pump does; null if no thread waits.
+    // Who gets the writer lock before the pump does; null if no thread waits.
     thread_waiter* next_thread() const noexcept
     {
         if (first_thread_ || !may_enter())
@@ -593,7 +593,7 @@ private:
     error_code refusal_ = errc::closed;
     group_builder group_;
     waiter_list waiters_; // Of what is collected.
-    waiter_list flying_;  // Of what was taken.
+    waiter_list in_flight_;  // Of what was taken.
     fifo<blocked_record> blocked_;
     thread_waiter* first_thread_ = nullptr; // In waiters_; the next leader.
     std::size_t threads_ = 0;               // In waiters_.
@@ -608,7 +608,7 @@ private:
     std::uint64_t resumes_ = 0;
     std::uint64_t offers_ = 0;
     bool is_offered_ = false; // The last offer is open.
-    bool held_ = false;   // Somebody has the baton.
+    bool held_ = false;   // Somebody has the writer lock.
     bool posted_ = false; // The pump was posted, and has not run yet.
 };
 

@@ -23,73 +23,86 @@ template <class Files>
 struct group_job : group_plan {
     std::shared_ptr<log_files<Files>> disk;
 
-    write_result operator()(Files& fs, error_code& ec)
+    write_result operator()(Files& fs)
     {
         BOOST_ASSERT(disk && "a job runs once");
         write_result r;
-        ec = {};
-        if (begins)
-            r.begun = disk->begin(fs, seal.now_ms, ec);
-        else
-            disk->settle_cut(fs, ec);
-        if (ec)
-            r.failed = !(begins ? is_shortage(ec) : lacks_descriptors(ec));
-        else if (!begins)
-            write_and_sync(fs, r, ec);
-        if (ec && !r.failed && !trimmed.empty())
-            make_room(fs, r);
+        r.outcome = begins ? begin(fs, r, r.cause) : write_and_sync(fs, r, r.cause);
+        if (r.outcome == job_outcome::short_of_space && !trimmed.empty())
+            remove_trimmed(fs, r);
         r.group = std::move(group);
         disk.reset(); // The loop may come to this job's end much later, and the log be gone.
         return r;
     }
 
+    /// The result of a job that the World did not run.
+    write_result not_run(error_code const& cause)
+    {
+        write_result r;
+        r.outcome = short_if(is_shortage(cause));
+        r.cause = cause;
+        r.group = std::move(group);
+        return r;
+    }
+
 private:
-    void make_room(Files& fs, write_result& r)
+    static job_outcome short_if(bool is_harmless) noexcept
+    {
+        return is_harmless ? job_outcome::short_of_space : job_outcome::failed;
+    }
+
+    job_outcome begin(Files& fs, write_result& r, error_code& ec)
+    {
+        r.chain = disk->begin(fs, seal.now_ms, ec);
+        return ec ? short_if(is_shortage(ec)) : job_outcome::begun;
+    }
+
+    void remove_trimmed(Files& fs, write_result& r)
     {
         error_code ec;
         disk->note_front(seal.front, ec);
-        r.removed = !ec;
-        if (r.removed)
-            disk->remove(fs, trimmed, r.removal);
+        if (!ec)
+            disk->remove(fs, trimmed, r.shortage.removal.emplace());
     }
 
-    void write_and_sync(Files& fs, write_result& r, error_code& ec)
+    job_outcome write_and_sync(Files& fs, write_result& r, error_code& ec)
     {
         BOOST_ASSERT(link.empty() || at == wal_format::page_bytes);
         BOOST_ASSERT(!next || !link.empty());
+        disk->settle_cut(fs, ec);
+        if (ec)
+            return short_if(lacks_descriptors(ec));
         auto* const witness = group.records() != 0 ? disk->witness.get() : nullptr;
         if (witness)
             witness->before_records(fs, ec);
-        if (ec) {
-            r.failed = !is_shortage(ec);
-            return;
-        }
-        write(fs, r, ec);
-        if (!ec && sync) {
-            disk->sync(ec);
-            r.synced = !ec;
-            r.failed = r.failed || ec;
-            if (r.synced)
-                disk->note_end(seal.claimed, is_idle_seal);
-            if (r.synced && witness)
-                witness->after_records(fs, {seal.segment.sequence, group.last()});
-        } else if (!ec) {
+        if (ec)
+            return short_if(is_shortage(ec));
+        auto& own = seal_group(r, ec);
+        if (ec)
+            return job_outcome::failed;
+        if (next && !enter_next(fs, r, ec))
+            return job_outcome::failed;
+        if (ec)
+            return job_outcome::short_of_space;
+        write(own, ec);
+        if (ec)
+            return short_if(ec == errc::no_space && undo(r));
+        if (!sync) {
             disk->leave();
+            return job_outcome::written;
         }
-        BOOST_ASSERT(ec || !r.failed);
+        disk->sync(ec);
+        if (ec)
+            return job_outcome::failed;
+        r.synced = true;
+        disk->note_end(seal.claimed, is_idle_seal);
+        if (witness)
+            witness->after_records(fs, {seal.segment.sequence, group.last()});
+        return job_outcome::written;
     }
 
-    void write(Files& fs, write_result& r, error_code& ec)
+    void write(group_builder& own, error_code& ec)
     {
-        auto& own = seal_group(r, ec);
-        if (ec) {
-            r.failed = true;
-            return;
-        }
-        if (next)
-            enter_next(fs, r, ec);
-        if (ec)
-            return;
         auto const start = at + link.size();
         if (!link.empty())
             disk->leave_room_for_link(start);
@@ -100,21 +113,29 @@ private:
         // The link comes last: from then on the segment counts, and the one before ends where it says.
         if (!ec && link.size() != 0)
             disk->write_link(at, link.bytes(), ec);
-        r.failed = ec && (ec != errc::no_space || (!r.rotated && !disk->rewrite(synced, written)));
-        r.may_count = ec && !r.failed && !disk->retract(at + link.size() + r.size, r.failed);
     }
 
-    void enter_next(Files& fs, write_result& r, error_code& ec)
+    // After a write that found no space. Returns whether the log is intact.
+    bool undo(write_result& r)
+    {
+        if (!r.rotated && !disk->rewrite(synced, written))
+            return false;
+        bool failed = false;
+        r.shortage.may_count = !disk->retract(at + link.size() + r.size, failed);
+        return !failed;
+    }
+
+    // Returns whether the log is intact. An error is a shortage then.
+    bool enter_next(Files& fs, write_result& r, error_code& ec)
     {
         disk->prepare(fs, *next, ec);
         if (ec) {
-            r.failed = !is_shortage(ec) || disk->cannot_prepare(*next);
-            r.lacks_next = ec == errc::no_space;
-            return;
+            r.shortage.lacks_next = ec == errc::no_space;
+            return is_shortage(ec) && !disk->cannot_prepare(*next);
         }
         bool const left = disk->rotate(used, footer, ec);
         r.rotated = !ec;
-        r.failed = ec && (left || !disk->rewrite(synced, written));
+        return !ec || (!left && disk->rewrite(synced, written));
     }
 
     // Returns the group as it goes into the file. After an error, do not write the result.

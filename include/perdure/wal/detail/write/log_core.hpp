@@ -15,6 +15,7 @@
 #include <perdure/wal/detail/recover/disk_plans.hpp>
 #include <perdure/wal/detail/write/log_keeping.hpp>
 #include <perdure/wal/detail/write/log_writing.hpp>
+#include <perdure/wal/detail/write/space_core.hpp>
 #include <perdure/wal/event.hpp>
 #include <perdure/wal/options.hpp>
 #include <perdure/wal/position.hpp>
@@ -50,12 +51,17 @@ class log_core {
 public:
     using status = life_cycle::phase;
 
-    explicit log_core(wal_options const& options) : options_(&options), writing_(options) {}
+    explicit log_core(wal_options const& options)
+        : options_(&options), writing_(options), space_(options)
+    {
+    }
 
     // -- queries
 
     log_writing const& writing() const noexcept { return writing_; }
     log_keeping const& keeping() const noexcept { return keeping_; }
+    space_core const& space() const noexcept { return space_; }
+    space_core& space() noexcept { return space_; }
     /// Of the groups that were synced, from plan() to written().
     latency_histogram const& sync_times() const noexcept { return sync_times_; }
     bool is(status s) const noexcept { return life_.is(s); }
@@ -71,8 +77,11 @@ public:
     bool is_working() const noexcept { return working_; }
     /// The system's error that caused failure().
     error_code const& cause() const noexcept { return cause_; }
-    /// How many bytes were needed when there was no space.
-    std::uint64_t lacked() const noexcept { return lacked_; }
+    /// Whether an opening on a full disk has left recovered records that only a write makes durable.
+    bool has_unsynced_recovery() const
+    {
+        return !writing_.is_begun() && writing_.durable() < writing_.written() && !refusal();
+    }
     /// The error with which requests are refused; no error if the log is open.
     error_code refusal() const { return failure() ? failure() : life_.refusal(); }
     /// The same for reading from `from` on; `next` is the position after the last one that was given out.
@@ -114,8 +123,10 @@ public:
         writing_.open(log);
         keeping_.open(log.front);
         sealed_front_ = log.front;
-        if (!options_->read_only && !writing_.is_begun())
-            lack_space(log.shortage, log.lacks);
+        if (!options_->read_only && !writing_.is_begun()) {
+            space_.lack(log.shortage, log.lacks);
+            add_shortage_event();
+        }
     }
     /// Refuses new records. Those already collected are still written. Returns why the call is
     /// refused.
@@ -150,7 +161,7 @@ public:
         return is(status::closing) ? task::close : task::none;
     }
 
-    log_flight& flight() noexcept { return writing_.flight(); }
+    group_in_flight& in_flight() noexcept { return writing_.in_flight(); }
     /// Plans the bytes to write for the group in flight, and their place.
     group_plan plan(time_point now, std::uint64_t now_ms)
     {
@@ -163,60 +174,102 @@ public:
         bool const follows_commit = job.sync && now - ended_ < std::chrono::milliseconds(10);
         commits_in_a_row_ = follows_commit ? commits_in_a_row_ + 1 : 0;
         job.is_in_a_run = commits_in_a_row_ >= 8;
-        if (job.begins || flight().records == 0)
+        if (job.begins || in_flight().records == 0)
             job.trimmed = first_segments(removable_without_seal());
         job.is_idle_seal =
-            (std::exchange(is_idle_, false) || replaces_idle_seal()) && flight().records == 0;
+            (std::exchange(is_idle_, false) || replaces_idle_seal()) && in_flight().records == 0;
         return job;
     }
+
+    /// The likely place of the next group in its segment, if the log uses direct I/O.
+    std::optional<std::uint64_t> direct_offset() const
+    {
+        if (!options_->direct_io.value_or(false) || writing_.chain().empty())
+            return std::nullopt;
+        return writing_.active().used_bytes;
+    }
+    /// Whether a group waits for space, or for the seal ahead of it.
+    bool has_unfinished_group() const noexcept { return space_.is_waiting() || behind_seal_; }
 
     /// The result of writing a group.
     enum class outcome : std::uint8_t {
         written,
-        again,    ///< Now there is a segment to write to: plan() it.
-        no_space, ///< A shortage: nothing of it was written.
+        again,    ///< The segment or the seal that the group needed is there: plan() it.
+        no_space, ///< Nothing of it was written: call answer_shortage().
         failed,   ///< An unknown part of it was written.
         dropped,  ///< The log was closed meanwhile, and nobody waits.
     };
-    outcome written(error_code const& ec, write_result& r, time_point now)
+    outcome written(write_result& r, time_point now)
     {
         BOOST_ASSERT(working_ || is(status::closed));
         bool const is_closed = is(status::closed);
-        bool const begun = !r.begun.empty();
-        if (begun && !is_closed) {
-            writing_.flight().group = std::move(r.group);
-            writing_.begin(std::move(r.begun));
+        if (r.outcome == job_outcome::begun && !is_closed) {
+            in_flight().group = std::move(r.group);
+            writing_.begin(std::move(r.chain));
             return outcome::again;
         }
         end_work(now);
-        writing_.land(r);
+        writing_.take_back(r);
         if (r.rotated)
             writing_.enter_next();
-        if (r.removed)
+        if (r.shortage.removal)
             writing_.drop_front(static_cast<std::ptrdiff_t>(removable_without_seal()));
-        if (!ec && !begun && may_acknowledge(r.synced)) {
-            writing_.accept(r.synced);
-            rate_.add(flight().size, now);
-            if (flight().records != 0 || !lacks_space_for_records_) // A seal may still fit.
-                end_shortage();
-            if (r.synced)
-                sync_times_.add(now - began_);
-            return outcome::written;
+        if (r.outcome == job_outcome::short_of_space && !is_closed && !cause_)
+            return outcome::no_space;
+        if (r.outcome != job_outcome::written || !may_acknowledge(r.synced)) {
+            space_.end_group();
+            return is_closed ? outcome::dropped : outcome::failed;
         }
-        if (is_closed)
-            return outcome::dropped;
-        return r.failed || cause_ || !is_shortage(ec) ? outcome::failed : outcome::no_space;
+        writing_.accept(r.synced);
+        rate_.add(in_flight().size, now);
+        space_.written(in_flight().records != 0);
+        if (r.synced)
+            sync_times_.add(now - began_);
+        if (writes() && resume_group_behind_seal())
+            return outcome::again;
+        space_.end_group();
+        return outcome::written;
     }
-    /// Reports the shortage for which the group waits, or was given up.
-    void gave_up(error_code const& cause)
+
+    /// After `shrink`, call shrink_next(). After `refuse` or `wait`, call not_written().
+    space_answer answer_shortage(write_result const& r, time_point now, std::uint64_t now_ms)
     {
-        lacks_space_for_records_ = lacks_space_for_records_ || flight().records != 0;
-        lack_space(cause, flight().wants);
+        BOOST_ASSERT(r.outcome == job_outcome::short_of_space && !working_);
+        bool const was_seal = resume_group_behind_seal();
+        if (r.shortage.lacks_next) // The full segment counts towards the retention now.
+            retain(now_ms);
+        auto& taken = in_flight();
+        auto const answer =
+            space_.answer({.has_freed = r.shortage.removal || taken.front != keeping_.front(),
+                           .lacks_next = r.shortage.lacks_next,
+                           .next_bytes = writing_.next_header().allocated_bytes,
+                           .segments = writing_.chain().size(),
+                           .ends_early = taken.ends_early && !r.rotated,
+                           .seal_may_free = !was_seal && has_trimmed() && writing_.is_begun() &&
+                                            taken.group.records() != 0,
+                           .may_count = r.shortage.may_count},
+                          now);
+        if (answer == space_answer::seal_first) {
+            behind_seal_ = std::exchange(taken.group, {});
+            taken.group.begin(writing_.active().header, behind_seal_->first());
+            taken.sync = true;
+        }
+        return answer;
+    }
+    void shrink_next(std::uint64_t salt, std::uint64_t now_ms)
+    {
+        writing_.shrink_next(space_.smaller_size(), salt, now_ms);
+    }
+    void not_written(space_answer answer, error_code const& cause)
+    {
+        if (space_.not_written(answer, cause, in_flight().wants, in_flight().records != 0))
+            add_shortage_event();
     }
     /// A failed write or sync is final: the system may have dropped the bytes and report success next.
     void fail(error_code const& cause)
     {
         life_.fail(errc::log_failed);
+        space_.end_group();
         if (!cause_) // Else a check of may_acknowledge() has failed.
             cause_ = cause;
         add_event(wal_event_kind::failed, cause_);
@@ -230,25 +283,6 @@ public:
     }
     /// Whether trims have left so few records that name_next() should replace the next segment.
     bool wants_smaller_next() const { return !refusal() && is_oversized(writing_.next_header()); }
-    /// A shortage has kept the segment in use from ending early. It takes the groups for a while.
-    void keep_segment(time_point now)
-    {
-        keeps_segment_until_ = after(now, std::chrono::seconds(10));
-    }
-    /// The next segment does not fit the disk. Names one of the smallest size instead, and returns
-    /// whether it has. See keep_last_space() for the exception.
-    bool shrink_next(std::uint64_t salt, std::uint64_t now_ms)
-    {
-        if (may_use_last_space_) // A size that the user chose may never fit.
-            return writing_.shrink_next(segment_bytes_min, salt, now_ms);
-        return (!keeps_last_space_ || writing_.chain().size() == 1) &&
-               writing_.shrink_next(segment_size(*options_, 0), salt, now_ms);
-    }
-    /// The owner needs a snapshot before it can trim. So shrink_next() leaves the remaining space to
-    /// that, unless the log has only one segment, which no trim can remove.
-    void keep_last_space() noexcept { keeps_last_space_ = true; }
-    /// Lets shrink_next() succeed in any case, until the present shortage ends.
-    void use_last_space() noexcept { may_use_last_space_ = shortage_.failed(); }
 
     // -- waiting
 
@@ -335,7 +369,8 @@ public:
     std::vector<std::uint64_t> take_trimmed()
     {
         BOOST_ASSERT(writing_.durable() == writing_.written());
-        auto gone = first_segments(log_keeping::trimmed_segments(writing_.chain(), flight().front));
+        auto gone =
+            first_segments(log_keeping::trimmed_segments(writing_.chain(), in_flight().front));
         writing_.drop_front(static_cast<std::ptrdiff_t>(gone.size()));
         return gone;
     }
@@ -419,8 +454,8 @@ public:
         auto const durable = writing_.durable();
         if (cause_)
             return wal_event{wal_event_kind::failed, durable, {}, cause_};
-        if (shortage_)
-            return wal_event{wal_event_kind::no_space, durable, {}, shortage_};
+        if (space_.cause())
+            return wal_event{wal_event_kind::no_space, durable, {}, space_.cause()};
         if (working_ && options_->stall_after.count() != 0 &&
             now >= after(began_, options_->stall_after))
             return wal_event{wal_event_kind::disk_stalled, durable, now - began_};
@@ -446,7 +481,7 @@ private:
     // Whether the segment in use should end before it is full.
     bool ends_segment(time_point now, std::uint64_t now_ms) const
     {
-        if (!is(status::open) || now < keeps_segment_until_)
+        if (!is(status::open) || space_.keeps_segment(now))
             return false;
         auto const end = segment_end_ms(*options_, writing_.active());
         return (end && now_ms >= *end) ||
@@ -488,7 +523,7 @@ private:
     std::size_t removable_without_seal() const
     {
         auto const& chain = writing_.chain();
-        auto const n = log_keeping::trimmed_segments(chain, writing_.flight().front);
+        auto const n = log_keeping::trimmed_segments(chain, writing_.in_flight().front);
         return n != 0 && n + 1 == chain.size() && !writing_.is_linked_durably() ? n - 1 : n;
     }
 
@@ -506,21 +541,23 @@ private:
     // Checked in every build, because acknowledgements and the removal of trimmed segments follow.
     bool may_acknowledge(bool synced)
     {
-        if (!writing_.may_accept(synced) || !keeping_.may_remove_before(flight().front))
+        if (!writing_.may_accept(synced) || !keeping_.may_remove_before(in_flight().front))
             cause_ = PERDURE_BROKEN_INVARIANT;
         return !cause_;
     }
 
-    void lack_space(error_code const& cause, std::uint64_t bytes)
+    bool resume_group_behind_seal()
     {
-        lacked_ = bytes;
-        shortage_ = cause;
-        add_event(wal_event_kind::no_space, cause, {}, options_->directory, bytes);
+        if (!behind_seal_)
+            return false;
+        in_flight().group = *std::exchange(behind_seal_, std::nullopt);
+        return true;
     }
-    void end_shortage() noexcept
+
+    void add_shortage_event()
     {
-        shortage_ = {};
-        lacks_space_for_records_ = may_use_last_space_ = false;
+        add_event(wal_event_kind::no_space, space_.cause(), {}, options_->directory,
+                  space_.lacked());
     }
     void add_event(wal_event_kind kind, error_code const& cause, std::chrono::nanoseconds took = {},
                    std::string directory = {}, std::uint64_t bytes = 0)
@@ -532,17 +569,13 @@ private:
     wal_options const* options_;
     log_writing writing_;
     log_keeping keeping_;
+    space_core space_;
     life_cycle life_;
     bool between_steps_ = false;
     error_code cause_;
     position sealed_front_ = 1;
-    std::uint64_t lacked_ = 0;
-    error_code shortage_; ///< Why the last write found no space, until one like it succeeds.
-    bool lacks_space_for_records_ = false;
-    bool may_use_last_space_ = false;
-    bool keeps_last_space_ = false;
+    std::optional<group_builder> behind_seal_; ///< The group, while a seal is written ahead of it.
     write_rate rate_;
-    time_point keeps_segment_until_ = (time_point::min)();
     std::uint64_t commits_in_a_row_ = 0;
     bool working_ = false;
     bool stalled_ = false;

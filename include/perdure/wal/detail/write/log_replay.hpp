@@ -40,7 +40,7 @@ public:
           unwritten_(log_->unwritten()),
           unproven_(unwritten_ ? unproven_end(unwritten_->log())
                                : unproven_end(log_->locked()->writing())),
-          reader_(log_->chain(), from, log_->packing()),
+          reader_(log_->chain(), from, log_->options().packing),
           next_(from)
     {
     }

@@ -16,7 +16,7 @@
 
 namespace perdure::detail {
 
-/// A log_engine for followers, scrubbers and repairs, which read its files themselves. As with log_calls, the bodies are in log_calls.hpp.
+/// A log_engine for followers, scrubbers and repairs, which read its files themselves. As with log_calls, the bodies are in make_log_engine.hpp.
 template <class World>
 struct log_view {
     log_engine& engine;

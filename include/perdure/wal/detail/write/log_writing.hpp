@@ -20,7 +20,7 @@
 namespace perdure::detail {
 
 /// The group that is being written.
-struct log_flight {
+struct group_in_flight {
     group_builder group;
     bool sync = false;
     std::uint64_t digest = 0;
@@ -41,7 +41,7 @@ struct log_flight {
  *  output, and no lock: the owner has one.
  *
  *      [plan_beginning() --> a job --> begin()]
- *      plan() --> a job --> land() --> [enter_next(), if it changed the segment] --> accept()
+ *      plan() --> a job --> take_back() --> [enter_next(), if it changed the segment] --> accept()
  *
  * Invariants (check_invariants):
  *   1. proven <= durable <= written, once there is a segment to write to;
@@ -97,8 +97,8 @@ public:
     // -- queries
 
     wal_format::log_id const& id() const noexcept { return log_; }
-    log_flight& flight() noexcept { return flight_; }
-    log_flight const& flight() const noexcept { return flight_; }
+    group_in_flight& in_flight() noexcept { return in_flight_; }
+    group_in_flight const& in_flight() const noexcept { return in_flight_; }
     std::vector<chain_segment> const& chain() const noexcept { return chain_; }
     chain_segment const& active() const noexcept { return chain_.back(); }
     wal_format::segment_header const& next_header() const noexcept { return next_header_; }
@@ -140,24 +140,24 @@ public:
 
     // -- a group
 
-    /// What is to be done before flight().group can be planned, unless is_begun().
+    /// What is to be done before in_flight().group can be planned, unless is_begun().
     group_plan plan_beginning(position front, std::uint64_t now_ms)
     {
         BOOST_ASSERT(!is_begun());
-        BOOST_ASSERT(flight_.group.first() == written_ + 1);
-        flight_.ends_early = false;
-        flight_.next.reset();
-        flight_.first = flight_.group.first();
-        flight_.wants = lacks_;
+        BOOST_ASSERT(in_flight_.group.first() == written_ + 1);
+        in_flight_.ends_early = false;
+        in_flight_.next.reset();
+        in_flight_.first = in_flight_.group.first();
+        in_flight_.wants = lacks_;
         group_plan j;
         j.begins = true;
-        j.seal.front = flight_.front = front;
+        j.seal.front = in_flight_.front = front;
         j.seal.now_ms = now_ms;
-        j.group = std::move(flight_.group);
+        j.group = std::move(in_flight_.group);
         return j;
     }
 
-    /** What is to be written of flight().group: in a new segment if the one in use is full.
+    /** What is to be written of in_flight().group: in a new segment if the one in use is full.
      *
      *  `front`: the first position that is wanted; the next segment must have been named.
      *  `ends_segment`: a segment with positions ends even if it is not full.
@@ -165,27 +165,27 @@ public:
     group_plan plan(position front, std::uint64_t now_ms, bool ends_segment)
     {
         BOOST_ASSERT(is_begun());
-        BOOST_ASSERT(flight_.group.first() == written_ + 1);
+        BOOST_ASSERT(in_flight_.group.first() == written_ + 1);
         PERDURE_COSTLY_ASSERT(check_invariants() == 0);
         chain_segment& active = chain_.back();
-        flight_.first = flight_.group.first();
-        flight_.last = flight_.group.last();
-        flight_.records = flight_.group.records();
-        flight_.front = front;
-        flight_.claimed = durable_;
-        flight_.next.reset();
+        in_flight_.first = in_flight_.group.first();
+        in_flight_.last = in_flight_.group.last();
+        in_flight_.records = in_flight_.group.records();
+        in_flight_.front = front;
+        in_flight_.claimed = durable_;
+        in_flight_.next.reset();
         std::uint64_t digest = digest_;
-        std::uint64_t const size = flight_.group.size() + group_builder::seal_size +
+        std::uint64_t const size = in_flight_.group.size() + group_builder::seal_size +
                                    (options_->packing.empty() ? 0 : group_packer::overhead_max);
         group_plan j;
         j.at = j.used = active.used_bytes;
-        j.sync = flight_.sync;
-        bool const is_full = flight_.records != 0 && active.used_bytes + size + j.footer.size() >
+        j.sync = in_flight_.sync;
+        bool const is_full = in_flight_.records != 0 && active.used_bytes + size + j.footer.size() >
                                                          active.header.allocated_bytes;
         bool const rotate = linked_ && !active.positions.empty() && (is_full || ends_segment);
-        flight_.ends_early = rotate && !is_full;
-        flight_.now_ms = now_ms;
-        flight_.wants = rotate ? next_header_.allocated_bytes : size;
+        in_flight_.ends_early = rotate && !is_full;
+        in_flight_.now_ms = now_ms;
+        in_flight_.wants = rotate ? next_header_.allocated_bytes : size;
         j.synced = durable_end_;
         j.written = {active.used_bytes, active.positions.last, active.digest};
         if (rotate) {
@@ -195,36 +195,36 @@ public:
             begin_next({active.header.sequence, active.used_bytes, active.positions.last,
                         active.digest, wal_format::link_reason::rotated},
                        now_ms);
-            flight_.claimed = active.positions.last; // The segment before is synced first.
+            in_flight_.claimed = active.positions.last; // The segment before is synced first.
         }
         if (rotate || !linked_) {
-            chain_segment const& fresh = rotate ? *flight_.next : active;
+            chain_segment const& fresh = rotate ? *in_flight_.next : active;
             j.link.begin(fresh.header, fresh.link.last + 1);
             j.link.add_link(fresh.link);
             digest = j.link.finish(fresh.link.digest, fresh.link.last, front, now_ms);
         }
-        flight_.size = j.link.size();
-        j.seal = {rotate ? next_header_ : active.header, digest, flight_.claimed, front, now_ms,
+        in_flight_.size = j.link.size();
+        j.seal = {rotate ? next_header_ : active.header, digest, in_flight_.claimed, front, now_ms,
                   !options_->packing.empty()};
-        j.group = std::move(flight_.group);
+        j.group = std::move(in_flight_.group);
         return j;
     }
 
     /// The group is back from its job: takes it out of `r`.
-    void land(write_result& r)
+    void take_back(write_result& r)
     {
-        flight_.group = std::move(r.group);
-        flight_.digest = r.digest;
-        flight_.size += r.size;
+        in_flight_.group = std::move(r.group);
+        in_flight_.digest = r.digest;
+        in_flight_.size += r.size;
     }
 
-    /// A segment was begun: see log_flight::next.
+    /// A segment was begun: see group_in_flight::next.
     void enter_next()
     {
-        BOOST_ASSERT(flight_.next);
-        BOOST_ASSERT(flight_.next->link.last == chain_.back().positions.last);
-        BOOST_ASSERT(flight_.next->link.last >= durable_);
-        chain_.push_back(*flight_.next);
+        BOOST_ASSERT(in_flight_.next);
+        BOOST_ASSERT(in_flight_.next->link.last == chain_.back().positions.last);
+        BOOST_ASSERT(in_flight_.next->link.last >= durable_);
+        chain_.push_back(*in_flight_.next);
         linked_ = false;
         digest_ = chain_.back().digest;
         ++counters_.segments;
@@ -234,29 +234,29 @@ public:
     /// Whether the group that is back follows the log's end, and was synced if it had to be.
     bool may_accept(bool synced) const noexcept
     {
-        return flight_.first == written_ + 1 && flight_.last == written_ + flight_.records &&
-               (synced || !flight_.sync);
+        return in_flight_.first == written_ + 1 && in_flight_.last == written_ + in_flight_.records &&
+               (synced || !in_flight_.sync);
     }
 
     /// The group was written.
     void accept(bool synced)
     {
-        BOOST_ASSERT(flight_.claimed <= written_);
+        BOOST_ASSERT(in_flight_.claimed <= written_);
         chain_segment& active = chain_.back();
-        active.used_bytes += flight_.size;
-        if (flight_.last != active.positions.last && options_->retention.age_max.count() != 0)
-            active.written_ms = (std::max)(active.written_ms, flight_.now_ms);
-        active.positions.last = flight_.last;
-        active.digest = digest_ = flight_.digest;
+        active.used_bytes += in_flight_.size;
+        if (in_flight_.last != active.positions.last && options_->retention.age_max.count() != 0)
+            active.written_ms = (std::max)(active.written_ms, in_flight_.now_ms);
+        active.positions.last = in_flight_.last;
+        active.digest = digest_ = in_flight_.digest;
         linked_ = true;
-        written_ = flight_.last;
-        counters_.records += flight_.records;
+        written_ = in_flight_.last;
+        counters_.records += in_flight_.records;
         counters_.groups += 1;
-        counters_.bytes += flight_.size;
+        counters_.bytes += in_flight_.size;
         if (synced) {
             ++counters_.syncs;
             mark_durable(written_);
-            proven_ = (std::max)(proven_, flight_.claimed);
+            proven_ = (std::max)(proven_, in_flight_.claimed);
         }
         PERDURE_COSTLY_ASSERT(check_invariants() == 0);
     }
@@ -271,14 +271,12 @@ public:
         next_header_ = header_of_next(active().header.sequence, salt, now_ms, before,
                                       segment_limit(options_->retention, kept, is_busy));
     }
-    /// See log_core::shrink_next().
-    bool shrink_next(std::uint64_t bytes, std::uint64_t salt, std::uint64_t now_ms)
+    /// Names a segment of that size in place of the next one.
+    void shrink_next(std::uint64_t bytes, std::uint64_t salt, std::uint64_t now_ms)
     {
-        if (next_header_.allocated_bytes <= bytes)
-            return false;
+        BOOST_ASSERT(bytes < next_header_.allocated_bytes);
         next_header_ = header_of_next(active().header.sequence, salt, now_ms, 0);
         next_header_.allocated_bytes = bytes;
-        return true;
     }
     /// The header of a segment that follows `after`, in which `used` bytes count.
     wal_format::segment_header header_of_next(std::uint64_t after, std::uint64_t salt,
@@ -315,7 +313,7 @@ private:
     // The segment that was named follows with this link.
     void begin_next(wal_format::link const& link, std::uint64_t now_ms)
     {
-        flight_.next = chain_segment{next_header_,
+        in_flight_.next = chain_segment{next_header_,
                                      link,
                                      {link.last + 1, link.last},
                                      wal_format::page_bytes,
@@ -344,7 +342,7 @@ private:
     position written_ = 0;
     position durable_ = 0;
     position proven_ = 0;
-    log_flight flight_;
+    group_in_flight in_flight_;
     wal_counters counters_;
 };
 

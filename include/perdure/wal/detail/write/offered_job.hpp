@@ -19,23 +19,25 @@ class offered_job {
 public:
     explicit offered_job(group_job<any_files> job) : job_(std::move(job)) {}
 
-    /// Only the first call writes. The other one waits for it, and gets the same error.
-    void run(any_files& files, error_code& ec)
+    /// Only the first call writes. The other one waits for it.
+    void run(any_files& files)
     {
         std::lock_guard lock(mutex_);
         if (job_)
-            result_ = (*job_)(files, ec_);
+            result_ = (*job_)(files);
         job_.reset();
-        ec = ec_;
     }
 
     /// For the one caller that finishes the write, after run() or the file job's end.
-    write_result take_result() { return std::move(result_); }
+    /// `ec`: the file job's error.
+    write_result take_result(error_code const& ec)
+    {
+        return job_ ? job_->not_run(ec) : std::move(result_);
+    }
 
 private:
     std::mutex mutex_;
     std::optional<group_job<any_files>> job_;
-    error_code ec_;
     write_result result_;
 };
 
