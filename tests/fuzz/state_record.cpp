@@ -4,7 +4,7 @@
 // The record of a state's command, and the small files of its directory: any bytes are refused, or
 // can be stored again.
 //
-// Input: a record, the file `wal-lock`, or the file `manifest` or `epochs` without its checksum.
+// Input: a record, the file `wal-lock`, or the file `manifest`, `epochs` or `wal-loss` without its checksum.
 
 #include "fuzz/fuzz.hpp"
 #include <perdure/durable/detail/commands/record.hpp>
@@ -13,6 +13,7 @@
 #include <perdure/durable/detail/directory/epochs.hpp>
 #include <perdure/durable/detail/directory/manifest.hpp>
 #include <perdure/wal/detail/read/log_lock.hpp>
+#include <perdure/wal/detail/recover/loss_note.hpp>
 
 #include <algorithm>
 #include <string>
@@ -99,6 +100,9 @@ PERDURE_FUZZER(std::uint8_t const* data, std::size_t size)
     if (auto const h = epochs::decode_file(file, ec); !ec)
         fuzz::require(epochs::decode_file(epochs::encode_file(h), ec) == h && !ec,
                       "epochs can be stored again");
+    namespace loss = perdure::detail::loss_format;
+    if (auto const note = loss::decode(file))
+        fuzz::require(loss::encode(*note) == file, "a loss note has one encoding");
     if (fuzz::text(data, size).starts_with("PERDLCK"))
         check_lock_file(in);
     return 0;

@@ -129,6 +129,8 @@ TEST_CASE("wal: a thread appends and waits, without the loop", "[wal][asio]")
     CHECK(f.log.append_group(three) == 203);
     CHECK(f.log.append(std::vector<std::byte>(33 * 1024), durability::disk, ec) == 0);
     CHECK(ec == errc::record_too_large);
+    CHECK_THAT(ec.what(), Catch::Contains("a record of 33792 bytes exceeds "
+                                          "wal_options::record_bytes_max, which is 32768"));
     CHECK(f.log.append_group({}, durability::disk, ec) == 0);
     CHECK(ec == boost::system::errc::invalid_argument);
     for (position p : {201u, 202u, 203u})
@@ -163,6 +165,26 @@ TEST_CASE("wal: a log whose World has no other thread writes and syncs in one tu
     io.run();
     CHECK(log.durable_position() == 101);
     t.check(log);
+}
+
+TEST_CASE("wal: an append to memory does not wait for the write before it", "[wal][asio]")
+{
+    temporary_directory d;
+    fixture f(d);
+    f.log.open();
+    f.io.run();
+    f.io.restart();
+    f.faults->hold(system_call::fdatasync);
+    f.log.async_append("slow", [](error_code, position) {});
+    f.io.poll();
+    f.faults->wait_until_held();
+    position at = 0;
+    f.log.async_append("quick", durability::memory, [&](error_code, position p) { at = p; });
+    CHECK(at == 0); // Never inline.
+    f.io.poll();
+    CHECK(at == 2);
+    f.faults->release();
+    f.io.run();
 }
 
 TEST_CASE("wal: the device begins with a large group before all of it is written", "[wal][asio]")
@@ -299,7 +321,7 @@ TEST_CASE("wal: a failure under a thread that writes for others reaches them all
         f.io.run();
         f.log.append(as_bytes("durable"));
         f.faults->hold(call);
-        f.faults->fail(call, EIO, 2);
+        f.faults->fail(call, EIO, call == system_call::pwritev ? 3 : 2); // After the end note.
         std::atomic<int> failed{0};
         auto const append = [&](position expected) {
             error_code ec;

@@ -403,11 +403,23 @@ TEST_CASE("wal: a power cut while evidence is put aside and a damaged log is ope
     CHECK(expected.size() < appended.size());
     CHECK(expected.size() == (mode == recovery_mode::salvage ? 11u : 1u));
 
+    auto const count_broken = [](disk& on) {
+        error_code ignored;
+        return std::ranges::count_if(disk_files(on).list("log", ignored), [](auto const& entry) {
+            return entry.name.find(".broken") != std::string::npos;
+        });
+    };
+    auto const lost = report.lost;
+    auto const broken = count_broken(whole);
     simulation::crash_search search(d, [&](disk& left) -> std::string {
         error_code e;
         auto const [found, r] = open(disk_files(left), e);
         if (e)
             return "it does not open: " + to_string(r);
+        if (r.lost != lost)
+            return "the loss is not reported: " + to_string(r);
+        if (count_broken(left) < broken)
+            return "evidence is gone: " + to_string(r);
         return found == expected ? "" : "it holds something else: " + to_string(r);
     }, by_depth<simulation::crash_search_options>({}, {30, 5, 1}, {1, 1, 1}));
     open(search.files(), ec);

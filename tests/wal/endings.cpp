@@ -153,6 +153,27 @@ TEST_CASE("wal: a log stays where it was opened when the working directory chang
     CHECK(log.open().recovered.last == 30);
 }
 
+TEST_CASE("wal: an append fails if the directory was removed, but not if it was renamed",
+          "[wal][asio]")
+{
+    auto const how = GENERATE(durability::disk, durability::os);
+    temporary_directory d;
+    asio::io_context io;
+    wal log(io, options_in(d / "log"));
+    log.open();
+    io.run(); // Makes the next segment.
+    log.append("before", how);
+    std::filesystem::rename(d / "log", d / "moved");
+    error_code ec;
+    CHECK(log.append("renamed", durability::disk, ec) == 2);
+    CHECK(!ec);
+    std::filesystem::remove_all(d / "moved");
+    std::this_thread::sleep_for(std::chrono::milliseconds(2)); // Unsynced writes check less often.
+    log.append("removed", how, ec);
+    CHECK(ec == errc::log_failed);
+    CHECK_THAT(log.failure().what(), Catch::Contains("was removed"));
+}
+
 TEST_CASE("wal: a log opens wherever its last write was cut short", "[wal][asio]")
 {
     namespace fs = std::filesystem;
@@ -184,6 +205,7 @@ TEST_CASE("wal: a log opens wherever its last write was cut short", "[wal][asio]
             fs::remove_all(d / "written"); // The log renames files in the background.
             fs::copy(home, d / "written", changed);
         }
+        fs::resize_file(d / "written/wal-lock", 512); // That write had no sync, and so no end note.
         auto const whole = fs::file_size(largest_in(d / "written"));
         for (std::uint64_t missing = 1; missing < 500; missing += missing < 16 ? 1 : 13) {
             CAPTURE(filling, missing);

@@ -738,6 +738,8 @@ TEST_CASE("wal: the first step of an opening changes nothing, and shows the log 
         CAPTURE(to_string(row.mode), row.damaged);
         temporary_directory d;
         write_damaged_log(d, row.damaged);
+        if (row.mode == recovery_mode::tail) // A power cut has taken the end note.
+            std::filesystem::resize_file(d / "log/wal-lock", 512);
         auto const before = contents_of(d.path());
         auto o = fixture::options(d, 8192);
         o.mode = row.mode;

@@ -242,6 +242,14 @@ TEST_CASE("wal: each shortage has one answer", "[wal][core]")
         {"a trim needs its seal", {.waits = true}, {.seal_may_free = true}, seal_first},
         {"the next segment is large", {}, no_next, shrink},
         {"it is the smallest", {}, {.lacks_next = true, .next_bytes = 4096}, refuse},
+        {"the log's share has room",
+         {.keeps_last = true},
+         {.lacks_next = true, .next_bytes = large, .next_max = large / 2, .segments = 2},
+         shrink},
+        {"the share is used up",
+         {},
+         {.lacks_next = true, .next_bytes = large, .next_max = 0},
+         refuse},
         {"a snapshot needs the rest", {.keeps_last = true}, no_next, refuse},
         {"that snapshot is there", {.keeps_last = true, .uses_last = true}, no_next, shrink},
         {"no trim can remove the only segment",
@@ -265,6 +273,28 @@ TEST_CASE("wal: each shortage has one answer", "[wal][core]")
         CHECK(space.keeps_segment(start + 9s) == row.facts.ends_early);
         CHECK(!space.keeps_segment(start + 10s));
     }
+}
+
+TEST_CASE("wal: the records after a snapshot get a quarter of the volume", "[wal][core]")
+{
+    constexpr std::uint64_t mib = 1 << 20, smallest = detail::segment_bytes_min;
+    struct {
+        detail::volume_share share;
+        std::uint64_t free, next_max;
+    } const table[] = {
+        {{.recent = 4 * mib, .others = 60 * mib}, 96 * mib, 10 * mib},
+        {{.recent = 38 * mib, .others = 60 * mib}, 62 * mib, 2 * mib},
+        {{.recent = 38 * mib, .others = 60 * mib, .waiting = 2 * mib}, 62 * mib, 0},
+        {{.recent = 40 * mib, .others = 60 * mib}, 60 * mib, 0},
+        {{.recent = 40 * mib, .others = 60 * mib, .is_one_segment = true}, 60 * mib, smallest},
+        {{.recent = mib}, 2 * mib, smallest},
+    };
+    for (auto const& row : table) {
+        CAPTURE(row.share.recent, row.free);
+        CHECK(row.share.next_max(row.free) == row.next_max);
+    }
+    // A World that does not know its free space.
+    CHECK(detail::volume_share{.recent = mib}.next_max(~std::uint64_t{0}) > 64 * mib);
 }
 
 TEST_CASE("wal: a group that may be on the disk waits until it is written", "[wal][core]")

@@ -135,9 +135,69 @@ TEST_CASE("lost end: the report tells a damaged last write from a torn one")
     bool const is_torn = GENERATE(false, true);
     s.change(script::segment(1),
              [&](auto& bytes) { std::fill_n(&bytes[5120], is_torn ? 512 : 1, std::byte{}); });
+    // The sync was noted before the append was acknowledged, so no crash explains either.
+    CHECK(!s.opened());
+    CHECK(s.error == errc::acknowledged_data_lost);
+    CHECK(s.report.lost == std::vector<position_range>{{1, 1}});
+
+    s.lose_end_note();
+    auto const found = s.disk.contents(script::segment(1));
     REQUIRE(s.open());
     CHECK(s.report.outcome == recovery_outcome::torn_tail);
     CHECK(s.report.tail == (is_torn ? tail_damage::none : tail_damage::one_write));
+    REQUIRE(s.report.set_aside.size() == (is_torn ? 0 : 1));
+    if (is_torn)
+        return;
+    auto const kept = s.disk.contents("log/" + s.report.set_aside.front());
+    auto const write = static_cast<std::ptrdiff_t>(s.report.offset);
+    REQUIRE(kept.size() == found.size());
+    CHECK(std::equal(found.begin() + write, found.end(), kept.begin() + write));
+}
+
+TEST_CASE("lost end: each sync is noted before its records are acknowledged")
+{
+    script s;
+    REQUIRE(s.open());
+    simulation::disk_files files(s.disk);
+    auto const noted = [&] {
+        return detail::log_lock<simulation::disk_files>::peek(files, "log").end.durable;
+    };
+    for (position at = 1; at != 40; ++at) { // Through several segments.
+        s.log().async_append(std::string(1000, 'x'), durability::os,
+                             [&](error_code, position p) { CHECK(noted() < p); });
+        s.run();
+        s.log().async_wait_durable(at, [&](error_code, position p) { CHECK(noted() == p); });
+        s.run();
+        CHECK(s.log().counters().syncs == at);
+    }
+}
+
+TEST_CASE("lost end: a loss is reported until the program has written or closed the log")
+{
+    auto const mode = GENERATE(recovery_mode::point_in_time, recovery_mode::salvage);
+    script s;
+    REQUIRE(s.open());
+    for (int i = 0; i != 3; ++i)
+        s.append("record");
+    s.end();
+    auto const second = s.record(script::segment(1), 2).at;
+    s.change(script::segment(1), [&](auto& b) { b[second + 32] ^= std::byte{1}; });
+    REQUIRE(s.open(mode));
+    auto const first = s.report;
+    REQUIRE(!first.lost.empty());
+    for (int kills = 0; kills != 2; ++kills) {
+        REQUIRE(s.open());
+        CHECK(s.report.outcome == recovery_outcome::damaged);
+        CHECK(s.report.lost == first.lost);
+        CHECK(s.report.segment == first.segment);
+    }
+    if (GENERATE(false, true))
+        s.close();
+    else
+        s.append("next");
+    REQUIRE(s.open());
+    CHECK(s.report.lost.empty());
+    CHECK(!s.disk.exists("log/wal-loss"));
 }
 
 TEST_CASE("lost end: a zeroed page does not hide the records before an idle seal")

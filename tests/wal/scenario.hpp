@@ -26,7 +26,7 @@ inline records numbered(std::vector<std::string> const& texts)
     return r;
 }
 
-/// A log with these records, one a group, that was killed; `sealed`: after an idle moment.
+/// A log with these records, one a group, after a power cut; `sealed`: after an idle moment.
 template <class Files>
 void fill(scripted_log<Files>& s, std::vector<std::string> const& texts, bool sealed)
 {
@@ -36,6 +36,8 @@ void fill(scripted_log<Files>& s, std::vector<std::string> const& texts, bool se
     if (sealed)
         s.idle();
     s.end();
+    if (!sealed)
+        s.lose_end_note();
 }
 
 inline void zero(script::bytes& b, std::size_t from, std::size_t n)

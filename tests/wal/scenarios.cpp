@@ -193,6 +193,7 @@ TEST_CASE("scenario F17, F18, R2: a group without its beginning, or without its 
     s.append("before");
     s.append_group({"begin", "middle", "commit"});
     s.end();
+    s.lose_end_note();
     auto const begin = s.record(first, 2).at, end = s.last_seal(first).at;
     auto const whole = s.disk;
     s.change(first, [&](script::bytes& b) { zero(b, begin, 40); });

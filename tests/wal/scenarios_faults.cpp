@@ -106,7 +106,7 @@ TEST_CASE("scenario P3: a group of which a part was written before the failure i
                 f.faults->shorten(system_call::pwritev, written);
             f.faults->fail(system_call::pwritev, EIO, written != 0 ? 2 : 1);
             auto const r = f.appended(large);
-            fitted = !f.faults->all_happened();
+            fitted = written > large.size() + 128; // Then only the end note has failed.
             CHECK(r.ec == (fitted ? error_code() : make_error_code(errc::log_failed)));
         }
         faulty_log again(d);

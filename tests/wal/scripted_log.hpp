@@ -144,6 +144,11 @@ public:
         f(b);
         disk.put(name, b);
     }
+    /// As a power cut may do: the lock file no longer proves the last syncs.
+    void lose_end_note()
+    {
+        change("log/wal-lock", [](bytes& b) { b.resize(960); });
+    }
     struct frame {
         std::size_t at;
         perdure::wal_format::frame_header header;

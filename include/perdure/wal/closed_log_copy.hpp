@@ -187,7 +187,7 @@ public:
         // Leftover records are harmless, because they do not apply to the repaired log.
         error_code ignored;
         found_.remove(ignored);
-        disk.close_unused(log.chain.back(), log.front);
+        disk.close_unused(files_, log.chain.back(), log.front);
         return log.report;
     }
 

@@ -122,7 +122,7 @@ struct recovery_report {
     std::string proof_segment;  ///< The file with the proof.
     position proof_durable = 0; ///< Up to where the proof says that the log was durable.
 
-    std::vector<std::string> set_aside; ///< Files that were renamed and left for inspection.
+    std::vector<std::string> set_aside; ///< Files that keep damaged bytes for inspection.
     std::string detail;                 ///< For people: the owner of a locked log, a file's error.
 
     std::uint64_t bytes = 0; ///< The length of the files that belong to the log.
@@ -223,8 +223,11 @@ PERDURE_DECL std::string to_string(recovery_report const& r)
     }
     if (r.bytes_lost != 0)
         out += "; lost " + detail::counted(r.bytes_lost, "byte");
-    if (r.outcome == recovery_outcome::torn_tail && r.tail != tail_damage::none)
+    if (r.outcome == recovery_outcome::torn_tail && r.tail != tail_damage::none) {
         out += "; they look damaged and not unfinished, so they may have been acknowledged";
+        if (!r.set_aside.empty())
+            out += "; " + r.set_aside.front() + " keeps them";
+    }
     if (!r.lost.empty()) {
         out += r.positions_lost() == 1 ? "; lost position" : "; lost positions";
         std::size_t shown = 0;

@@ -75,6 +75,7 @@ struct directory_entry {
  *      f.data_end(o)             optional: behind it, and from `o` on, nothing but zeros can be read, as the file
  *                                system knows without reading; the highest number if it does not know
  *      f.has_hard_links()        optional: whether the file has more than one name
+ *      f.is_unlinked()           optional: whether the file has lost its last name
  *      f.truncate(n, ec)         cuts or grows it to `n` bytes
  *      f.lock(ec)                takes the exclusive advisory lock, without waiting; errc::locked
  *                                if another open file has it; released by close or the end of

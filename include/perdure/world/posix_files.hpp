@@ -174,6 +174,11 @@ public:
     {
         return std::same_as<Calls, posix_calls> && detail::has_hard_links(descriptor_);
     }
+    /// Likewise.
+    bool is_unlinked() const
+    {
+        return std::same_as<Calls, posix_calls> && detail::is_unlinked(descriptor_);
+    }
 
     void allocate(std::uint64_t offset, std::uint64_t n, error_code& ec)
     {

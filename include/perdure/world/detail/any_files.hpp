@@ -41,6 +41,7 @@ struct file_inside {
     virtual void release_unwritten(std::uint64_t offset) = 0;
     virtual std::uint64_t data_end(std::uint64_t offset) = 0;
     virtual bool has_hard_links() const = 0;
+    virtual bool is_unlinked() const = 0;
     virtual void truncate(std::uint64_t size, error_code&) = 0;
     virtual void lock(error_code&) = 0;
     virtual void close(error_code&) = 0;
@@ -107,6 +108,13 @@ struct file_adapter final : file_inside {
     {
         if constexpr (requires { file.has_hard_links(); })
             return file.has_hard_links();
+        else
+            return false;
+    }
+    bool is_unlinked() const override
+    {
+        if constexpr (requires { file.is_unlinked(); })
+            return file.is_unlinked();
         else
             return false;
     }
@@ -237,6 +245,7 @@ public:
                            : (std::numeric_limits<std::uint64_t>::max)();
         }
         bool has_hard_links() const { return inside_ && inside_->has_hard_links(); }
+        bool is_unlinked() const { return inside_ && inside_->is_unlinked(); }
         void truncate(std::uint64_t size, error_code& ec)
         {
             if (opened(ec))

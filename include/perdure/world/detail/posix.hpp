@@ -82,6 +82,17 @@ inline bool has_hard_links(int descriptor) noexcept
     struct stat file {};
     return ::fstat(descriptor, &file) == 0 && file.st_nlink > 1;
 }
+inline bool is_unlinked(int descriptor) noexcept
+{
+#if defined(__GLIBC__) && defined(STATX_NLINK) && defined(AT_STATX_DONT_SYNC)
+    // fstat also asks for the times, which makes Linux journal the inode at the next write.
+    struct statx found {};
+    if (::statx(descriptor, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_NLINK, &found) == 0)
+        return (found.stx_mask & STATX_NLINK) != 0 && found.stx_nlink == 0;
+#endif
+    struct stat file {};
+    return ::fstat(descriptor, &file) == 0 && file.st_nlink == 0;
+}
 inline std::string const& slashes(std::string const& path) noexcept
 {
     return path;

@@ -157,6 +157,11 @@ inline bool has_hard_links(int) noexcept
 {
     return false;
 }
+// Nor can it remove the directory of such a file.
+inline bool is_unlinked(int) noexcept
+{
+    return false;
+}
 
 // Windows' steady clock continues while the machine sleeps.
 inline std::chrono::nanoseconds time_with_suspend() noexcept

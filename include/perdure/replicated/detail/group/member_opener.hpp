@@ -120,6 +120,8 @@ private:
     void repair_log(done_function const& done)
     {
         parts_.log->on_trim_failure = trim_failure_handler();
+        if (auto* const own = parts_.log->wal())
+            log_access::engine(*own)->note_rarely();
         auto const& last = core_.consensus().log();
         file_job(
             [directory = parts_.options.directory, found = report_.log, disk = last.disk(),

@@ -46,6 +46,7 @@ public:
     {
         segments_.clear();
         unfinished_.clear();
+        has_loss_note_ = false;
         auto const entries = files_->list(directory_, ec);
         if (ec)
             failed_in_ = directory_;
@@ -56,12 +57,15 @@ public:
                 segments_.push_back({*n, entry.size});
             else if (wal_format::segment_sequence(entry.name, wal_format::unfinished_suffix))
                 unfinished_.push_back(directory_ + '/' + entry.name);
+            else if (entry.name == wal_format::loss_name)
+                has_loss_note_ = true;
         }
     }
 
     std::vector<stored_segment> const& segments() const noexcept { return segments_; }
     /// Files whose making was interrupted.
     std::vector<std::string> const& unfinished() const noexcept { return unfinished_; }
+    bool has_loss_note() const noexcept { return has_loss_note_; }
 
     std::size_t read(std::uint64_t sequence, std::uint64_t at, std::span<std::byte> to,
                      error_code& ec)
@@ -105,6 +109,7 @@ private:
     std::string directory_;
     std::vector<stored_segment> segments_;
     std::vector<std::string> unfinished_;
+    bool has_loss_note_ = false;
     typename Files::file file_;
     std::uint64_t open_ = 0;
     std::string failed_in_;

@@ -549,6 +549,7 @@ inline constexpr std::string_view segment_suffix = ".seg";
 inline constexpr std::string_view unfinished_suffix = ".new";
 /// The file that says whose log it is and keeps a second opener out.
 inline constexpr std::string_view lock_name = "wal-lock";
+inline constexpr std::string_view loss_name = "wal-loss";
 
 /// "wal-00000000000000000007.seg"
 inline std::string segment_name(std::uint64_t sequence, std::string_view suffix = segment_suffix)

@@ -7,6 +7,7 @@
 #include <perdure/wal/detail/format/chain.hpp>
 #include <perdure/wal/detail/format/group_builder.hpp>
 #include <perdure/wal/detail/format/segment_survey.hpp>
+#include <perdure/wal/detail/recover/segment_sizes.hpp>
 #include <perdure/wal/position.hpp>
 #include <perdure/wal/recovery_report.hpp>
 
@@ -62,6 +63,8 @@ struct write_result {
     struct shortage_details {
         bool lacks_next = false; ///< There was no space for the next segment.
         bool may_count = false;  ///< There was none to erase the group's seal either.
+        /// Set if the next segment exceeds volume_share::next_max(), which is the value.
+        std::optional<std::uint64_t> next_max;
         /// Set if group_plan::trimmed has left the log. An error has left some of its files.
         std::optional<error_code> removal;
     };
@@ -73,6 +76,7 @@ struct group_plan {
     group_builder group;
     group_builder link; ///< Empty unless the segment has none yet.
     std::optional<wal_format::segment_header> next;
+    std::optional<volume_share> share; ///< Limits `next`.
     footer_bytes footer{};
     std::uint64_t at = 0;
     std::uint64_t used = 0;
@@ -91,6 +95,8 @@ struct group_plan {
     sealing seal;
     bool sync = false;
     bool is_idle_seal = false;
+    bool notes_sync = true;   ///< The end note gets this group's own records.
+    bool checks_name = false; ///< The group fails if its file was removed.
     bool is_in_a_run = false; ///< Synced groups follow each other without a pause.
     /// The log has no segment to write to, because there was no space when it was opened. It gets one, and the group comes back
     /// to be planned.

@@ -11,11 +11,13 @@
 #include <perdure/wal/detail/read/log_lock.hpp>
 #include <perdure/wal/detail/recover/disk_plans.hpp>
 #include <perdure/wal/detail/recover/log_reading.hpp>
+#include <perdure/wal/detail/recover/loss_note.hpp>
 #include <perdure/wal/detail/recover/recovery.hpp>
 #include <perdure/wal/detail/recover/second_directory.hpp>
 #include <perdure/wal/detail/recover/segment_frames.hpp>
 #include <perdure/wal/detail/recover/segment_maker.hpp>
 #include <perdure/wal/options.hpp>
+#include <perdure/world/detail/small_file.hpp>
 
 #include <boost/system/errc.hpp>
 
@@ -150,7 +152,7 @@ public:
             out.report.detail =
                 wal_format::segment_name(log.sequence_max) +
                 " has a number that no log reaches; move it away if it is not the log's";
-        } else if (is_served() && (served_.last != log.last || served_.lost != log.report.lost)) {
+        } else if (is_served() && (served_.last != log.last || served_.lost != out.report.lost)) {
             // Records that only the system's cache held are gone.
             ec = errc::checksum_mismatch;
             out.report.detail = "the log has changed since it was read";
@@ -167,6 +169,8 @@ public:
     /// The owner may use the records from now on, so a later read() must find the same ones.
     void serve() { served_ = {true, out.last, out.report.lost}; }
     bool is_served() const noexcept { return served_.has_begun; }
+    /// Whether write() has left a loss_note, which must go once the program has seen the report.
+    bool has_loss_note() const noexcept { return earlier_loss_ || has_new_loss_; }
 
     /// Applies the result of read(), and creates the segment in which the log continues.
     void write(Files& fs, std::uint64_t now_ms, error_code& ec)
@@ -186,6 +190,10 @@ public:
         error_code ignored;
         for (auto const& name : std::exchange(out.report.set_aside, {}))
             fs.remove(o_.directory + '/' + name, ignored);
+        if (has_new_loss_ && earlier_loss_)
+            write_loss_note(*earlier_loss_, ignored);
+        else if (has_new_loss_)
+            fs.remove(loss_path(), ignored);
     }
 
 private:
@@ -200,6 +208,10 @@ private:
     static constexpr std::uint64_t sequence_limit = std::uint64_t{1} << 62;
 
     std::string lock_path() const { return log_lock<Files>::path(o_.directory); }
+    std::string loss_path() const
+    {
+        return o_.directory + '/' + std::string(wal_format::loss_name);
+    }
 
     // Returns whether `ec` is an error, and describes it in the report unless that already has a
     // detail.
@@ -236,6 +248,53 @@ private:
         out.report = log.report;
         out.report.set_aside = std::move(copied);
         ec = log.error;
+        if (!ec)
+            read_loss_note(log, ec);
+    }
+
+    void read_loss_note(recovered_log& log, error_code& ec)
+    {
+        earlier_loss_.reset();
+        if (!reading_->source().has_loss_note())
+            return;
+        auto note = loss_format::decode(read_small_file(*fs_, loss_path(), ec));
+        if (failed(loss_path(), ec) || !note || note->log != log.log ||
+            note->sequence > log.sequence_max)
+            return;
+        for (auto const sequence : note->aside)
+            if (std::erase(log.obsolete, sequence) != 0)
+                log.aside.push_back(sequence);
+        // States and groups find each gap themselves, and a repair lists only what it cannot fill.
+        if (salvage_.lists_noted_loss && !salvage_.found)
+            repeat_loss(note->report, out.report);
+        earlier_loss_ = std::move(note);
+    }
+
+    // A note whose segment was never made must go, because this opening makes one with that number.
+    void note_loss(recovered_log const& log, error_code& ec)
+    {
+        if (log.report.outcome == recovery_outcome::damaged) {
+            loss_note note{out.log, log.sequence_max + 1, {}, log.aside};
+            if (earlier_loss_)
+                note.sequence = earlier_loss_->sequence;
+            copy_loss(out.report, note.report);
+            has_new_loss_ = true;
+            write_loss_note(note, ec);
+        } else if (reading_->source().has_loss_note() && !earlier_loss_) {
+            fs_->remove(loss_path(), ec);
+            if (!ec)
+                fs_->sync_directory(o_.directory, ec);
+        }
+        failed(loss_path(), ec);
+    }
+
+    void write_loss_note(loss_note const& note, error_code& ec)
+    {
+        write_small_file(*fs_, o_.directory, std::string(wal_format::loss_name),
+                         loss_format::encode(note), ec);
+        error_code ignored;
+        if (ec)
+            fs_->remove(loss_path() + ".new", ignored);
     }
 
     void check_read_only(recovered_log const& log, error_code& ec)
@@ -254,8 +313,11 @@ private:
     void apply(std::uint64_t now_ms, error_code& ec)
     {
         auto const& log = reading_->log();
-        if (log.damaged && out.report.set_aside.empty())
-            copy_aside(*log.damaged, ec);
+        keep_evidence(log, ec);
+        if (!ec)
+            note_loss(log, ec);
+        if (is_shortage(ec))
+            return open_without_segment(log, ec);
         if (ec)
             return;
         for (auto const& leftover : reading_->source().unfinished()) {
@@ -384,6 +446,9 @@ private:
                             log.chain.empty() ? 0 : log.chain.back().header.sequence, entropy_.salt,
                             log.next_link.used_bytes, log.record_bytes_max};
         place.bytes_max = segment_limit(o_.retention, {log.readable, log.front}, false);
+        if constexpr (requires { fs_->free_space(o_.directory); })
+            place.bytes_max =
+                (std::min)(place.bytes_max, fs_->free_space(o_.directory) / opening_share);
         auto header = header_for(o_, out.log, now_ms, place);
         chain_segment made;
         auto const make = [&] {
@@ -543,9 +608,21 @@ private:
                                                       (n == 0 ? "" : std::to_string(n)));
     }
 
+    void keep_evidence(recovered_log const& log, error_code& ec)
+    {
+        if (!out.report.set_aside.empty())
+            return; // An earlier try has made the copy.
+        auto const& found = log.report;
+        if (log.damaged)
+            copy_aside(*log.damaged, std::nullopt, ec);
+        else if (found.outcome == recovery_outcome::torn_tail && found.tail != tail_damage::none)
+            if (auto const sequence = wal_format::segment_sequence(found.segment))
+                copy_aside(*sequence, found.offset, ec);
+    }
+
     // Copies a damaged segment as evidence. The original stays in use up to the damage, until it is
-    // trimmed.
-    void copy_aside(std::uint64_t sequence, error_code& ec)
+    // trimmed. With `last_write`, only the header and the bytes from that offset on take space.
+    void copy_aside(std::uint64_t sequence, std::optional<std::uint64_t> last_write, error_code& ec)
     {
         file from = fs_->open(maker_->path(sequence), open_mode::read, ec);
         file to;
@@ -557,7 +634,7 @@ private:
                 break;
             ec = {};
         }
-        std::vector<std::byte> bytes(std::size_t{256} * 1024);
+        std::vector<std::byte> bytes(std::size_t{last_write ? 16U : 256U} * 1024);
         auto const size = ec ? 0 : from.size(ec);
         for (std::uint64_t at = 0; at < size && !ec;) {
             auto n = from.read_at(at, bytes, ec);
@@ -572,8 +649,12 @@ private:
             }
             if (n == 0 || ec)
                 break;
-            to.write_at(at, std::span(bytes).first(n), ec);
-            at += n;
+            auto part = std::span<std::byte const>(bytes).first(n);
+            if (last_write && at == 0)
+                part = part.first(n = std::min<std::size_t>(n, wal_format::page_bytes));
+            if (!last_write || !all_zero(part))
+                to.write_at(at, part, ec);
+            at = (std::max)(at + n, last_write.value_or(0));
         }
         if (!ec)
             to.sync(sync_mode::all, ec);
@@ -629,6 +710,8 @@ private:
     lock_notes notes_;
     std::shared_ptr<log_reading<Files>> reading_;
     served served_;
+    std::optional<loss_note> earlier_loss_;
+    bool has_new_loss_ = false;
     bool is_left_ = false; // A write() that failed has left its segment, so the evidence stays.
     bool is_postponed_ = false; // An earlier write() has left the log without a segment.
 };

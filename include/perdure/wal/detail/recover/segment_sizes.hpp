@@ -24,6 +24,9 @@ namespace perdure::detail {
 
 inline constexpr std::uint64_t segment_bytes_min = std::uint64_t{256} * 1024;
 inline constexpr std::uint64_t any_segment_size = ~std::uint64_t{0};
+/// A segment that an opening makes takes at most this part of the free space, because the log's
+/// owner has not yet said how much its snapshots need.
+inline constexpr std::uint64_t opening_share = 32;
 
 inline bool has_default_segments(wal_options const& o) noexcept
 {
@@ -81,6 +84,30 @@ inline bool is_oversized(std::uint64_t allocated, std::span<chain_segment const>
     constexpr std::uint64_t slack = std::uint64_t{480} * 1024;
     return allocated > slack && allocated > kept_records(chain, front, allocated).bytes + slack;
 }
+
+/* The part of a volume that a log may take, if it can be trimmed only after a snapshot.
+ *
+ * The records after the newest snapshot get a quarter of the volume. The older snapshot and the
+ * records before the newest one can go at any time. So on three times a state's size, the next
+ * snapshot always fits beside the newest, however fast records arrive.
+ */
+struct volume_share {
+    std::uint64_t recent = 0;    ///< The segments that no trim up to the newest snapshot removes.
+    std::uint64_t others = 0;    ///< The other segments, and the snapshots.
+    std::uint64_t waiting = 0;   ///< The group that needs the next segment, and may lengthen it.
+    bool is_one_segment = false; ///< Only a next segment lets the recent one go.
+
+    /// The most bytes that the next segment may have; 0 if the log must wait for a snapshot.
+    std::uint64_t next_max(std::uint64_t free) const noexcept
+    {
+        auto const share = free / 4 + (recent + others) / 4;
+        auto const room = share - (std::min)(share, recent + waiting);
+        if (room < segment_bytes_min) // A short log is not worth a snapshot.
+            return is_one_segment || recent < 8 * segment_bytes_min ? segment_bytes_min : 0;
+        // A trim frees only whole segments, so the share must hold several.
+        return (std::max)((std::min)(room, share / 4), segment_bytes_min);
+    }
+};
 
 /// A log is busy for a minute after it has written a megabyte within a second.
 class write_rate {

@@ -234,7 +234,7 @@ position_range cut_log(Files& files, wal_options const& options, position last,
     detail::cut_plan plan{log.chain, last, last, log.front, header, 0, false};
     disk.truncate(files, plan, ec);
     if (!ec)
-        disk.close_unused(plan.chain.back(), log.front);
+        disk.close_unused(files, plan.chain.back(), log.front);
     return cut;
 }
 

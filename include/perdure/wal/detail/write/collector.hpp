@@ -21,6 +21,7 @@
 #include <atomic>
 #include <mutex>
 #include <optional>
+#include <string>
 #include <tuple>
 #include <utility>
 #include <vector>
@@ -100,18 +101,19 @@ public:
             return duty::none;
         }
         std::size_t size = 0;
-        bool too_large = false;
+        std::size_t largest = 0;
         for (auto const r : records) {
             size += wal_format::frame_bytes + wal_format::padded(r.size());
-            too_large = too_large || r.size() > record_max_;
+            largest = (std::max)(largest, r.size());
         }
         // The checksum of the common case is made before the lock is taken.
         auto const checksum = wal_format::payload_checksum(checksum_, records.front());
-        too_large = too_large || (records.size() > 1 && size > (std::max)(waiting_max_, record_max_));
+        bool const too_large = largest > record_max_ ||
+                               (records.size() > 1 && size > (std::max)(waiting_max_, record_max_));
 
         std::lock_guard lock(mutex_);
         if (refusal_ || too_large) {
-            ec = refusal_ ? refusal_ : make_error_code(errc::record_too_large);
+            ec = refusal_ ? refusal_ : refusal_of_size(largest, size);
             return duty::none;
         }
         bool const by_thread = waiter.thread && waiter.how != durability::memory;
@@ -128,7 +130,8 @@ public:
         group_.add_record(records.front(), checksum);
         for (auto const r : records.subspan(1))
             group_.add_record(r);
-        if (waiter.thread && waiter.how == durability::memory) {
+        // A handler must not overtake those that have waited for room.
+        if (waiter.how == durability::memory && (waiter.thread || !memory_only_)) {
             in_memory_ = group_.last();
             at_once.add(std::move(waiter), {}, group_.last());
         } else {
@@ -466,6 +469,22 @@ private:
         log_waiter waiter;
     };
 
+    // explained() keeps each text for ever, so only the first errors have the exact size.
+    error_code refusal_of_size(std::size_t largest, std::size_t framed)
+    {
+        bool const is_record = largest > record_max_;
+        std::string text = is_record ? "a record" : "a group of records with its frames";
+        if (exact_refusals_ != 0) {
+            --exact_refusals_;
+            text += " of " + std::to_string(is_record ? largest : framed) + " bytes";
+        }
+        bool const is_record_max = is_record || record_max_ >= waiting_max_;
+        text += is_record_max ? " exceeds wal_options::record_bytes_max, which is "
+                              : " exceeds wal_options::waiting_bytes_max, which is ";
+        text += std::to_string(is_record_max ? record_max_ : waiting_max_);
+        return explained(errc::record_too_large, std::move(text));
+    }
+
     // After an opening on a full disk, `segment` is an old one, perhaps with another kind of checksum.
     // The records will go to a new one.
     void collect_for(wal_format::segment_header const& segment)
@@ -599,6 +618,7 @@ private:
     std::size_t threads_ = 0;               // In waiters_.
     std::size_t last_threads_ = 0;          // In the group that was taken last.
     position in_memory_ = 0; // The last position that a caller was promised only in memory.
+    int exact_refusals_ = 8;
     std::atomic<std::uint64_t> last_id_{0};
     bool memory_only_ = false; // Somebody in waiters_ does not wait for a write.
     bool sync_ = false;

@@ -69,6 +69,7 @@ private:
     {
         BOOST_ASSERT(link.empty() || at == wal_format::page_bytes);
         BOOST_ASSERT(!next || !link.empty());
+        disk->forget_loss(fs);
         disk->settle_cut(fs, ec);
         if (ec)
             return short_if(lacks_descriptors(ec));
@@ -87,15 +88,19 @@ private:
         write(own, ec);
         if (ec)
             return short_if(ec == errc::no_space && undo(r));
-        if (!sync) {
+        if (sync)
+            disk->sync(ec);
+        else
             disk->leave();
-            return job_outcome::written;
-        }
-        disk->sync(ec);
+        if (!ec && checks_name)
+            disk->check_name(ec);
         if (ec)
             return job_outcome::failed;
+        if (!sync)
+            return job_outcome::written;
         r.synced = true;
-        disk->note_end(seal.claimed, is_idle_seal);
+        if (notes_sync || is_idle_seal || !link.empty())
+            disk->note_end(notes_sync ? group.last() : seal.claimed, is_idle_seal);
         if (witness)
             witness->after_records(fs, {seal.segment.sequence, group.last()});
         return job_outcome::written;
@@ -128,7 +133,11 @@ private:
     // Returns whether the log is intact. An error is a shortage then.
     bool enter_next(Files& fs, write_result& r, error_code& ec)
     {
-        disk->prepare(fs, *next, ec);
+        r.shortage.next_max = disk->exceeded_share(fs, *next, share);
+        if (r.shortage.next_max)
+            ec = errc::no_space;
+        else
+            disk->prepare(fs, *next, ec);
         if (ec) {
             r.shortage.lacks_next = ec == errc::no_space;
             return is_shortage(ec) && !disk->cannot_prepare(*next);

@@ -174,6 +174,13 @@ public:
         bool const follows_commit = job.sync && now - ended_ < std::chrono::milliseconds(10);
         commits_in_a_row_ = follows_commit ? commits_in_a_row_ + 1 : 0;
         job.is_in_a_run = commits_in_a_row_ >= 8;
+        job.notes_sync = !notes_rarely_;
+        if (job.next)
+            job.share = space_.share(writing_.chain(), job.group.size());
+        // The check would add a tenth to a write without a sync.
+        job.checks_name = in_flight().records != 0 && (job.sync || now >= next_name_check_);
+        if (job.checks_name)
+            next_name_check_ = now + std::chrono::milliseconds(1);
         if (job.begins || in_flight().records == 0)
             job.trimmed = first_segments(removable_without_seal());
         job.is_idle_seal =
@@ -181,6 +188,8 @@ public:
         return job;
     }
 
+    /// See log_engine::note_rarely.
+    void note_rarely() noexcept { notes_rarely_ = true; }
     /// The likely place of the next group in its segment, if the log uses direct I/O.
     std::optional<std::uint64_t> direct_offset() const
     {
@@ -243,6 +252,7 @@ public:
             space_.answer({.has_freed = r.shortage.removal || taken.front != keeping_.front(),
                            .lacks_next = r.shortage.lacks_next,
                            .next_bytes = writing_.next_header().allocated_bytes,
+                           .next_max = r.shortage.next_max,
                            .segments = writing_.chain().size(),
                            .ends_early = taken.ends_early && !r.rotated,
                            .seal_may_free = !was_seal && has_trimmed() && writing_.is_begun() &&
@@ -577,6 +587,8 @@ private:
     std::optional<group_builder> behind_seal_; ///< The group, while a seal is written ahead of it.
     write_rate rate_;
     std::uint64_t commits_in_a_row_ = 0;
+    time_point next_name_check_ = (time_point::min)();
+    bool notes_rarely_ = false;
     bool working_ = false;
     bool stalled_ = false;
     bool is_idle_ = false; ///< timeout() has asked for the next group.

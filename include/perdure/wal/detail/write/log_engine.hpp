@@ -9,6 +9,7 @@
 #include <perdure/wal/detail/format/layout.hpp>
 #include <perdure/wal/detail/recover/log_witness.hpp>
 #include <perdure/wal/detail/write/log_holds.hpp>
+#include <perdure/wal/detail/write/saved_snapshots.hpp>
 #include <perdure/wal/detail/write/waiters.hpp>
 #include <perdure/wal/options.hpp>
 #include <perdure/wal/recovery_report.hpp>
@@ -154,6 +155,12 @@ public:
     /// The keys of its segments, and of the one that is made in advance.
     virtual std::set<std::uint32_t> needed_keys() const = 0;
     virtual error_code failure() const = 0;
+
+    /// Leaves room for the owner's next snapshot: see volume_share. Nothing: the log may fill the volume.
+    virtual void share_volume(std::optional<saved_snapshots> const&) = 0;
+    /// Writes the end note only for a new segment and when idle. A group's log has no readers in
+    /// other processes, and the group itself decides what a damaged last write means.
+    virtual void note_rarely() = 0;
 };
 
 /// The functions of a log_engine that a durable state does not need. They are not virtual, so only

@@ -10,6 +10,7 @@
 #include <perdure/wal/detail/recover/log_witness.hpp>
 #include <perdure/wal/detail/recover/truncation.hpp>
 #include <perdure/wal/detail/write/direct_writer.hpp>
+#include <perdure/world/detail/explained.hpp>
 #include <perdure/world/detail/write_back.hpp>
 #include <perdure/world/files.hpp>
 
@@ -128,6 +129,17 @@ public:
             return;
         next_sequence_ = header.sequence;
         next_header_ = header;
+    }
+
+    /// Returns volume_share::next_max() if that forbids prepare() to make this segment.
+    std::optional<std::uint64_t> exceeded_share(Files& fs, wal_format::segment_header const& header,
+                                                std::optional<volume_share> const& share)
+    {
+        std::lock_guard lock(next_mutex_);
+        if (!share || header.sequence <= next_sequence_)
+            return std::nullopt;
+        auto const allowed = share->next_max(free_space(fs));
+        return header.allocated_bytes > allowed ? std::optional(allowed) : std::nullopt;
     }
 
     /// Removes the segment that was prepared. The switch to it then makes it again.
@@ -281,6 +293,25 @@ public:
         direct_.synced();
     }
 
+    /// Fails if the segment in use has lost its name, so that no opening would find its records.
+    void check_name(error_code& ec) const
+    {
+        if (counts_names_ && is_unlinked())
+            ec = explained(make_error_code(boost::system::errc::no_such_file_or_directory),
+                           "the open log in '" + segments_.directory() + "' was removed");
+    }
+
+    /// The program has seen the report of the opening, because it writes or closes the log.
+    void forget_loss(Files& fs)
+    {
+        if (!std::exchange(has_loss_note_, false))
+            return;
+        error_code ec; // The next opening then reports the loss again.
+        fs.remove(segments_.directory() + '/' + std::string(wal_format::loss_name), ec);
+        if (!ec)
+            fs.sync_directory(segments_.directory(), ec);
+    }
+
     /** After a write for which there was no space: whether all that was written before it, up to `written`, is on disk.
      *
      *  Some file systems tell of an earlier write's lack of space only by a later one (write(2), NOTES), and a sync behind that
@@ -330,8 +361,9 @@ public:
 
     /// Closes a log right after open() or truncate(), which made `newest`. The footer proves that its records were durable, so
     /// damage to them cannot pass for a torn write. A failure loses only that proof.
-    void close_unused(chain_segment const& newest, position front)
+    void close_unused(Files& fs, chain_segment const& newest, position front)
     {
+        forget_loss(fs);
         error_code ignored;
         close(newest.used_bytes, footer_of(newest, newest.positions.last, 0, front, 0), ignored);
     }
@@ -366,13 +398,13 @@ public:
     /// Allows remove() for the segments before `front`, if there is no space for a seal.
     void note_front(position front, error_code& ec) { lock_.write_front(front, ec); }
 
-    /// Call it after a sync, with what its seal claims. The lock file gets each new segment, and
-    /// the position at which the log falls idle, because that seal shares its records' page.
+    /// Call it after each sync, before the records are acknowledged. The note proves them to readers
+    /// and to the next opening. Only an idle log can afford to sync the note too.
     void note_end(position durable, bool is_idle)
     {
-        bool const is_new = std::exchange(noted_, in_use_.sequence) != in_use_.sequence;
-        if (is_new || is_idle)
-            lock_.write_end({noted_, durable}, is_idle);
+        end_note const end{in_use_.sequence, durable};
+        if (std::exchange(noted_, end) != end || is_idle)
+            lock_.write_end(end, is_idle);
     }
 
     void close_all()
@@ -417,9 +449,19 @@ private:
         auto out = std::move(opening_->out);
         if (opening_->segment.is_open())
             go_on_in(std::move(opening_->segment), out.chain.back().header);
-        noted_ = in_use_.sequence;
+        noted_ = {in_use_.sequence, out.last};
+        counts_names_ = !is_unlinked();
+        has_loss_note_ = opening_->has_loss_note();
         opening_.reset();
         return out;
+    }
+
+    bool is_unlinked() const
+    {
+        if constexpr (requires { active_.is_unlinked(); })
+            return active_.is_unlinked();
+        else
+            return false;
     }
 
     void go_on_in(file&& f, wal_format::segment_header const& header)
@@ -503,7 +545,9 @@ private:
     // Touched by whoever writes: one at a time.
     file active_;
     wal_format::segment_header in_use_;
-    std::uint64_t noted_ = 0; // The segment that the lock file names.
+    end_note noted_;            // In the lock file.
+    bool counts_names_ = false; // Some file systems report no link for any file.
+    bool has_loss_note_ = false;
     std::optional<log_opening<Files>> opening_; // Until the log has a segment to write to.
     std::uint64_t written_ = 0;
     write_back write_back_;

@@ -151,6 +151,11 @@ public:
         if (disk_)
             disk_->witness = std::move(w);
     }
+    void note_rarely() override
+    {
+        guard const lock(mutex_);
+        core_.note_rarely();
+    }
     void append(record_list records, error_code& ec) override
     {
         log_waiter nobody;
@@ -204,6 +209,11 @@ public:
     {
         guard const lock(mutex_);
         core_.space().use_last_space();
+    }
+    void share_volume(std::optional<saved_snapshots> const& saved) override
+    {
+        guard const lock(mutex_);
+        core_.space().share_volume(saved);
     }
     void stop_waiting_for_space() override { stop_waiting_for_space(guard(mutex_)); }
 
@@ -490,8 +500,7 @@ private:
             return collector_.refuse(core_.failure(), at_once);
         if (!writing.is_begun())
             return;
-        // On a tiny volume, other logs may still need that space for their first segments.
-        prepare_next_segment(lock, has_default_segments(options_) ? 4 * segment_bytes_min : 0);
+        prepare_next_segment(lock, true);
         seal_if_trimmed(lock);
     }
 
@@ -540,7 +549,8 @@ private:
         }
         world_.file_job(
             [disk = disk_, footer = *footer,
-             used = core_.writing().active().used_bytes](any_files&, error_code& ec) mutable {
+             used = core_.writing().active().used_bytes](any_files& fs, error_code& ec) mutable {
+                disk->forget_loss(fs);
                 std::exchange(disk, {})->close(used, footer, ec);
             },
             [self = this->shared_from_this()](error_code ec) {
@@ -762,15 +772,23 @@ private:
 
     // -- segments
 
-    // If that fails now, the switch to the segment tries again and reports the error. So it does if
-    // less than `free_min` bytes are free.
-    void prepare_next_segment(guard const&, std::uint64_t free_min = 0)
+    // If that fails now, the switch to the segment tries again and reports the error.
+    void prepare_next_segment(guard const&, bool is_opening = false)
     {
+        auto const& header = core_.name_next(world_.entropy(), now_ms());
+        std::uint64_t free_min = 0;
+        // On a tiny volume, other logs may still need that space for their first segments.
+        if (constexpr auto small = 4 * segment_bytes_min;
+            is_opening && has_default_segments(options_))
+            free_min =
+                header.allocated_bytes > small ? opening_share * header.allocated_bytes : small;
         world_.file_job(
-            [disk = disk_, free_min, header = core_.name_next(world_.entropy(), now_ms())](
-                any_files& fs, error_code& ec) mutable {
+            [disk = disk_, free_min, header,
+             share = core_.space().share(core_.writing().chain(), 0)](any_files& fs,
+                                                                      error_code& ec) mutable {
                 auto const files = std::exchange(disk, {});
-                if (free_min == 0 || files->free_space(fs) >= free_min)
+                if ((free_min == 0 || files->free_space(fs) >= free_min) &&
+                    !files->exceeded_share(fs, header, share))
                     files->prepare(fs, header, ec);
             },
             [alive = this->shared_from_this()](error_code) {});

@@ -7,13 +7,17 @@
 #include <perdure/error.hpp>
 #include <perdure/time.hpp>
 #include <perdure/wal/detail/recover/segment_sizes.hpp>
+#include <perdure/wal/detail/write/saved_snapshots.hpp>
 #include <perdure/wal/options.hpp>
 
 #include <boost/assert.hpp>
 
+#include <algorithm>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <optional>
+#include <span>
 #include <utility>
 
 namespace perdure::detail {
@@ -23,6 +27,7 @@ struct shortage_facts {
     bool has_freed = false;  ///< The job has removed segments, or the next job can.
     bool lacks_next = false; ///< The next segment did not fit.
     std::uint64_t next_bytes = 0;
+    std::optional<std::uint64_t> next_max{}; ///< Set if only the volume_share has refused it.
     std::size_t segments = 1;
     bool ends_early = false;    ///< The group would fit into the segment in use.
     bool seal_may_free = false; ///< A seal ahead of the group would let trimmed segments go.
@@ -63,6 +68,8 @@ public:
     void keep_last_space() noexcept { keeps_last_space_ = true; }
     /// Allows the smallest segment in any case, until the present shortage ends.
     void use_last_space() noexcept { uses_last_space_ = cause_.failed(); }
+    /// See log_engine::share_volume.
+    void share_volume(std::optional<saved_snapshots> const& saved) noexcept { saved_ = saved; }
     /// The log closes, or its owner is in a hurry.
     void stop_waiting() noexcept { may_wait_ = false; }
 
@@ -77,10 +84,21 @@ public:
     std::uint64_t lacked() const noexcept { return lacked_; }
     /// Whether a shortage has lately kept the segment in use from ending early.
     bool keeps_segment(time_point now) const noexcept { return now < keeps_segment_until_; }
-    /// A size that the user chose may never fit, so the last space takes the smallest one.
-    std::uint64_t smaller_size() const
+    /// After the answer `shrink`: the size for the next segment.
+    std::uint64_t smaller_size() const noexcept { return smaller_size_; }
+    /// Limits the segment after `chain`, unless the log may fill the volume or the user has chosen the size.
+    std::optional<volume_share> share(std::span<chain_segment const> chain,
+                                      std::uint64_t waiting) const noexcept
     {
-        return uses_last_space_ ? segment_bytes_min : segment_size(*options_, 0);
+        if (!saved_ || !has_default_segments(*options_))
+            return std::nullopt;
+        volume_share out{chain.back().header.allocated_bytes, saved_->bytes, waiting, true};
+        for (auto const& s : chain.first(chain.size() - 1)) {
+            bool const is_recent = s.positions.last >= saved_->next;
+            (is_recent ? out.recent : out.others) += s.used_bytes;
+            out.is_one_segment = out.is_one_segment && !is_recent;
+        }
+        return out;
     }
 
     // -- a group
@@ -91,8 +109,7 @@ public:
         may_count_ = may_count_ || facts.may_count;
         if (facts.has_freed)
             return space_answer::retry;
-        if (facts.lacks_next && facts.next_bytes > smaller_size() &&
-            (uses_last_space_ || !keeps_last_space_ || facts.segments == 1))
+        if (shrinks(facts))
             return space_answer::shrink;
         if (facts.ends_early) {
             keeps_segment_until_ = after(now, std::chrono::seconds(10));
@@ -142,9 +159,24 @@ public:
     void end_group() noexcept { is_waiting_ = may_count_ = false; }
 
 private:
+    bool shrinks(shortage_facts const& facts)
+    {
+        if (facts.next_max) { // A margin, because the free space changes before the next try.
+            auto const pages = *facts.next_max / 4 * 3 / wal_format::page_bytes;
+            smaller_size_ = (std::max)(pages * wal_format::page_bytes, segment_bytes_min);
+            return *facts.next_max != 0;
+        }
+        // A size that the user chose may never fit, so the last space takes the smallest one.
+        smaller_size_ = uses_last_space_ ? segment_bytes_min : segment_size(*options_, 0);
+        return facts.lacks_next && facts.next_bytes > smaller_size_ &&
+               (uses_last_space_ || !keeps_last_space_ || facts.segments == 1);
+    }
+
     wal_options const* options_;
     error_code cause_;
     std::uint64_t lacked_ = 0;
+    std::uint64_t smaller_size_ = 0;
+    std::optional<saved_snapshots> saved_;
     time_point keeps_segment_until_ = (time_point::min)();
     bool lacks_space_for_records_ = false;
     bool keeps_last_space_ = false;

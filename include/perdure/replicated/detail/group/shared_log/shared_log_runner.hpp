@@ -343,6 +343,7 @@ private:
         log()->listen(this->weak_from_this());
         log()->defer_writing();
         log()->keep_last_space();
+        log()->note_rarely();
         log()->open(on_loop([this](error_code ec, recovery_report const& found) {
                         report_ = found;
                         ec ? changed(phase::failed, ec, to_string(found)) : examine_tail();
