@@ -778,10 +778,10 @@ private:
         auto const& header = core_.name_next(world_.entropy(), now_ms());
         std::uint64_t free_min = 0;
         // On a tiny volume, other logs may still need that space for their first segments.
-        if (constexpr auto small = 4 * segment_bytes_min;
-            is_opening && has_default_segments(options_))
-            free_min =
-                header.allocated_bytes > small ? opening_share * header.allocated_bytes : small;
+        if (is_opening && has_default_segments(options_))
+            free_min = 4 * segment_bytes_min;
+        if (free_min != 0 && header.allocated_bytes > free_min)
+            free_min = opening_share * header.allocated_bytes;
         world_.file_job(
             [disk = disk_, free_min, header,
              share = core_.space().share(core_.writing().chain(), 0)](any_files& fs,
