@@ -14,6 +14,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <random>
 #include <string>
 #include <utility>
 #include <vector>
@@ -197,6 +198,71 @@ TEST_CASE("full disk: the log's real size makes snapshots due, and sooner on a s
         most = std::max(most, c.cluster.disk("a").taken());
     }
     CHECK(most <= 400'000);
+}
+
+namespace {
+
+/// Returns how often the state has dropped its older snapshot.
+int run_busy_state(std::size_t size, std::uint64_t capacity, std::uint64_t seed)
+{
+    CAPTURE(capacity, seed);
+    ballast::bytes = size;
+    simulation::cluster cluster(seed, {.disk = {.capacity = capacity}});
+    std::weak_ptr<small_server::state> process;
+    bool is_open = false;
+    int acknowledged = 0, in_flight = 0, drops = 0, listed = 0;
+    cluster.add("a", [&](simulation::world const& w) {
+        perdure::durable_options o{.directory = "state"};
+        o.on_event = [&](perdure::durable_event const& e) {
+            if (e.detail.find("only the newest snapshot") == std::string::npos)
+                return;
+            ++drops;
+            for (auto const& problem : process.lock()->problems())
+                listed += problem.text.find("only the newest snapshot") != std::string::npos;
+        };
+        auto made = std::make_shared<small_server::state>(w, o);
+        made->async_open([&](error_code ec, perdure::durable_report const&) {
+            REQUIRE(!ec);
+            CHECK(process.lock()->state().commands >= acknowledged);
+            is_open = true;
+        });
+        process = made;
+        return made;
+    });
+
+    // Commands arrive faster than snapshots are saved, and the power fails at any step.
+    std::mt19937_64 random(seed);
+    auto progress_at = cluster.now();
+    for (int cuts = 0; acknowledged < 250;) {
+        REQUIRE(cluster.run_until([&] { return is_open && in_flight < 4; }, 1min));
+        REQUIRE(cluster.now() - progress_at < 20s);
+        ++in_flight;
+        process.lock()->async_execute(std::string(400'000, 'c'), [&](error_code ec) {
+            --in_flight;
+            CHECK((!ec || ec == perdure::errc::no_space));
+            acknowledged += ec ? 0 : 1;
+            progress_at = ec ? progress_at : cluster.now();
+        });
+        cluster.run_for(cluster.now() - progress_at < 100ms ? 1ms : 50ms);
+        if (cuts != 4 && random() % 100 == 0) {
+            ++cuts;
+            cluster.crash("a");
+            is_open = false;
+            in_flight = 0;
+            cluster.restart("a");
+        }
+    }
+    CHECK(listed == drops);
+    return drops;
+}
+
+} // namespace
+
+TEST_CASE("full disk: a busy state runs on three times its size plus 16 MiB", "[durable][sim]")
+{
+    constexpr std::uint64_t size = 12'000'000, least = 3 * size + (16 << 20);
+    CHECK(run_busy_state(size, least, 2) + run_busy_state(size, least, 3) != 0);
+    CHECK(run_busy_state(size, 12 * size, 4) == 0);
 }
 
 TEST_CASE("full disk: a state frees its own log, unless it takes no snapshots", "[durable][sim]")

@@ -118,7 +118,10 @@ public:
             if (find_problem(all(), p.kind, p.member))
                 continue;
             auto const* const known = find_problem(before.problems, p.kind, p.member);
-            if (known && known->cause &&
+            bool const says_more = known && p.kind == problem_kind::snapshot_failed &&
+                                   explanation_of(known->cause).empty() &&
+                                   !explanation_of(p.cause).empty();
+            if (known && known->cause && !says_more &&
                 (p.kind != problem_kind::backup_failed || !p.cause || p.remedy == known->remedy))
                 p = *known;
             if (known)

@@ -221,6 +221,8 @@ public:
         if (!core_.may_save())
             return;
         measure_log();
+        if (may_drop_older())
+            return drop_older();
         if (schedule_.may_free_log(world_.now())) {
             forbid_replay(full_log());
             return take(true, [this](error_code ec) {
@@ -516,6 +518,67 @@ private:
         runner->run();
     }
 
+    // -- a small volume: see volume_share
+
+    bool shares_volume() const
+    {
+        auto const& o = parts_.options;
+        return parts_.log->disk() && !takes(kind::checkpoint) && o.snapshot_every_bytes != 0 &&
+               o.log.segment_bytes == wal_options::segments_that_grow;
+    }
+    void share_volume(snapshot_info const& newest)
+    {
+        auto const older_bytes = std::exchange(newest_.bytes, newest.size);
+        newest_.next = newest.id != 0 ? parts_.codec.next_position(newest.position) : 1;
+        has_tried_to_drop_ = has_dropped_older_ = false;
+        if (shares_volume())
+            parts_.log->disk()->share_volume({{newest_.next, newest_.bytes + older_bytes}});
+    }
+    void snapshot_not_taken(error_code const& ec)
+    {
+        has_tried_to_drop_ = has_dropped_older_; // A read may have failed only once.
+        if (has_dropped_older_)
+            error_ = explained(ec, dropped_text);
+        // Room cannot help such a snapshot, so commands may have it.
+        if (ec != boost::system::errc::no_space_on_device && shares_volume())
+            parts_.log->disk()->share_volume(std::nullopt);
+    }
+
+    /// The last resort, when neither the log nor a snapshot has room.
+    bool may_drop_older() const
+    {
+        auto const retry = schedule_.retry_at();
+        return error_ == boost::system::errc::no_space_on_device && !has_tried_to_drop_ &&
+               shares_volume() && retry && schedule_.may_free_log(*retry);
+    }
+    void drop_older()
+    {
+        has_tried_to_drop_ = true;
+        parts_.snapshots->drop_older(guarded(runner_, [this, newest = newest_.next](bool is_done) {
+            auto const kept = parts_.snapshots ? parts_.snapshots->kept() : std::nullopt;
+            if (!is_done || !kept || !core_.is_running() || newest != newest_.next)
+                return;
+            auto& disk = *parts_.log->disk();
+            has_dropped_older_ = true;
+            disk.share_volume(newest_);
+            disk.trim_to(*kept);
+            disk.when_trimmed(guarded(runner_, [this](error_code) {
+                if (!has_dropped_older_)
+                    return;
+                schedule_.repeat_at(world_.now());
+                make_room();
+            }));
+            error_ = explained(errc::no_space, dropped_text);
+            runner_.lock()->tell({durable_event_kind::snapshot_failed,
+                                  parts_.state.reached() + 1,
+                                  errc::no_space,
+                                  dropped_text,
+                                  {}});
+        }));
+    }
+    static constexpr char const* dropped_text =
+        "for lack of room, only the newest snapshot and the log after it are left";
+
     // -- outcomes
 
     durable_image image() const
@@ -531,6 +594,7 @@ private:
               std::chrono::seconds pause)
     {
         set_replay_base(s);
+        share_volume(s);
         bool const is_checkpoint = takes(kind::checkpoint) && s.codec_version == checkpoint_version;
         if (!is_checkpoint)
             proven_ = {s.id, s.position, complete, is_scheduled, s.raw_size};
@@ -606,6 +670,8 @@ private:
                                   make_error_code(boost::system::errc::not_enough_memory),
                                   std::move(why),
                                   {}});
+        if (ec && ec != asio::error::operation_aborted && core_.is_running())
+            snapshot_not_taken(ec);
         if (!callers_need_next_)
             callers_.complete_all(ec, info);
     }
@@ -619,6 +685,9 @@ private:
     bool awaits_turn_ = false;    ///< The members of a group save large states one after the other.
     bool is_taking_overdue_ = false;
     bool has_freed_leftovers_ = false;
+    saved_snapshots newest_;
+    bool has_tried_to_drop_ = false; ///< These two: since the newest snapshot.
+    bool has_dropped_older_ = false;
     bool callers_need_next_ = false;     ///< They came after the snapshot in flight had begun.
     std::uint32_t checkpoints_owed_ = 0; ///< Until the store drops the newest copy.
     std::uint32_t replacements_left_ =

@@ -46,6 +46,8 @@ public:
     virtual std::optional<std::vector<std::uint64_t>> kept() const = 0;
     /// How those are encrypted.
     virtual kept_keys const& keys() const = 0;
+    /// Verifies the newest snapshot, and then removes the others. `done` gets whether it is intact.
+    virtual void drop_older(shared_function<void(bool)> done) = 0;
     /// Cancels all operations. Calls back when no job runs any more and the lock is released.
     virtual void close(shared_function<void()>) = 0;
     /// Encodes the image before it returns.

@@ -76,6 +76,7 @@ public:
         auto const where = elsewhere ? std::optional(elsewhere) : std::nullopt;
         start(*store_->save(std::move(one), options, where), position, std::move(f));
     }
+    void drop_older(shared_function<void(bool)> f) override { store_->drop_older(std::move(f)); }
     void share_nothing() override { store_->share_nothing(); }
     void save_apart(durable_image const& image, shared_function<void()> const& encoded,
                     saved_function const& f) override

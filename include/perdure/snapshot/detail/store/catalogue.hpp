@@ -42,7 +42,7 @@ namespace perdure::detail {
  *  1. An id is given once: the next one is above every id that is or was seen, also of those put aside.
  *  2. A good snapshot is removed only when `generations` newer ones were published durably. One that a load of this object
  *     passed over is not among them; it is removed when it is older than all good ones that stay. One whose trial has not
- *     ended is not among them either, and stays.
+ *     ended is not among them either, and stays. Only a state on a full disk asks for snapshot_inventory::drop_older.
  *  3. One that was put aside is never removed here. One bad read, or one incomplete listing, proves nothing.
  *  4. A pack is published before a snapshot refers to it, and removed only after the last one that
  *     does was removed.

@@ -20,6 +20,7 @@
 #include <optional>
 #include <stdexcept>
 #include <string>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -116,6 +117,22 @@ public:
             return [s = state_](std::uint64_t id, auto const& load, error_code& ec) {
                 return s->catalogue.trial(id, load, ec);
             };
+    }
+    void drop_older(shared_function<void(bool)> done) override
+    {
+        auto const left = new_shared<std::pair<typename state::positions, kept_keys>>();
+        // A save in flight may have a pack to which no snapshot refers yet.
+        state_->run(
+            state_->world,
+            [s = state_.get(), left, is_idle = state_->idle()](error_code&) {
+                if (is_idle && s->inventory().drop_older())
+                    *left = {s->inventory().kept(), s->inventory().keys()};
+            },
+            [s = state_, left, done = std::move(done)](error_code) {
+                if (left->first)
+                    std::tie(s->kept, s->keys) = *left;
+                done(left->first.has_value());
+            });
     }
     void close(shared_function<void()> done) override { state_->close(std::move(done)); }
 

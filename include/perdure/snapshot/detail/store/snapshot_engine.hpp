@@ -112,6 +112,8 @@ public:
     virtual kept_keys const& keys() const = 0;
     /// Null if the back end takes one call at a time.
     virtual snapshot_read_function reader() const = 0;
+    /// See durable_snapshots.
+    virtual void drop_older(shared_function<void(bool)> done) = 0;
     virtual void close(shared_function<void()>) = 0;
 
     // Blocking: nothing else may be under way.

@@ -286,7 +286,8 @@ public:
 
     /// Removes the snapshots that newer ones replace, and the packs that none needs. The next call
     /// repeats a step that fails, so the only error is that of a failed check.
-    error_code remove_old()
+    error_code remove_old() { return keep_newest(options.generations); }
+    error_code keep_newest(std::uint32_t generations)
     {
         error_code ec;
         auto const all = scan(ec);
@@ -296,12 +297,12 @@ public:
             auto const& [id, state] = *at;
             if (on_trial.contains(id))
                 continue;
-            if (state.exists && good < options.generations) {
+            if (state.exists && good < generations) {
                 good += counts(id) ? 1U : 0U;
                 continue;
             }
             if (state.exists) {
-                if (!is_replaced(all, id))
+                if (!is_replaced(all, id, generations))
                     return broken_ = PERDURE_BROKEN_INVARIANT;
                 if (damaged.contains(id))
                     put_aside(id, ec);
@@ -322,26 +323,41 @@ public:
     /// a failed save may have left its pack. Nothing goes while a snapshot is unproven.
     void make_room()
     {
+        if (are_all_proven())
+            remove_old();
+    }
+
+    /// Removes all snapshots but the newest, if that is intact now. Returns whether it is.
+    bool drop_older()
+    {
+        if (!are_all_proven() || seen_.empty() || !counts(*seen_.rbegin()))
+            return false;
+        error_code ec;
+        verified(*seen_.rbegin(), ec);
+        return !ec && !keep_newest(1);
+    }
+
+private:
+    bool are_all_proven()
+    {
         if (!opened_ || broken_)
-            return;
+            return false;
         error_code ec;
         auto const all = scan(ec);
         auto const is_unproven = [&](auto const& entry) {
             auto const& [id, state] = entry;
             return state.exists && (id > newest_durable_ || !state.marks.empty());
         };
-        if (!ec && std::none_of(all.ids.begin(), all.ids.end(), is_unproven))
-            remove_old();
+        return !ec && std::none_of(all.ids.begin(), all.ids.end(), is_unproven);
     }
 
-private:
     /// Whether a snapshot counts as one of the generations.
     bool counts(std::uint64_t id) const { return !unusable.contains(id) && !on_trial.contains(id); }
 
     /// Checked in every build before a snapshot is removed.
-    bool is_replaced(listing const& all, std::uint64_t id) const
+    bool is_replaced(listing const& all, std::uint64_t id, std::uint32_t generations) const
     {
-        auto wanted = std::max<std::uint32_t>(options.generations, 1);
+        auto wanted = std::max<std::uint32_t>(generations, 1);
         for (auto at = all.ids.rbegin(); wanted != 0 && at->first > id; ++at)
             if (at->second.exists && counts(at->first))
                 --wanted;
