@@ -569,6 +569,7 @@ void torn()
 {
     make_log("torn", 50, false);
     // The last group is not whole; nothing says that it was durable.
+    fs::resize_file(root / "torn/wal-lock", 960);
     auto const file = root / "torn/wal-00000000000000000001.seg";
     std::string const bytes = contents(root / "torn")["wal-00000000000000000001.seg"];
     auto const last = bytes.rfind("record 50");

@@ -100,7 +100,11 @@ TEST_CASE("the table of faults and results is that of the page", "[wal][core]")
 
     with(false, true, "closed, nothing happened", [](script&) {});
     with(false, false, "killed, or power lost, between two appends", [](script&) {});
-    with(false, false, "last group in part, no time to seal it", last_group_torn);
+    with(false, false, "last group in part, and a power cut before its note", [&](script& s) {
+        last_group_torn(s);
+        s.lose_end_note();
+    });
+    with(false, false, "last group in part, after a kill", last_group_torn);
     with(true, false, "last group in part, after an idle moment", [&](script& s) {
         auto const name = newest(s);
         auto const at = s.record(name, count).at;

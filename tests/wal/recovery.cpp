@@ -514,7 +514,7 @@ TEST_CASE("recovery: a failed opening removes its segment durably, or says so", 
         void rename(std::string const& from, std::string const& to, rename_mode how, error_code& ec)
         {
             memory_files::rename(from, to, how, ec);
-            is_named = true;
+            is_named = to.ends_with(".seg");
         }
         void sync_directory(std::string const& path, error_code& ec)
         {

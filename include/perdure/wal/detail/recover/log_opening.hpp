@@ -435,6 +435,7 @@ private:
 
     void warn_of_loss(recovered_log const& log)
     {
+        has_new_loss_ = false; // The note must stay, because the segment may.
         if (log.report.reason != wal_damage::none)
             out.report.detail += "; the opening could not be undone, so the next one may not "
                                  "report this damage again";
