@@ -71,6 +71,7 @@ public:
     void close()
     {
         perdure::error_code ec;
+        disk_.forget_loss(files_);
         disk_.close(chain.back().used_bytes, footer(0), ec);
     }
 
@@ -147,6 +148,7 @@ private:
     void write(perdure::detail::group_builder& group, bool sync)
     {
         using namespace perdure;
+        disk_.forget_loss(files_);
         auto* active = &chain.back();
         auto const size =
             group.size() + (options_.packing.empty() ? 0 : perdure::detail::group_packer::overhead_max) + 2 * 96;
