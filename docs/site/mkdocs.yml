@@ -52,6 +52,7 @@ nav:
       - Failure detector: docs/detector.md
       - Snapshots: docs/snapshots.md
       - Log: docs/wal.md
+      - Queues and outboxes: docs/outbox.md
       - Hash ring: docs/ring/index.md
       - Availability: docs/availability/index.md
   - Core services:

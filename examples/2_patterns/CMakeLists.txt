@@ -18,10 +18,12 @@ add_test(NAME example/2_patterns/snapshot_s3
 set_tests_properties(example/2_patterns/snapshot_s3 PROPERTIES LABELS "example" TIMEOUT 120 SKIP_RETURN_CODE 77)
 
 perdure_example(wal_follow.cpp PARTS wal EXPECT "replica: 6.*forget everything behind position 4.*replica: 7 .order 5, agreed.*replica: ends")
-perdure_program(example_2_patterns_wal_outbox SOURCES wal_outbox.cpp PARTS wal)
+perdure_program(example_2_patterns_wal_outbox SOURCES wal_outbox.cpp PARTS durable)
 add_test(NAME example/2_patterns/wal_outbox
   COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/wal_outbox.sh $<TARGET_FILE:example_2_patterns_wal_outbox>)
 set_tests_properties(example/2_patterns/wal_outbox PROPERTIES LABELS "example" TIMEOUT 120)
+perdure_example(state_outbox.cpp PARTS durable
+  EXPECT "^mailed: a lamp for Ada.mailed: a lamp for Bo.the program crashes.ignored: a lamp for Bo.mailed: a lamp for Cy.0 mails are left")
 perdure_example(wal_encrypted.cpp PARTS wal_lz4 wal_aes_gcm EXPECT "replayed [0-9]+ bytes.*needs key 1: the log is encrypted with another key")
 
 perdure_example(availability_bernoulli.cpp PARTS availability)

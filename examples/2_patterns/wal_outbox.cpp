@@ -4,35 +4,70 @@
 // A queue between two processes. Start them in any order, and kill either one at any time:
 //
 //     wal_outbox produce COUNT    appends orders to the log "outbox" until it has had COUNT
-//     wal_outbox consume COUNT    prints them, and saves its position in the log "sent"
+//     wal_outbox consume COUNT    prints them, until it has had the order COUNT
 //
-// Both end once COUNT orders are sent. A kill between printing and saving repeats those orders, so a
-// real receiver should ignore positions that it has seen.
+// A kill between printing and committing repeats those orders, so a real receiver should ignore
+// numbers that it has seen.
 
+#include <perdure/durable/typed_record.hpp>
 #include <perdure/wal.hpp>
 
-#include <boost/asio/as_tuple.hpp>
 #include <boost/asio/awaitable.hpp>
 #include <boost/asio/co_spawn.hpp>
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/use_awaitable.hpp>
+#include <boost/serialization/string.hpp>
 
 #include <charconv>
-#include <chrono>
-#include <cstdint>
 #include <exception>
 #include <filesystem>
 #include <iostream>
-#include <span>
 #include <string>
 #include <string_view>
 
 namespace asio = boost::asio;
 using asio::use_awaitable;
 using perdure::position;
-using bytes = std::span<std::byte const>;
 
 namespace {
+
+//[ order
+struct order {
+    position number = 0;
+    std::string item;
+    void serialize(auto& archive, unsigned) { archive& number& item; }
+};
+//]
+
+asio::awaitable<void> produce(asio::io_context& io, position count)
+{
+    //[ produce
+    perdure::wal outbox(io, {.directory = "outbox",
+                             .retention = {.records_max = 1}, // Delete what has been consumed.
+                             .consumers = {{.name = "mailer"}}});
+    co_await outbox.async_open(use_awaitable);
+    while (outbox.next_position() <= count) {
+        auto const record = perdure::to_record(order{outbox.next_position(), "lamp"});
+        co_await outbox.async_append(record, use_awaitable);
+    }
+    //]
+    std::cout << "the outbox has had " << outbox.durable_position() << " orders\n";
+    co_await outbox.async_close(use_awaitable);
+}
+
+asio::awaitable<void> consume(asio::io_context& io, position count)
+{
+    //[ consume
+    perdure::log_consumer orders(io, {.directory = "outbox", .name = "mailer"});
+    co_await orders.async_open(use_awaitable);
+    while (orders.place().last < count) {
+        co_await orders.async_next(use_awaitable);
+        for (auto const& record : orders.records())
+            std::cout << "order " << perdure::from_record<order>(record.bytes).number << std::endl;
+        co_await orders.async_commit(use_awaitable);
+    }
+    //]
+}
 
 /// 0 if the text is no number.
 position number_in(std::string_view text)
@@ -40,61 +75,6 @@ position number_in(std::string_view text)
     position n = 0;
     auto const read = std::from_chars(text.data(), text.data() + text.size(), n);
     return read.ptr == text.data() + text.size() ? n : 0;
-}
-
-std::uint64_t unix_time_ms()
-{
-    auto const now = std::chrono::system_clock::now().time_since_epoch();
-    return static_cast<std::uint64_t>(now / std::chrono::milliseconds(1));
-}
-
-asio::awaitable<void> produce(asio::io_context& io, position count)
-{
-    //[ produce
-    perdure::wal outbox(io, {.directory = "outbox",
-                             .retention = {.age_max = std::chrono::days(7)},
-                             .unix_time_ms = unix_time_ms});
-    co_await outbox.async_open(use_awaitable);
-    while (outbox.next_position() <= count) {
-        auto const order = "order " + std::to_string(outbox.next_position());
-        co_await outbox.async_append(order, use_awaitable);
-    }
-    //]
-
-    // A service would run this beside its appends.
-    perdure::log_tailer progress(io, {.directory = "sent"});
-    for (position done = 0; done < count;) {
-        auto const [ec] = co_await progress.async_next(asio::as_tuple(use_awaitable));
-        if (ec == perdure::errc::position_out_of_range) // Only the newest record matters.
-            progress.resume_at(progress.first_position());
-        else if (ec)
-            throw boost::system::system_error(ec);
-        progress.visit([&](position, bytes record) { done = number_in(perdure::as_text(record)); });
-        co_await outbox.async_trim(done, use_awaitable);
-    }
-    std::cout << "the outbox begins at " << outbox.first_position() << '\n';
-    co_await outbox.async_close(use_awaitable);
-}
-
-asio::awaitable<void> consume(asio::io_context& io, position count)
-{
-    //[ consume
-    perdure::wal sent(io, {.directory = "sent", .retention = {.records_max = 1}});
-    co_await sent.async_open(use_awaitable);
-    position done = 0;
-    sent.replay([&](position, bytes record) { done = number_in(perdure::as_text(record)); });
-
-    perdure::log_tailer outbox(io, {.directory = "outbox", .from = done + 1});
-    while (done < count) {
-        co_await outbox.async_next(use_awaitable);
-        outbox.visit(
-            [](position, bytes order) { std::cout << perdure::as_text(order) << std::endl; });
-        done = outbox.next_position() - 1;
-        auto const saved = std::to_string(done);
-        co_await sent.async_append(saved, use_awaitable);
-    }
-    //]
-    co_await sent.async_close(use_awaitable);
 }
 
 } // namespace
@@ -108,8 +88,7 @@ int main(int argc, char** argv)
         return 2;
     }
     try {
-        for (auto const* const directory : {"outbox", "sent"}) // A tailer needs its directory.
-            std::filesystem::create_directories(directory);
+        std::filesystem::create_directories("outbox"); // A consumer needs the directory.
         asio::io_context io;
         asio::co_spawn(io, role == "produce" ? produce(io, count) : consume(io, count),
                        [](std::exception_ptr const& e) {

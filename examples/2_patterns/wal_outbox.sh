@@ -20,9 +20,19 @@ until grep -qx 'order 50' received; do
 done
 { kill -9 "$consumer" "$producer" || true; wait; } 2>/dev/null
 
+mkdir moved
+mv outbox moved
+cd moved
+mv ../received .
 "$program" produce 200 >produced &
 "$program" consume 200 >>received
 wait $!
-grep -x 'the outbox begins at 201' produced
+grep -x 'the outbox has had 200 orders' produced
 diff <(awk '!seen[$0]++' received) <(seq -f 'order %g' 200)
+[[ -z $("$program" consume 200) ]]
+
+# The producer gets a new volume.
+rm -r outbox
+"$program" produce 250 >/dev/null
+diff <("$program" consume 250) <(seq -f 'order %g' 250)
 echo "all 200 orders have arrived in order"

@@ -14,5 +14,6 @@
 #include <perdure/durable/report.hpp>
 #include <perdure/durable/sessions.hpp>
 #include <perdure/durable/state_machine.hpp>
+#include <perdure/durable/typed_record.hpp>
 
 #endif

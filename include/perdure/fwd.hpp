@@ -50,6 +50,8 @@ class basic_log_follower;
 template <class World = system_world>
 class basic_log_tailer;
 template <class World = system_world>
+class basic_log_consumer;
+template <class World = system_world>
 class basic_log_scrubber;
 template <class World = system_world>
 class basic_snapshot_store;
@@ -62,6 +64,7 @@ class basic_durable;
 using wal = basic_wal<>;
 using log_follower = basic_log_follower<>;
 using log_tailer = basic_log_tailer<>;
+using log_consumer = basic_log_consumer<>;
 using log_scrubber = basic_log_scrubber<>;
 using snapshot_store = basic_snapshot_store<>;
 template <class State, class Command>

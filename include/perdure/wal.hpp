@@ -26,6 +26,7 @@
  */
 
 #include <perdure/wal/basic_wal.hpp>
+#include <perdure/wal/log_consumer.hpp>
 #include <perdure/wal/log_follower.hpp>
 #include <perdure/wal/log_scrubber.hpp>
 #include <perdure/wal/log_tailer.hpp>

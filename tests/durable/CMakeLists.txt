@@ -24,6 +24,7 @@ perdure_test(versions.cpp PARTS durable LABELS asio threads extended ALONE)
 perdure_test(shapes.cpp PARTS durable LABELS asio threads large)
 perdure_test(golden.cpp PARTS durable LABELS asio format)
 perdure_test(checkpointer.cpp PARTS durable simulation LABELS asio sim)
+perdure_test(consumer_kills.cpp PARTS durable LABELS asio)
 
 # What must not compile, and the first error that says why.
 function(perdure_refused name message)

@@ -52,6 +52,7 @@ endfunction()
 
 perdure_fuzzer(wal_frame PARTS wal snapshot)
 perdure_fuzzer(wal_segment PARTS wal snapshot)
+perdure_fuzzer(wal_place PARTS wal)
 perdure_fuzzer(snapshot_file PARTS snapshot wal)
 perdure_fuzzer(archive PARTS snapshot)
 perdure_fuzzer(shapes PARTS durable)

@@ -47,11 +47,9 @@ void tail(memory_files files)
     error_code ec;
     position last = 0;
     while (tail.advance(files, true, ec))
-        for (auto const& group : tail.groups())
-            for_each_record(group, [&](position p, std::span<std::byte const>) {
-                if (p >= tail.first_new())
-                    fuzz::require(p > std::exchange(last, p), "a tailer's positions rise");
-            });
+        tail.visit([&](position p, std::span<std::byte const>, auto const&) {
+            fuzz::require(p > std::exchange(last, p), "a tailer's positions rise");
+        });
 }
 
 } // namespace

@@ -161,8 +161,9 @@ void retry_operations(retry& calls, wal& log)
     TRY(calls.async_call(attempt)(token));
 }
 
-// Tries wal/basic_wal.hpp wal/log_follower.hpp wal/log_tailer.hpp wal/log_scrubber.hpp
-void log_operations(wal& log, log_follower& follower, log_tailer& tailer, log_scrubber& scrubber)
+// Tries wal/basic_wal.hpp wal/log_follower.hpp wal/log_tailer.hpp wal/log_consumer.hpp wal/log_scrubber.hpp
+void log_operations(wal& log, log_follower& follower, log_tailer& tailer, log_consumer& consumer,
+                    log_scrubber& scrubber)
 {
     std::span<std::span<std::byte const> const> const records;
     TRY(log.async_open(token));
@@ -176,6 +177,8 @@ void log_operations(wal& log, log_follower& follower, log_tailer& tailer, log_sc
     TRY(log.async_truncate(1, token));
     TRY(follower.async_next(token));
     TRY(tailer.async_next(token));
+    TRY(consumer.async_open(token));
+    TRY(consumer.async_commit(token));
     TRY(scrubber.async_pass(token));
 }
 

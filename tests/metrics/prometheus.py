@@ -29,6 +29,7 @@ direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 expected = {
     'perdure_log_records_total{name="events"}': 3,
     'perdure_log_failed{name="events"}': 0,
+    'perdure_log_consumer_lag_records{name="events",consumer="mailer"}': 3,
     'perdure_log_records_total{name="total"}': 5,
     'perdure_state_applied_position{name="total"}': 5,
     'perdure_state_applied_position{name="copy"}': 5,

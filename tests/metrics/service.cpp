@@ -91,7 +91,7 @@ asio::ip::udp::endpoint const any_port(asio::ip::address_v4::loopback(), 0);
 
 struct process {
     asio::io_context& io;
-    perdure::wal events{io, {.directory = "events"}};
+    perdure::wal events{io, {.directory = "events", .consumers = {{"mailer"}}}};
     perdure::durable<counter, long> total{io, {.directory = "data/total/"}};
     perdure::primary lead{io, total, {.listen = "127.0.0.1:0"}};
     perdure::backup far{

@@ -1,7 +1,7 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-// A log on one machine, with all levels of durability, trims, holds and retention. Another process tails it.
+// A log on one machine, with all levels of durability, trims, holds, retention and a consumer. Another process tails it.
 
 #include "search/search.hpp"
 #include "search/storage_options.hpp"
@@ -28,6 +28,7 @@ using perdure::position;
 
 class log_service final : storage_service {
     using log = perdure::basic_wal<world>;
+    using consumer = perdure::basic_log_consumer<world>;
 
 public:
     explicit log_service(run const& r) : storage_service(r)
@@ -38,6 +39,10 @@ public:
             options_.retention = r.random_for("retention").chance(0.5)
                                      ? perdure::retention_limits{.records_max = 5}
                                      : perdure::retention_limits{.age_max = 1h};
+        if (r.drew("consume") && r.has("declared_consumer", 8)) {
+            options_.consumers = {{"mailer"}};
+            unheld_before_ = 1;
+        }
     }
 
     void run_all()
@@ -45,6 +50,8 @@ public:
         add_actions();
         play(100);
         machine_.post([this] { release(); });
+        if (run_.drew("disk.capacity") || run_.drew("fill_disk") || !judges_tailer())
+            remove_consumer();
         must_append();
         check_age_limit();
         machine_.cut_power();
@@ -52,6 +59,10 @@ public:
         must_append();
         check_tailer_catches_up();
         must_work("a trim", [this](auto const& done) { trim(state().durable_position(), done); });
+        if (unheld_before_ && !has_random_errors()) {
+            check_consumer_catches_up();
+            check_replaced_log();
+        }
         cluster_.finish(60s);
     }
 
@@ -132,6 +143,9 @@ private:
         auto const first = state().first_position();
         require(held_from_ == 0 || first <= held_from_, "held records are lost; the log begins at ",
                 first);
+        require(!unheld_before_ || !judges_tailer() ||
+                    first <= std::max(*unheld_before_, committing_ + 1),
+                "a consumer's records are lost; the log begins at ", first);
         for (auto const& [at, record] : durable_)
             require(found.contains(at) ||
                         (at < first && (at <= trimmed_ || !options_.retention.empty())),
@@ -282,6 +296,122 @@ private:
         require(tailed_to_ >= wanted, "a tailer stays at ", tailed_to_, ", before ", wanted);
     }
 
+    /// A consumer lives for a few seconds in the writer's process, and shares its faults.
+    void consume()
+    {
+        auto const reader = std::make_shared<consumer>(
+            machine_.world(), perdure::log_consumer_options{.directory = options_.directory,
+                                                            .name = "mailer",
+                                                            .poll_interval = 200ms,
+                                                            .packing = options_.packing});
+        machine_.post_after(3s, [reader] {});
+        reader->async_open([this, weak = std::weak_ptr(reader)](error_code ec) {
+            auto const alive = weak.lock();
+            if (!alive || !judge_consumer(ec) || !is_open_)
+                return;
+            auto const last = alive->place().last;
+            if (!unheld_before_) { // Earlier trims need not wait for it.
+                unheld_before_ = state().trim_wanted();
+                committed_ = committing_ = last;
+            }
+            require(!judges_tailer() || (committed_ <= last && last <= committing_),
+                    "a consumer resumes after ", last, ", but has committed ", committed_);
+            consume_next(alive);
+        });
+    }
+
+    void consume_next(std::shared_ptr<consumer> const& reader)
+    {
+        reader->async_next([this, weak = std::weak_ptr(reader),
+                            next = reader->next_position()](error_code ec) mutable {
+            auto const alive = weak.lock();
+            if (!alive)
+                return;
+            if (ec == errc::position_out_of_range && next < alive->first_position() &&
+                alive->first_position() <= unheld_before_) {
+                alive->resume_at(alive->first_position());
+                return consume_next(alive);
+            }
+            if (!judge_consumer(ec))
+                return;
+            for (auto const& record : alive->records()) {
+                require(!judges_tailer() || record.at == next || record.at <= unheld_before_,
+                        "a consumer passes ", record.at, " in place of ", next);
+                next = record.at + 1;
+                tailed_[record.at] = perdure::as_text(record.bytes);
+                require(given_.contains(tailed_[record.at]), "a consumer passes a refused record");
+            }
+            committing_ = std::max(committing_, next - 1);
+            alive->async_commit([this, weak, last = next - 1](error_code failed) {
+                require(failed != errc::no_space || has_random_errors(), "a commit needs space");
+                if (!judge_consumer(failed))
+                    return;
+                reached("consumed");
+                committed_ = last;
+                if (auto const still = weak.lock())
+                    consume_next(still);
+            });
+        });
+    }
+
+    /// Returns whether the operation has succeeded.
+    bool judge_consumer(error_code const& ec)
+    {
+        consumer_error_ = ec == perdure::asio::error::operation_aborted ? consumer_error_ : ec;
+        require(!ec || !judges_tailer() || is_replaced_ || ec == errc::locked ||
+                    ec == errc::no_space || ec.category() != perdure::category(),
+                "a consumer fails: ", ec.what());
+        return !ec;
+    }
+
+    void remove_consumer()
+    {
+        if (!run_.drew("consume"))
+            return;
+        machine_.cut_power();
+        machine_.replace_files(options_.directory + "/consumers", {});
+        options_.consumers.clear();
+        unheld_before_.reset();
+        machine_.start();
+    }
+
+    void consume_for_a_while()
+    {
+        machine_.post([this] { consume(); });
+        cluster_.simulator().run_for(4s);
+    }
+
+    void check_consumer_catches_up()
+    {
+        must_append();
+        auto const wanted = durable_.rbegin()->first;
+        for (int lives = 0; lives != 20 && committed_ < wanted; ++lives)
+            consume_for_a_while();
+        require(committed_ >= wanted, "a consumer stays at ", committed_, ", before ", wanted);
+    }
+
+    /// The log is lost, and the consumer's place is not.
+    void check_replaced_log()
+    {
+        machine_.cut_power();
+        machine_.replace_files(options_.directory + "/wal-", {});
+        durable_.clear();
+        tailed_.clear();
+        auto const committed = committed_;
+        proven_ = 0;
+        unheld_before_ = 1;
+        is_replaced_ = true;
+        machine_.start();
+        for (int records = 0; records != 5; ++records)
+            must_append();
+        must_work("a trim", [this](auto const& done) { trim(state().durable_position(), done); });
+        consume_for_a_while();
+        require(consumer_error_ == errc::wrong_log && committed_ == committed,
+                "a consumer accepts another log: ", consumer_error_);
+        require(state().first_position() == 1, "the place of another log has freed records");
+        reached("replaced");
+    }
+
     void trim_everything()
     {
         if (held_from_ != 0 || has_random_errors())
@@ -310,7 +440,8 @@ private:
 
     void check_age_limit()
     {
-        if (options_.retention.age_max == 0ms || has_random_errors())
+        if (options_.retention.age_max == 0ms || has_random_errors() ||
+            !machine_.paths(".place").empty())
             return;
         for (int day = 0; day != 3; ++day) {
             cluster_.simulator().run_for(24h);
@@ -347,6 +478,7 @@ private:
                            append_in_a_run(5 + random.below(25));
                        }));
         cluster_.fault("tail", 15, [this](random_stream&) { tail(); });
+        cluster_.fault("consume", 15, when_open([this](random_stream&) { consume(); }));
         cluster_.fault("verify", 1, [this](random_stream&) { verify(); });
         cluster_.fault("replay", 5, when_open([this](random_stream&) { replay(); }));
         cluster_.fault("trim", 3, when_open([this](random_stream& random) {
@@ -379,6 +511,11 @@ private:
     bool is_tailing_ = false;
     std::map<position, std::string> tailed_;
     position tailed_to_ = 0;
+
+    std::optional<position> unheld_before_; ///< Unset until the consumer holds the log.
+    position committed_ = 0, committing_ = 0;
+    error_code consumer_error_;
+    bool is_replaced_ = false;
 };
 
 void one_log(run const& r)

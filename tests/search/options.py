@@ -12,6 +12,7 @@ PARTS = ["wal", "snapshot", "durable", "backup", "standby", "replicated", "workf
 LEFT_OUT = {
     "archive_limits": "the draw of durable_options sets its only field",
     "etcd_options": "it needs an etcd server",
+    "log_consumer_options": "they repeat the writer's options, and the log's service sets the name and the place",
     "log_tailer_options": "they repeat the writer's options, and the search moves the tailer's clock itself",
     "object_backend_options": "no service keeps its objects in an object store",
     "postgresql_options": "it needs a PostgreSQL server",

@@ -39,6 +39,7 @@ inline void draw(run const& r, cluster& c, perdure::wal_options& o)
 {
     // Not drawn: directory, on_event, because each service sets them.
     // Not drawn: read_only, because it allows no work. The log's action `verify` uses it.
+    // Not drawn: consumers, because only the log's service has one, and draws it.
     using enum perdure::recovery_mode;
     r.draw("log.segment_bytes", o.segment_bytes, {8192, 8192, 32768}, 12);
     r.draw("log.record_bytes_max", o.record_bytes_max, {16'000}, 0.3);

@@ -3,7 +3,7 @@ if(NOT TARGET perdure-inspect)
   return()
 endif()
 
-perdure_program(perdure_inspect_check SOURCES inspect.cpp inspect_groups.cpp inspect_merge.cpp inspect_s3.cpp PARTS backup standby snapshot_s3)
+perdure_program(perdure_inspect_check SOURCES inspect.cpp inspect_consumers.cpp inspect_groups.cpp inspect_merge.cpp inspect_s3.cpp PARTS backup standby snapshot_s3)
 target_include_directories(perdure_inspect_check PRIVATE ${PROJECT_SOURCE_DIR}/tests) # Its server.
 add_test(NAME tools/inspect COMMAND perdure_inspect_check $<TARGET_FILE:perdure-inspect> ${PROJECT_SOURCE_DIR}/tests/data)
 set_tests_properties(tools/inspect PROPERTIES LABELS tools TIMEOUT 300)

@@ -386,6 +386,7 @@ private:
 void backups_in_s3();
 void members_of_groups();
 void merges(fs::path const& samples);
+void consumers();
 
 } // namespace inspect_check
 

@@ -759,6 +759,7 @@ int main(int argc, char** argv)
     pair();
     unfit_copies();
     members_of_groups();
+    consumers();
     merges(fs::absolute(argv[2]) / "wal/second_directory");
     fs::remove_all(root);
     std::cout << (failures == 0 ? "all as promised\n"s

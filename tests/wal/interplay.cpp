@@ -161,6 +161,7 @@ TEST_CASE("wal: a log is destroyed while the seal of a trim is written", "[wal][
     error_code trimmed;
     f.log->async_trim(15, [&](error_code ec) { trimmed = ec; });
     f.io.restart();
+    f.io.run_one(); // The look for consumers.
     f.io.poll();
     f.faults->wait_until_held();
     f.log.reset();

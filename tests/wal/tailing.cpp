@@ -164,12 +164,13 @@ TEST_CASE("tailer: passes a record once the files prove that it is durable", "[w
     t.append(1, durability::os);
     CHECK(t.read().empty());
     t.append(1);
-    CHECK(t.read().empty());
-    t.idle();
     CHECK(t.read() == from_to(1, 4));
 
+    // A power cut may lose the note. Then only a later seal proves a record.
+    auto const old_note = t.disk.contents("log/wal-lock");
     t.append(1);
     t.append(1);
+    t.disk.put("log/wal-lock", old_note);
     CHECK(t.read() == positions{5});
     t.open();
     CHECK(t.read() == positions{6});
@@ -356,9 +357,8 @@ TEST_CASE("tailer: notices that a closed log was cut, and its positions were reu
 TEST_CASE("tailer: damage is an error, and not a wait", "[wal][sim]")
 {
     tailed_log t;
-    // In the newest segment, the damaged group has the only seal that is read for the one before.
-    auto const [records, passed] = GENERATE(std::pair(5, position{1}), std::pair(30, position{2}));
-    t.append_singly(records);
+    position const passed = 2;
+    t.append_singly(GENERATE(5, 30));
     t.disk.flip("log/" + perdure::wal_format::segment_name(1), 7000);
     t.tail();
     CHECK(t.read() == from_to(1, passed));

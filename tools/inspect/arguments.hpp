@@ -35,6 +35,8 @@ looking, also while the log is in use:
   backup DIR OUT         a verified copy of a log and its snapshots in OUT, a new or empty directory
                          --shared-log D for a member whose records are there; the copy has its own log
   compare FILE FILE      what perdure::rehearse wrote in two programs: the first command that came to something else
+  consumers DIR          the log's consumers and their lag. With --apply, and while that consumer is stopped:
+                         --move NAME --position N makes N its next record, and --remove NAME ends its hold
 writing a new directory:
   restore BACKUP OUT     a verified copy up to --position N or --time WHEN, which is 2026-12-22T15:04:05Z,
                          '2026-12-22 15:04' by this machine's clock, or the seconds or milliseconds since 1970
@@ -66,7 +68,7 @@ struct option {
 };
 
 inline constexpr std::string_view all_commands =
-    " verify stat dump tail backup compare restore convert repair cut alone merge ";
+    " verify stat dump tail backup compare restore convert repair cut alone merge consumers ";
 inline constexpr std::string_view a_record = "the number of a record, as dump prints it";
 inline constexpr std::string_view a_time =
     "a time such as 2026-12-22T15:04:05Z, '2026-12-22 15:04' by this machine's clock, or the "
@@ -81,14 +83,16 @@ inline constexpr option options[] = {
     {"--last", " tail ", "how many records"},
     {"--follow", " tail "},
     {"--seconds", " tail ", "how many seconds"},
-    {"--position", " restore cut ", a_record},
+    {"--position", " restore cut consumers ", a_record},
     {"--time", " restore ", a_time},
     {"--history", " restore ", "the number of a history, as perdure-ctl times prints it"},
     {"--log-keys", " restore ", "ID=FILE,..."},
     {"--checksum", " convert ", "crc32c or xxh3"},
     {"--segment-bytes", " convert ", "how many bytes"},
     {"--from", " repair ", "a directory with another copy of the log"},
-    {"--apply", " repair cut alone "},
+    {"--move", " consumers ", "the name of a consumer"},
+    {"--remove", " consumers ", "the name of a consumer"},
+    {"--apply", " repair cut alone consumers "},
 };
 
 inline bool is_for(std::string_view commands, std::string const& command)
@@ -104,6 +108,7 @@ struct arguments {
     std::map<std::string_view, std::uint64_t> numbers;
     std::optional<std::string> from; // Another copy.
     std::optional<std::string> shared_log;
+    std::optional<std::string> move, remove; // A consumer.
     std::string log_keys;
     std::optional<asked_time> time;
     std::optional<perdure::recovery_mode> mode;
@@ -139,6 +144,8 @@ struct arguments {
             from = value;
         else if (name == "--shared-log")
             shared_log = value;
+        else if (name == "--move" || name == "--remove")
+            (name == "--move" ? move : remove) = value;
         else if (name == "--log-keys")
             log_keys = value;
         else if (auto const n = tool::detail::number_in<std::uint64_t>(value))

@@ -248,10 +248,10 @@ perdure::detail::recovered_log read_log(log_directory& source, perdure::recovery
     };
     detail::log_reader reader(log.chain, log.front, options.packing);
     while (reader.advance(source, ec))
-        for (auto const& group : reader.groups()) {
+        reader.visit_groups([&](position p, std::span<std::byte const> bytes, auto const& group) {
             written = group.seal.written_ms;
-            detail::for_each_record(group, pass);
-        }
+            pass(p, bytes);
+        });
     if (!ec)
         recovery->for_each_rewritten(
             [&](position p, std::span<std::byte const> bytes) {

@@ -4,6 +4,7 @@
 // perdure-inspect: looks at logs and snapshot stores on disk, copies them, and mends them.
 
 #include "arguments.hpp"
+#include "consumers.hpp"
 #include "copying.hpp"
 #include "damaged_tail.hpp"
 #include "from_s3.hpp"
@@ -89,6 +90,10 @@ public:
         at_ = find(args_.paths[0]);
         if (c == "merge")
             return merge();
+        if (c == "consumers" && at_.log) {
+            log_consumers(*at_.log, out_).run(args_);
+            return clean;
+        }
         require_merged(args_.shared_log ? args_.shared_log : at_.log);
         if (args_.shared_log &&
             (!at_.binding || shared_log_id(log_directory(*args_.shared_log)) != at_.binding->log))
@@ -571,12 +576,9 @@ private:
             } else {
                 failures = 0;
             }
-            for (auto const& group : tail.groups())
-                perdure::detail::for_each_record(
-                    group, [&](position p, std::span<std::byte const> b) {
-                        if (p >= tail.first_new())
-                            print_record(p, perdure::as_text(b), group.seal.written_ms);
-                    });
+            tail.visit([&](position p, std::span<std::byte const> b, auto const& group) {
+                print_record(p, perdure::as_text(b), group.seal.written_ms);
+            });
             output::flush();
             if (!has_records)
                 std::this_thread::sleep_for(std::chrono::milliseconds(200));

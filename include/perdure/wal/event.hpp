@@ -21,6 +21,7 @@ enum class wal_event_kind : std::uint8_t {
     disk_answered, ///< The one that stalled is done.
     no_space,      ///< Space, file descriptors or memory lack; see `cause`. Appending works again once that has passed.
     failed,        ///< A write or sync failed: the log takes no more.
+    consumer_stuck, ///< See consumer_status::is_stuck. It is reported again only after it has recovered.
 };
 
 constexpr std::string_view to_string(wal_event_kind k) noexcept
@@ -30,6 +31,7 @@ constexpr std::string_view to_string(wal_event_kind k) noexcept
     case wal_event_kind::disk_answered: return "disk answered";
     case wal_event_kind::no_space: return "no space";
     case wal_event_kind::failed: return "failed";
+    case wal_event_kind::consumer_stuck: return "stuck consumer";
     }
     return "unknown";
 }
@@ -42,6 +44,7 @@ struct wal_event {
     error_code cause{};              ///< Of a failure or lack of space: what the system said.
     std::string directory{};         ///< Of lack of space: where.
     std::uint64_t bytes = 0;         ///< Of lack of space: how many were needed.
+    std::string consumer{};          ///< Of a stuck consumer: its name. `bytes` is its lag, and `cause` its error.
     friend bool operator==(wal_event const&, wal_event const&) = default;
 };
 
@@ -49,10 +52,12 @@ struct wal_event {
 inline std::string to_string(wal_event const& e)
 {
     std::string out = "log: " + std::string(to_string(e.kind));
+    if (!e.consumer.empty())
+        out += " '" + e.consumer + '\'';
     if (!e.directory.empty())
         out += " in " + e.directory;
     if (e.bytes != 0)
-        out += " for " + std::to_string(e.bytes) + " bytes";
+        out += (e.consumer.empty() ? " for " : " lags by ") + std::to_string(e.bytes) + " bytes";
     if (e.took.count() != 0)
         out += (e.kind == wal_event_kind::disk_stalled ? " for " : " after ") +
                std::to_string(e.took.count() / 1'000'000) + " ms";

@@ -13,12 +13,15 @@
 #include <perdure/wal/detail/read/log_operation.hpp>
 #include <perdure/wal/detail/read/log_tail.hpp>
 #include <perdure/wal/detail/recover/second_directory.hpp>
+#include <perdure/wal/reader_place.hpp>
+#include <perdure/world/detail/file_watch.hpp>
 #include <perdure/world/detail/initiation.hpp>
 #include <perdure/world/detail/owned_engine.hpp>
 
 #include <boost/asio/post.hpp>
 #include <boost/assert.hpp>
 
+#include <algorithm>
 #include <chrono>
 #include <concepts>
 #include <cstddef>
@@ -28,6 +31,7 @@
 #include <span>
 #include <string>
 #include <utility>
+#include <vector>
 
 namespace perdure {
 
@@ -35,14 +39,18 @@ namespace perdure {
 struct log_tailer_options {
     /// The log's wal_options::directory. It must exist; if it has no log yet, the tailer waits for one.
     std::string directory{};
-    /// The first position to read, at least 1. Unset: the oldest one that is still in the files.
+    /// The first position to read, at least 1, in whichever log is there. To resume, use `after`.
+    /// With neither, it is the oldest position that is still in the files.
     std::optional<position> from{};
-    /// The pause between two looks at a log that has nothing new. From 1 ms to an hour.
+    /// The pause between two looks at a log that has nothing new. From 1 ms to an hour. Where the
+    /// system wakes the reader (a system_world on a local file system of Linux), it grows to a second.
     std::chrono::milliseconds poll_interval{10};
     /// The codec and the keys, if the writer compresses or encrypts.
     log_packing packing{};
     /// A log with another wal_options::type is refused. Empty: any log is read.
     std::string type{};
+    /// Continues after a place that you have stored, and checks that the log still has its history.
+    std::optional<reader_place> after{};
 };
 
 /// @throws std::invalid_argument that names the field, its value and the rule.
@@ -51,6 +59,8 @@ inline void validate(log_tailer_options const& o)
     detail::option_check const require{"log_tailer_options::"};
     require(!o.directory.empty(), "directory", "empty", "name the directory of a log");
     require(o.from != position{0}, "from", "0", "positions count from 1");
+    require(!o.from || !o.after, "from", "set together with after", "choose one");
+    require(!o.after || detail::is_possible(*o.after), "after", "no place", "take it from place()");
     require(o.poll_interval.count() > 0 && o.poll_interval <= std::chrono::hours(1),
             "poll_interval", std::to_string(o.poll_interval.count()) + " ms",
             "from 1 ms to an hour");
@@ -58,7 +68,7 @@ inline void validate(log_tailer_options const& o)
 
 /** Follows a log that another process writes, with the calls of a basic_log_follower.
  *
- *      log_tailer tailer(io, {.directory = "outbox", .from = saved});
+ *      log_tailer tailer(io, {.directory = "outbox", .after = saved});
  *      for (;;) {
  *          co_await tailer.async_next();
  *          tailer.visit([&](position p, std::span<std::byte const> record) { ... });
@@ -66,10 +76,11 @@ inline void validate(log_tailer_options const& o)
  *
  *  It passes each durable record once and in order, through the writer's rotations, kills and
  *  restarts. It needs only read access, takes no lock, and never delays the writer. So it holds
- *  nothing either: the writer must not trim records that are yet to be read.
+ *  nothing either: the writer must not trim records that are yet to be read. A basic_log_consumer
+ *  holds them.
  *
- *  A record appears once the log's files prove that it is durable. The next write does that, or a
- *  close, or wal_options::idle_seal_after without a write. After a kill, the next opening does.
+ *  A record appears once it is synced, which the writer notes before it acknowledges the record. If a
+ *  power cut loses that note, the next opening proves the record.
  *
  *  @par Complexity     reads the newest segment twice, and older ones once. A look at an idle log reads
  *                      about a kilobyte, and lists the directory once a second.
@@ -100,10 +111,10 @@ public:
      *  @par Completion signature        void(error_code)
      *  @par Errors                      position_out_of_range: the next records were trimmed, see
      *                                   first_position(); or the position is beyond the log's end.
-     *                                   log_truncated: records that this object has passed were cut
+     *                                   log_truncated: records that were read before were cut
      *                                   off, see cut_at(). The what() of both names the positions.
      *                                   acknowledged_data_lost, segment_missing: the files are
-     *                                   damaged. wrong_log: another log is in the directory now.
+     *                                   damaged. wrong_log: another log or a restored copy is there.
      *                                   wrong_type, wrong_key, codec_missing, unsupported_version, or
      *                                   the system's. No error moves the position, so you may ask again.
      *  @par Per-operation cancellation  terminal, partial, total: the wait ends, unless a read has found records.
@@ -137,18 +148,27 @@ public:
     template <class F>
     void visit(F&& f) const
     {
-        for (auto const& group : me_->tail.groups())
-            detail::for_each_record(group, [&](position p, std::span<std::byte const> record) {
-                if (p < me_->tail.first_new())
-                    return;
-                if constexpr (std::invocable<F&, position, std::span<std::byte const>>)
-                    f(p, record);
-                else
-                    f(p, record, group.seal.written_ms);
-            });
+        me_->tail.visit([&](position p, std::span<std::byte const> record, auto const& group) {
+            if constexpr (std::invocable<F&, position, std::span<std::byte const>>)
+                f(p, record);
+            else
+                f(p, record, group.seal.written_ms);
+        });
+    }
+    /// The same records for a loop, in which a coroutine may wait. It takes a checksum of each.
+    std::vector<delivered_record> records() const
+    {
+        std::vector<delivered_record> all;
+        auto const& tail = me_->tail;
+        tail.visit([&](position p, std::span<std::byte const> bytes, auto const& group) {
+            all.push_back({p, bytes, group.seal.written_ms, tail.place_after(p, bytes, group)});
+        });
+        return all;
     }
 
-    /// The position after the last record that was read. Save it to resume after a restart.
+    /// The place after the last record that was read. Store it to resume after a restart.
+    reader_place place() const { return me_->tail.place(); }
+    /// The position after the last record that was read.
     position next_position() const { return me_->tail.next_position(); }
     /// Does nothing, because a tailer holds nothing. Code for a basic_log_follower calls it.
     void release_read() {}
@@ -156,15 +176,21 @@ public:
     position first_position() const { return me_->tail.first_position(); }
     /// After log_truncated: the last position that was not cut off.
     position cut_at() const { return me_->tail.cut_at(); }
-    /// Continues at another position, such as first_position() or cut_at() + 1.
+    /// Continues at another position, such as first_position() or cut_at() + 1. After wrong_log, it
+    /// accepts the log that is there now.
     void resume_at(position p) { me_->tail.resume_at(p); }
 
 private:
+    friend class basic_log_consumer<World>;
+
     struct core {
         detail::any_world world;
         detail::any_world::timer timer{world};
+        detail::file_watch<World> watch{world.get_executor()};
         detail::log_tail tail;
         std::chrono::milliseconds poll_interval;
+        bool may_read = true;    // Only file jobs use it, once a consumer's constructor has ended.
+        bool is_watched = false; // The system reports every note of the writer.
         time_point next_thorough_look = (time_point::min)();
         bool busy = false;
         bool stopped = false;
@@ -174,11 +200,28 @@ private:
               tail(directory_of(o), std::move(o.packing), std::move(o.type), o.from),
               poll_interval(o.poll_interval)
         {
+            if (o.after)
+                tail.resume_after(*o.after);
         }
         std::string directory_of(log_tailer_options const& o) const
         {
             auto files = world.blocking_files();
             return absolute_path(files, o.directory);
+        }
+
+        bool read(detail::any_files& files, bool is_thorough, error_code& ec)
+        {
+            if (!may_read)
+                ec = errc::closed;
+            else if (is_thorough && detail::is_unmerged(files, tail.directory(), tail.packing()))
+                ec = detail::unmerged_error(tail.directory());
+            if (ec)
+                return false;
+            if (is_thorough)
+                is_watched =
+                    watch.renew(detail::log_lock<detail::any_files>::path(tail.directory()));
+            watch.drain();
+            return tail.advance(files, is_thorough, ec);
         }
 
         asio::any_io_executor executor() const noexcept { return world.get_executor(); }
@@ -193,25 +236,22 @@ private:
     template <class Handler>
     struct step : detail::log_operation<core, Handler> {
         using detail::log_operation<core, Handler>::me;
+        std::chrono::milliseconds pause{0};
 
-        // The beginning, or the end of a pause.
+        // The beginning, or the end of a pause. The watch ends one by cancelling its timer.
         void operator()(error_code ec = {})
         {
-            ec = this->unless_cancelled(ec);
+            me->watch.cancel();
+            ec = this->unless_cancelled(ec == asio::error::operation_aborted ? error_code() : ec);
             if (ec)
                 return this->finish(ec);
             auto& c = *me;
             bool const is_thorough = c.world.now() >= c.next_thorough_look;
             if (is_thorough)
                 c.next_thorough_look = detail::after(c.world.now(), std::chrono::seconds(1));
-            // This step owns the tail, and outlives the job.
-            auto job = [tail = &c.tail, is_thorough](detail::any_files& files,
-                                                     error_code& read_ec) {
-                if (is_thorough && detail::is_unmerged(files, tail->directory(), tail->packing())) {
-                    read_ec = detail::unmerged_error(tail->directory());
-                    return false;
-                }
-                return tail->advance(files, is_thorough, read_ec);
+            // This step owns the core, and outlives the job.
+            auto job = [&c, is_thorough](detail::any_files& files, error_code& read_ec) {
+                return c.read(files, is_thorough, read_ec);
             };
             c.world.async_file_job(std::move(job), std::move(*this));
         }
@@ -224,7 +264,14 @@ private:
             if (ec || found)
                 return this->finish(ec);
             auto& c = *me;
-            c.timer.expires_after(c.poll_interval);
+            // The first pauses stay short, because an older writer notes only its last sync.
+            auto const longest = std::chrono::milliseconds(c.is_watched ? 1000 : 0);
+            pause = (std::max)(c.poll_interval, (std::min)(2 * pause, longest));
+            c.watch.wait([weak = std::weak_ptr(me)] {
+                if (auto const alive = weak.lock())
+                    alive->timer.cancel();
+            });
+            c.timer.expires_after(pause);
             c.timer.async_wait(std::move(*this));
         }
     };

@@ -59,7 +59,7 @@ void collect_log(metric_set& m, auto const& c, auto const& sync_times, std::stri
 
 } // namespace detail
 
-/// Adds a log's write counters, and whether it has failed; see write_metrics.
+/// Adds a log's write counters, whether it has failed, and the lag of its consumers; see write_metrics.
 template <class World>
 void collect_metrics(metric_set& m, basic_wal<World> const& log, std::string const& given)
 {
@@ -67,6 +67,16 @@ void collect_metrics(metric_set& m, basic_wal<World> const& log, std::string con
     detail::collect_log(m, log.counters(), detail::sync_times_of(log), name);
     m.gauge("perdure_log_failed", "1 if the log has failed and must be opened again.",
             log.failure().failed(), {{"name", name}});
+    for (auto const& c : log.consumers()) {
+        metric_set::labels const l{{"name", name}, {"consumer", c.name}};
+        m.gauge("perdure_log_consumer_lag_records", "Durable records after the consumer's place.",
+                c.lag_records, l);
+        m.gauge("perdure_log_consumer_lag_bytes", "The bytes of those records in the log's files.",
+                c.lag_bytes, l);
+        m.gauge("perdure_log_consumer_lag_seconds", "How long the oldest of them has waited.",
+                c.lag_time, l);
+        m.gauge("perdure_log_consumer_stuck", "1 if the consumer needs attention.", c.is_stuck, l);
+    }
 }
 
 } // namespace perdure

@@ -20,9 +20,9 @@ from pathlib import Path
 import disks
 
 # The subjects, and for each control the files that it does not sync.
-CONTROLS = {"log": "*.seg", "log-direct": "*.seg", "log-large": "*.seg", "store": "*.snap", "state": "*/snapshots/*",
-            "state-replay": "*/snapshots/*", "sqlite": "*/database/*", "rocksdb": "*/database/*", "group": "*.seg",
-            "group-replay": "*.seg"}
+CONTROLS = {"log": "*.seg", "log-direct": "*.seg", "log-large": "*.seg", "queue": "*.place", "store": "*.snap",
+            "state": "*/snapshots/*", "state-replay": "*/snapshots/*", "sqlite": "*/database/*", "rocksdb": "*/database/*",
+            "group": "*.seg", "group-replay": "*.seg"}
 LIVES, ROUNDS, ITEMS = 3, 2, 40
 CONTROL_ROUNDS = 20  # A control ends at its first loss, which is nearly always in the first round.
 

@@ -174,6 +174,32 @@ struct life {
         post(executor, use_future([&] { return log.async_close(use_future); })).get().get();
     }
 
+    /// An item counts once a consumer has committed it. Only that consumer keeps records in the log.
+    void run_queue()
+    {
+        auto const on_loop = [this](auto start) { post(executor, use_future(start)).get().get(); };
+        options.log.directory = options.directory;
+        options.log.retention.records_max = 1;
+        options.log.consumers = {{"mailer"}};
+        auto& log = *new perdure::wal(executor, options.log);
+        std::cout << log.open() << '\n';
+        auto& reader = *new perdure::log_consumer(executor, {options.directory, "mailer"});
+        on_loop([&] { return reader.async_open(use_future); });
+        work(static_cast<long>(reader.place().last), [&](long n) {
+            auto const at = static_cast<perdure::position>(n);
+            if (log.next_position() == at)
+                log.async_append(item(n), use_future).get();
+            require(log.next_position() > at, "the log ends before the consumer's place");
+            while (reader.place().last < at)
+                on_loop([&] { return reader.async_next(use_future); });
+            auto const records = reader.records();
+            auto const& record = records.at(at - records.at(0).at);
+            require(perdure::as_text(record.bytes) == item(n), "a record is wrong");
+            auto const commit = [&] { return reader.async_commit(record.place, use_future); };
+            return post(executor, use_future(commit)).get();
+        });
+    }
+
     /// Its segments are large enough to be freed in steps.
     void run_large_log()
     {
@@ -229,6 +255,8 @@ int main(int argc, char** argv)
             l.run_log(kind == "log-direct");
         else if (kind == "log-large")
             l.run_large_log();
+        else if (kind == "queue")
+            l.run_queue();
         else if (kind == "store")
             l.run_store();
         else if (kind == "state" || kind == "state-replay")
@@ -240,7 +268,7 @@ int main(int argc, char** argv)
         else if (kind == "group" || kind == "group-replay")
             l.run_group(std::stoul(words[6]));
         else
-            require(false, "KIND is none of log, log-direct, log-large, store, state, "
+            require(false, "KIND is none of log, log-direct, log-large, queue, store, state, "
                            "state-replay, sqlite, rocksdb, group and group-replay");
     } catch (std::exception const& e) {
         std::cout << e.what() << std::endl;

@@ -322,7 +322,7 @@ private:
             first_needed(info.position, kept_.front(), kept_, {log->front(), log->next()});
         if (!first)
             return stop(info);
-        log->trim(
+        log_calls<any_world>{*log}.trim(
             *first - 1,
             [self = this->shared_from_this(), info](error_code ec) { self->finish(ec, info); },
             executor_);

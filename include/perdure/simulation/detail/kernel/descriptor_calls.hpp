@@ -256,6 +256,7 @@ inline void add_to(call_table& calls)
     add_transfers<direction::out>(calls, SYS_write, SYS_pwrite64, SYS_writev, SYS_pwritev);
     calls.add(SYS_sendfile, sendfile);
     calls.answer<-ENOSYS>(SYS_copy_file_range); // Its callers then use sendfile or read.
+    calls.answer<-ENOSYS>(SYS_inotify_init1);   // Readers of a log then poll.
     calls.add(SYS_lseek, lseek);
     calls.add(SYS_close, close);
     calls.add(

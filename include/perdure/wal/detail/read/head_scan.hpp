@@ -5,6 +5,7 @@
 #define PERDURE_WAL_DETAIL_READ_HEAD_SCAN_HPP
 
 #include <perdure/detail/fifo.hpp>
+#include <perdure/wal/detail/format/end_note.hpp>
 #include <perdure/wal/detail/format/last_seal.hpp>
 #include <perdure/wal/detail/format/segment_scanner.hpp>
 #include <perdure/wal/detail/format/segment_source.hpp>
@@ -25,8 +26,8 @@ enum class tail_records : std::uint8_t { durable, written };
 /* Finds how far the newest segment of a log is durable, while another process writes to it.
  *
  * Being readable proves nothing: a group may be in the system's cache only, and after a failed write
- * another one may take its place. A group counts once a later seal or the footer calls it durable.
- * Bad bytes at the end are a write in progress, or the remains of one, so they only stop the scan.
+ * another one may take its place. A group counts once the end note, a later seal or the footer calls
+ * it durable. Bad bytes at the end are a write in progress, or the remains of one, so they only stop the scan.
  *
  * With tail_records::written, each intact group counts at once. If such a group is replaced, the scan
  * reports acknowledged_data_lost for good.
@@ -59,13 +60,21 @@ public:
      *
      *  If nothing was written, this is one small read. Bad bytes that stay are read again only with
      *  `is_thorough`, because a crash may have left megabytes of them.
+     *
+     *  `note` must be of this log, and must have been read before this call.
      */
     template <segment_source Source>
-    void scan(Source& source, position wanted, bool is_thorough, error_code& ec)
+    void scan(Source& source, position wanted, end_note const& note, bool is_thorough,
+              error_code& ec)
     {
         is_at_end_ = true;
         has_successor_ = false;
-        if (!has_news(source, ec) || ec || (bad_scans_ >= 3 && !is_thorough))
+        bool const has_more = has_news(source, ec);
+        if (ec)
+            return;
+        position const noted = note.sequence == header_.sequence ? note.durable : 0;
+        prove(noted);
+        if (!has_more || (bad_scans_ >= 3 && !is_thorough))
             return;
         auto const begin = end_.offset;
         auto const enough = proven_.offset + piece_bytes;
@@ -82,8 +91,10 @@ public:
             if (ec)
                 return;
             status = scanner.next(bytes, window.at_end());
-            if (status == group)
+            if (status == group) {
                 add(scanner.group());
+                prove(noted);
+            }
             if (proven_.offset >= enough && proven_.last >= wanted) {
                 is_at_end_ = false;
                 break;

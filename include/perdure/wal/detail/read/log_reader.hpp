@@ -79,7 +79,7 @@ public:
                     // A file of another history of this log is whole in itself, and says so here.
                     bool const foreign =
                         g.last > segment.positions.last || (g.link && *g.link != segment.link);
-                    if (foreign || !unpacker_.unpack(segment.header, g)) {
+                    if (foreign || (g.last >= from_ && !unpacker_.unpack(segment.header, g))) {
                         // The next call must meet this group again, and not skip it.
                         if (g.link)
                             scanner_.emplace(segment.header);
@@ -136,11 +136,20 @@ public:
     template <class F>
     void visit(F&& f) const
     {
+        visit_groups([&](position p, std::span<std::byte const> bytes, group_view const&) {
+            f(p, bytes);
+        });
+    }
+    /// The same with the record's group as a third argument.
+    template <class F>
+    void visit_groups(F&& f) const
+    {
         for (auto const& group : groups_)
-            for_each_record(group, [&](position p, std::span<std::byte const> bytes) {
-                if (p >= from_)
-                    f(p, bytes);
-            });
+            if (group.last >= from_)
+                for_each_record(group, [&](position p, std::span<std::byte const> bytes) {
+                    if (p >= from_)
+                        f(p, bytes, group);
+                });
     }
 
     /// Whether visit() has something to pass.
@@ -151,7 +160,11 @@ public:
         });
     }
 
-    /// The groups that advance() read. They view memory that the next advance() overwrites.
+    /// The segment of those records. Precondition: has_records().
+    wal_format::segment_header const& segment() const noexcept { return chain_[at_].header; }
+
+    /// The groups that advance() read. They view memory that the next advance() overwrites. Those
+    /// that end before the first wanted position are not unpacked.
     std::vector<group_view> const& groups() const noexcept { return groups_; }
 
     /// Behind the last record that was read.

@@ -5,6 +5,7 @@
 #define PERDURE_WAL_DETAIL_READ_LOG_TAIL_HPP
 
 #include <perdure/bytes/crc32c.hpp>
+#include <perdure/detail/invariant.hpp>
 #include <perdure/wal/detail/format/directory_source.hpp>
 #include <perdure/wal/detail/format/group_packing.hpp>
 #include <perdure/wal/detail/read/earlier_damage.hpp>
@@ -12,6 +13,7 @@
 #include <perdure/wal/detail/read/head_scan.hpp>
 #include <perdure/wal/detail/read/log_lock.hpp>
 #include <perdure/wal/detail/read/log_reader.hpp>
+#include <perdure/wal/detail/read/place_match.hpp>
 
 #include <algorithm>
 #include <array>
@@ -25,19 +27,50 @@
 
 namespace perdure::detail {
 
+/// A segment with its link, and no positions yet. Nothing if it is unused, or its beginning is damaged.
+template <segment_source Source>
+std::optional<chain_segment> read_beginning(Source& source, std::uint64_t sequence, error_code& ec)
+{
+    std::array<std::byte, wal_format::page_bytes + 1024> bytes{};
+    source.read(sequence, 0, bytes, ec);
+    if (ec)
+        return std::nullopt;
+    bool is_damaged = false;
+    error_code bad;
+    auto const header = wal_format::decode_header(bytes, is_damaged, bad, sequence);
+    if (bad == errc::unsupported_version)
+        ec = bad;
+    segment_scanner scanner(header);
+    if (bad || header.sequence != sequence ||
+        scanner.next(std::span(bytes).subspan(wal_format::page_bytes), true) !=
+            segment_scanner::status::group ||
+        !scanner.group().link)
+        return std::nullopt;
+    auto const link = *scanner.group().link;
+    return chain_segment{
+        header, link, {link.last + 1, link.last}, wal_format::page_bytes, link.digest};
+}
+
+inline void end_at(chain_segment& s, log_mark const& end) noexcept
+{
+    s.positions.last = end.last;
+    s.used_bytes = end.offset;
+    s.digest = end.digest;
+}
+
 /* The blocking half of a basic_log_tailer. It reads a log's files, and takes no lock.
  *
  * As in a recovery, the newest segment with a link decides what the log consists of: its link, and
  * those before, say how much of each older segment counts. A head_scan says that for the newest one.
  * A log_reader then reads this chain, and verifies it again.
  *
- * Invariants:
- *   1. the reader's chain has only records that a seal, a footer or a link calls durable, unless
- *      tail_records::written is chosen;
- *   2. no position is passed over, except in a gap that the log declares;
- *   3. if a new segment links to a place before the last passed record, that record is found again,
- *      or the truncation is reported;
- *   4. no file stays open between two calls, so trims free their space.
+ * If a new segment links to a place before the last passed record, that record is found again, or the
+ * truncation is reported. No file stays open between two calls, so trims free their space.
+ *
+ * Invariants (check_invariants), after each read that has found records:
+ *   1. they are proven durable, unless tail_records::written is chosen;
+ *   2. they continue the position at which the read began, and the place is that of the last one;
+ *   3. they are of the log that was read before, and of its newest chain.
  */
 class log_tail {
 public:
@@ -63,21 +96,50 @@ public:
         for (int attempt = 0; attempt != 8; ++attempt) {
             ec = {};
             read(files, is_thorough || attempt != 0, ec);
+            PERDURE_COSTLY_ASSERT(ec || !has_records_ || check_invariants() == 0);
             if (!ec)
                 return has_records_;
             is_outdated_ = true;
             reader_ = log_reader({}, next_position(), packing_);
         }
+        is_refused_ = ec == errc::wrong_log;
         ec = explain(ec);
         return false;
     }
 
-    /// The groups that advance() has read. They may begin before first_new().
-    std::span<group_view const> groups() const noexcept
+    /// Calls `f(position, bytes, group_view const&)` for the records that advance() has read.
+    template <class F>
+    void visit(F&& f) const
     {
-        return has_records_ ? std::span(reader_.groups()) : std::span<group_view const>();
+        if (has_records_)
+            reader_.visit_groups([&](position p, std::span<std::byte const> bytes, auto const& g) {
+                if (p >= first_new_)
+                    f(p, bytes, g);
+            });
     }
-    position first_new() const noexcept { return first_new_; }
+    /// The place after a record of visit().
+    reader_place place_after(position p, std::span<std::byte const> bytes,
+                             group_view const& g) const
+    {
+        auto const& segment = reader_.segment();
+        // Places are stored in the clear, and a checksum would reveal a short record.
+        bool const is_secret = segment.encryption != wal_format::encryption_kind::none;
+        auto const checksum = is_secret ? 0 : std::uint64_t{1} << 32 | crc32c(bytes);
+        return {p, segment.log, {segment.sequence, segment.salt, g.seal.durable, checksum}};
+    }
+    /// After the last record that was read.
+    reader_place place() const
+    {
+        return {place_.last, log_.value_or(wal_format::log_id()), place_.history};
+    }
+    /// The place before the oldest record in the files; the default if there is no log yet.
+    template <class Files>
+    reader_place oldest_place(Files& files, error_code& ec) const
+    {
+        log_tail other(directory_, packing_, type_, std::nullopt);
+        other.advance(files, true, ec);
+        return {other.first_ - 1, other.place().log};
+    }
 
     std::string const& directory() const noexcept { return directory_; }
     log_packing const& packing() const noexcept { return packing_; }
@@ -92,8 +154,30 @@ public:
         auto const head = std::exchange(cut_found_in_, 0);
         passed_ =
             head != 0 && p == cut_at_ + 1 ? passed_record{cut_at_, {}, head} : passed_record();
-        has_records_ = false;
+        place_ = {p - 1};
+        if (std::exchange(is_refused_, false))
+            log_.reset();
+        has_records_ = is_resumed_ = false;
         has_start_ = is_outdated_ = true;
+    }
+    /// Sets place() until the first read, which begins with the oldest record that it finds.
+    void expect(reader_place const& oldest)
+    {
+        place_ = oldest;
+        log_ = oldest.log;
+    }
+    /// The next reads compare the place with the log.
+    void resume_after(reader_place const& place)
+    {
+        resume_at(place.last + 1);
+        place_ = place;
+        if (place.log != wal_format::log_id())
+            log_ = place.log;
+        is_resumed_ = place.history.segment != 0;
+        if (is_resumed_)
+            passed_ = {place.last, std::nullopt, place.history.segment};
+        if (is_resumed_ && place.history.checksum != 0)
+            passed_.checksum = static_cast<std::uint32_t>(place.history.checksum);
     }
 
 private:
@@ -126,7 +210,8 @@ private:
         if (!needs_scan_ && pass(source, ec))
             return;
         if (!ec)
-            head_->scan(source, next_position(), is_thorough, ec);
+            head_->scan(source, next_position(), notes.log == log_ ? notes.end : end_note(),
+                        is_thorough, ec);
         if (!ec)
             follow_scan(source, ec);
         if (!ec && !pass(source, ec) && !ec && head_->is_at_end())
@@ -169,53 +254,40 @@ private:
         if (!head_ || head_->header() != chain_.back().header)
             head_.emplace(chain_.back().header, chain_.back().link, records_);
         needs_scan_ = true;
-        if (next_position() < first_)
+        auto const match = is_resumed_ ? match_place(place_, chain_) : place_match();
+        ec = match.error;
+        if (ec == errc::log_truncated) {
+            cut_at_ = match.common;
+            cut_found_in_ = head_->header().sequence;
+        } else if (!ec && next_position() < first_) {
             ec = errc::position_out_of_range;
+        }
     }
 
     bool needs_segment_before(wal_format::link const& link) const noexcept
     {
         return link.sequence != 0 && (!has_start_ || link.last >= next_position() ||
+                                      (is_resumed_ && link.sequence >= place_.history.segment) ||
                                       (passed_.at != 0 && link.sequence > passed_.head));
     }
 
-    // A segment with its link, and no positions yet. Nothing if it is unused, or its beginning is
-    // damaged; judge_end() tells these apart.
+    // Of a segment without a beginning, judge_end() decides whether it is unused or damaged.
     template <class Source>
     std::optional<chain_segment> beginning_of(Source& source, std::uint64_t sequence,
                                               error_code& ec)
     {
-        std::array<std::byte, wal_format::page_bytes + 1024> bytes{};
-        source.read(sequence, 0, bytes, ec);
-        if (ec)
-            return std::nullopt;
-        bool is_damaged = false;
-        error_code bad;
-        auto const header = wal_format::decode_header(bytes, is_damaged, bad, sequence);
-        if (bad == errc::unsupported_version)
-            ec = bad;
-        segment_scanner scanner(header);
-        if (bad || header.sequence != sequence ||
-            scanner.next(std::span(bytes).subspan(wal_format::page_bytes), true) !=
-                segment_scanner::status::group ||
-            !scanner.group().link)
-            return std::nullopt;
-        if (log_ && header.log != *log_)
+        auto found = read_beginning(source, sequence, ec);
+        if (!found)
+            return found;
+        auto const& header = found->header;
+        is_another_log_ = log_ && header.log != *log_;
+        if (is_another_log_)
             ec = errc::wrong_log;
         else if (!type_.empty() && !header.type().empty() && header.type() != type_)
             ec = errc::wrong_type;
         else
             ec = group_unpacker(packing_).check(header);
-        auto const link = *scanner.group().link;
-        return chain_segment{
-            header, link, {link.last + 1, link.last}, wal_format::page_bytes, link.digest};
-    }
-
-    static void end_at(chain_segment& s, log_mark const& end) noexcept
-    {
-        s.positions.last = end.last;
-        s.used_bytes = end.offset;
-        s.digest = end.digest;
+        return found;
     }
 
     // Gives the reader what the scan has proven.
@@ -271,11 +343,16 @@ private:
         if (!has_records_)
             return false;
         std::span<std::byte const> last;
-        reader_.visit([&](position p, std::span<std::byte const> record) {
+        group_view const* group = nullptr;
+        visit([&](position p, std::span<std::byte const> record, group_view const& g) {
             passed_.at = p;
             last = record;
+            group = &g;
         });
+        BOOST_ASSERT(group);
         passed_.checksum = crc32c(last);
+        place_ = place_after(passed_.at, last, *group);
+        is_resumed_ = false;
         return true;
     }
 
@@ -291,6 +368,8 @@ private:
 
     error_code explain(error_code const& ec) const
     {
+        if (ec == errc::wrong_log)
+            return replaced_error(directory_, place_.last, is_another_log_);
         if (ec == errc::log_truncated)
             return truncated_error(directory_, cut_at_, passed_.at);
         if (ec == errc::position_out_of_range && next_position() < first_)
@@ -301,6 +380,16 @@ private:
             return explained(ec, '\'' + directory_ + "': the log cannot be read from position " +
                                      std::to_string(next_position()) + " on");
         return explained(ec, '\'' + directory_ + '\'');
+    }
+
+    // The number of the first invariant that does not hold, 0 if all do.
+    int check_invariants() const
+    {
+        if (place_.last > chain_.back().positions.last || place_.last > head_->proven().last)
+            return 1;
+        if (place_.last < first_new_ || place_.last >= next_position() || place_.last != passed_.at)
+            return 2;
+        return place_.log == log_ && passed_.head == chain_.back().header.sequence ? 0 : 3;
     }
 
     std::string directory_;
@@ -322,6 +411,10 @@ private:
     bool has_records_ = false;
     position first_new_ = 1;
     passed_record passed_;
+    reader_place place_;
+    bool is_resumed_ = false; // The place is from an earlier reader, and no record has followed it.
+    bool is_refused_ = false; // The last read has failed with wrong_log.
+    bool is_another_log_ = false;
     position cut_at_ = 0;
     std::uint64_t cut_found_in_ = 0; // The newest segment then; 0 after resume_at().
 };

@@ -7,6 +7,7 @@
 #include <perdure/wal/detail/format/chain.hpp>
 #include <perdure/wal/detail/format/group_builder.hpp>
 #include <perdure/wal/detail/format/segment_survey.hpp>
+#include <perdure/wal/detail/read/consumer_look.hpp>
 #include <perdure/wal/detail/recover/segment_sizes.hpp>
 #include <perdure/wal/position.hpp>
 #include <perdure/wal/recovery_report.hpp>
@@ -14,6 +15,7 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <vector>
 
@@ -38,6 +40,7 @@ struct opened_log {
     log_mark proven; ///< Then, in the last of the chain: up to there it is proven to be on disk.
     error_code shortage = errc::no_space; ///< Then: why the segment could not be made.
     position last = 0;                    ///< The last position, once the log has its segment.
+    consumer_look look;
 };
 
 using footer_bytes = std::array<std::byte, wal_format::frame_bytes + wal_format::footer_bytes>;
@@ -69,6 +72,7 @@ struct write_result {
         std::optional<error_code> removal;
     };
     shortage_details shortage; ///< Only if `short_of_space`.
+    std::shared_ptr<consumer_look> look; ///< That of the plan, after the write.
 };
 
 /// What is to be written of a group, and where.
@@ -105,6 +109,7 @@ struct group_plan {
     std::vector<std::uint64_t> trimmed;
     log_mark synced;  ///< In the segment in use: up to there it is on disk.
     log_mark written; ///< Up to there it was written.
+    std::shared_ptr<consumer_look> look; ///< Null unless the retention may trim after this group.
 };
 
 /// How the end of a log is cut off, and what came of it.

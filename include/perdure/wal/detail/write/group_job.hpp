@@ -30,6 +30,9 @@ struct group_job : group_plan {
         r.outcome = begins ? begin(fs, r, r.cause) : write_and_sync(fs, r, r.cause);
         if (r.outcome == job_outcome::short_of_space && !trimmed.empty())
             remove_trimmed(fs, r);
+        if (look)
+            look->run(fs);
+        r.look = std::move(look);
         r.group = std::move(group);
         disk.reset(); // The loop may come to this job's end much later, and the log be gone.
         return r;

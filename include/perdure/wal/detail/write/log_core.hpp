@@ -13,6 +13,7 @@
 #include <perdure/time.hpp>
 #include <perdure/wal/detail/format/chain.hpp>
 #include <perdure/wal/detail/recover/disk_plans.hpp>
+#include <perdure/wal/detail/write/consumer_holds.hpp>
 #include <perdure/wal/detail/write/log_keeping.hpp>
 #include <perdure/wal/detail/write/log_writing.hpp>
 #include <perdure/wal/detail/write/space_core.hpp>
@@ -349,6 +350,17 @@ public:
     }
     void move_hold(log_holds::id n, position from) { keeping_.move_hold(n, from); }
     void release(log_holds::id n) { keeping_.release(n); }
+    consumer_holds const& consumers() const noexcept { return consumers_; }
+    consumer_look request_look()
+    {
+        return consumers_.request({keeping_.front() - 1, writing_.id()});
+    }
+    /// Returns the consumers that have become stuck.
+    std::vector<consumer_status> looked(consumer_look&& look, time_point now)
+    {
+        return consumers_.update(std::move(look), writing_.chain(), writing_.durable(), keeping_,
+                                 now);
+    }
     /// Trims the records that the retention policy no longer covers.
     void retain(std::uint64_t now_ms) { retain(options_->retention, now_ms); }
     /// The same for their age alone, in constant time unless segments go.
@@ -579,6 +591,7 @@ private:
     wal_options const* options_;
     log_writing writing_;
     log_keeping keeping_;
+    consumer_holds consumers_{*options_};
     space_core space_;
     life_cycle life_;
     bool between_steps_ = false;

@@ -177,7 +177,10 @@ struct log_calls {
     position replay(position from, record_visitor&, error_code&) const;
     position replay_backward(position from, record_visitor&, error_code&) const;
     void truncate(position last, log_engine::plain_handler, asio::any_io_executor) const;
+    /// As log_engine::trim, but it first looks for consumers that the log does not know yet.
+    void trim(position up_to, log_engine::plain_handler, asio::any_io_executor) const;
     std::vector<hold_info> holds() const;
+    std::vector<consumer_status> consumers() const;
     /// Describes the failed action and the log's directory, for an error message.
     std::string describe(std::string const& what, error_code const&) const;
 };

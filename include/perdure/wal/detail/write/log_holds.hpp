@@ -20,7 +20,7 @@ namespace perdure::detail {
  *  A trim says what is not wanted any more; holds say what is needed all the same. The front of the
  *  log is the lesser of both, and moves on when the hold that blocks it moves or goes.
  *
- *  Holds live in memory: they do not survive the process that took them.
+ *  Holds live in memory: they do not survive the process that took them. consumer_holds renews its own.
  *
  *  @par Complexity     linear in the number of holds, which is small.
  *  @par Thread safety  distinct objects are independent.

@@ -25,6 +25,7 @@
 #include <condition_variable>
 #include <cstddef>
 #include <cstdint>
+#include <cstdio>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -223,10 +224,36 @@ public:
     {
         guard const lock(mutex_);
         plain_waiter w{std::move(handler), std::move(ex)};
-        if (auto const ec = core_.trim(up_to); ec || !(core_.wants_removal() || removal_failed_))
+        await_removal(lock, w, core_.trim(up_to));
+    }
+    void trim_after_look(position up_to, plain_handler handler, asio::any_io_executor ex)
+    {
+        guard const lock(mutex_);
+        plain_waiter w{std::move(handler), std::move(ex)};
+        if (auto const ec = core_.refusal())
             return finish(w, ec);
-        trims_.push_back(std::move(w));
-        pump_.want_seal();
+        auto const gate = hold_front(lock);
+        if (auto const ec = core_.trim(up_to)) {
+            core_.release(gate);
+            return finish(w, ec);
+        }
+        ++looking_trims_;
+        look(lock, gate, [this, w = std::move(w)](guard const& again, error_code ec) mutable {
+            --looking_trims_;
+            if (!core_.writes())
+                return finish(w, is_stopped_ ? asio::error::operation_aborted : core_.refusal());
+            await_removal(again, w, ec);
+            if (core_.is(status::closing))
+                pump_.want_seal();
+        });
+    }
+    std::vector<consumer_status> consumers()
+    {
+        guard const lock(mutex_);
+        if (!core_.consumers().is_watching())
+            look_again(lock);
+        auto const& log = core_.writing();
+        return core_.consumers().all(log.chain(), log.durable(), world_.now());
     }
 
     log_holds::id hold(position from, std::string who, error_code& ec) override
@@ -427,14 +454,18 @@ private:
             options_.directory = absolute_path(places, options_.directory);
             entropy = {{world_.entropy(), world_.entropy()}, world_.entropy()};
         }
-        return [shared = disk_, options = options_, entropy, steps,
-                now = now_ms()](any_files& fs, error_code& ec) mutable {
+        return [shared = disk_, options = options_, entropy, steps, now = now_ms(),
+                look = core_.request_look()](any_files& fs, error_code& ec) mutable {
             auto const disk = std::exchange(shared, {});
             if (steps == opening_steps::read)
                 return disk->read(fs, options, entropy, true, ec);
-            if (steps == opening_steps::write)
-                return disk->begin_writing(fs, now, ec);
-            return disk->open(fs, options, entropy, now, ec);
+            auto log = steps == opening_steps::write ? disk->begin_writing(fs, now, ec)
+                                                     : disk->open(fs, options, entropy, now, ec);
+            look.start = {log.front - 1, log.log};
+            if (!ec)
+                look.run(fs);
+            log.look = std::move(look);
+            return log;
         };
     }
 
@@ -492,6 +523,7 @@ private:
     void accept_appends(guard const& lock, opened_log& found, completion_batch& at_once)
     {
         core_.opened(found, world_.now());
+        looked(lock, std::move(found.look));
         tell_owner(lock);
         tell_readers(lock);
         auto const& writing = core_.writing();
@@ -623,7 +655,11 @@ private:
     job plan(guard const& lock)
     {
         core_.in_flight().trims = trims_.size();
-        job next{core_.plan(world_.now(), now_ms()), disk_};
+        auto const now = now_ms();
+        job next{core_.plan(world_.now(), now), disk_};
+        // The retention follows at once, and a program whose threads block may have no loop for a job.
+        if (!options_.retention.empty() && (next.next || next.begins || is_expiry_due(lock, now)))
+            next.look = new_shared<consumer_look>(core_.request_look());
         post_deadline(lock);
         return next;
     }
@@ -635,6 +671,8 @@ private:
         {
             guard const lock(mutex_);
             auto const became = core_.written(result, world_.now());
+            if (result.look)
+                looked(lock, std::move(*result.look));
             if (result.rotated || result.outcome == job_outcome::begun)
                 segment_entered(lock);
             switch (became) {
@@ -643,7 +681,7 @@ private:
                     synced(lock);
                 return plan(lock);
             case outcome::written:
-                served = group_written(lock, result.synced);
+                served = group_written(lock, result.synced, result.look != nullptr);
                 report = {{}, core_.in_flight().first, core_.in_flight().records};
                 break;
             case outcome::no_space:
@@ -667,7 +705,7 @@ private:
     }
 
     // Returns the group's waiters.
-    waiter_list group_written(guard const& lock, bool is_synced)
+    waiter_list group_written(guard const& lock, bool is_synced, bool has_looked)
     {
         if (is_synced)
             synced(lock);
@@ -675,7 +713,7 @@ private:
         PERDURE_COSTLY_ASSERT(are_served(lock, waiters));
         if (options_.retention.age_max.count() != 0) { // Records age even if no segment fills up.
             post_expiry(lock);
-            if (core_.in_flight().records != 0) {
+            if (core_.in_flight().records != 0 && has_looked) {
                 core_.expire(now_ms());
                 seal_if_trimmed(lock);
             }
@@ -745,7 +783,11 @@ private:
         stopped_waiting_.notify_all();
     }
 
-    task next_task(guard const&) const noexcept { return core_.next(!cuts_.empty()); }
+    task next_task(guard const&) const noexcept
+    {
+        auto const next = core_.next(!cuts_.empty());
+        return next == task::close && looking_trims_ != 0 ? task::none : next;
+    }
     bool begin_task() override
     {
         guard const lock(mutex_);
@@ -811,6 +853,14 @@ private:
             pump_.want_seal();
     }
 
+    void await_removal(guard const&, plain_waiter& w, error_code const& ec)
+    {
+        if (ec || !(core_.has_trimmed() || removal_failed_))
+            return finish(w, ec);
+        trims_.push_back(std::move(w));
+        pump_.want_seal();
+    }
+
     // Takes the trims that the group in flight serves. Later ones wait for the next group.
     fifo<plain_waiter> take_trims(guard const&)
     {
@@ -848,6 +898,80 @@ private:
         if (has_left)
             removal_due_ = after(world_.now(), std::chrono::seconds(10));
         finish(trims, ec);
+    }
+
+    // -- consumers: see consumer_holds
+
+    // Keeps the front in its place until a look has ended.
+    log_holds::id hold_front(guard const&)
+    {
+        return core_.hold(core_.keeping().front(), "a look for new consumers");
+    }
+
+    // Releases `gate` afterwards, and calls `then(lock, error)`.
+    template <class Then>
+    void look(guard const&, log_holds::id gate, Then then)
+    {
+        world_.file_job(
+            [request = core_.request_look()](any_files& fs, error_code&) mutable {
+                request.run(fs);
+                return std::move(request);
+            },
+            [self = this->shared_from_this(), gate,
+             then = std::move(then)](error_code ec, consumer_look found) mutable {
+                guard const lock(self->mutex_);
+                if (ec) { // The job has not run.
+                    found = self->core_.request_look();
+                    found.error = ec;
+                }
+                ec = found.error;
+                self->looked(lock, std::move(found));
+                self->core_.release(gate);
+                then(lock, ec);
+            });
+    }
+    void look_again(guard const& lock, log_holds::id gate = 0)
+    {
+        if (!core_.is_open() || (gate == 0 && std::exchange(is_looking_, true)))
+            return;
+        look(lock, gate, [this, gate](guard const& again, error_code const&) {
+            is_looking_ = is_looking_ && gate != 0;
+            seal_if_trimmed(again);
+        });
+    }
+
+    // Any thread.
+    void looked(guard const&, consumer_look&& found)
+    {
+        if (core_.is(status::closed))
+            return;
+        for (auto const& c : core_.looked(std::move(found), world_.now()))
+            post([this, event = wal_event{wal_event_kind::consumer_stuck,
+                                          core_.writing().durable(),
+                                          {},
+                                          c.error,
+                                          options_.directory,
+                                          c.lag_bytes,
+                                          c.name}] {
+                if (!options_.on_event)
+                    std::fprintf(stderr, "perdure: %s\n", to_string(event).c_str());
+                else if (!locked()->is(status::closed))
+                    options_.on_event(event);
+            });
+        if (core_.consumers().is_watching() && !std::exchange(is_look_due_, true))
+            post([this] { set_look(guard(mutex_)); });
+    }
+    void set_look(guard const&)
+    {
+        if (!core_.is_open())
+            return;
+        timers_.set_look([weak = this->weak_from_this()] {
+            if (auto const self = weak.lock()) {
+                guard const lock(self->mutex_);
+                self->is_look_due_ = false;
+                self->look_again(lock);
+            }
+        });
     }
 
     // -- cutting off the end
@@ -957,11 +1081,19 @@ private:
         if (core_.refusal())
             return;
         auto const now = now_ms();
-        core_.expire(now);
-        auto const due = core_.next_expiry_ms();
-        if (core_.wants_removal() || (due && *due <= now))
+        if (is_expiry_due(lock, now)) {
+            auto const gate = hold_front(lock);
+            core_.expire(now);
+            look_again(lock, gate);
+        }
+        if (core_.wants_removal() || is_expiry_due(lock, now))
             pump_.want_seal();
         set_expiry(lock, true);
+    }
+    bool is_expiry_due(guard const&, std::uint64_t now) const
+    {
+        auto const due = core_.next_expiry_ms();
+        return due && *due <= now;
     }
 
     // On the executor. No append may come, so seals are tried while a reader waits for one.
@@ -1058,6 +1190,9 @@ private:
     void (log_runner::*begin_cut_)(guard const&) = nullptr;
     bool removal_failed_ = false;           // The next trim tries again, and reports the error.
     std::optional<time_point> removal_due_; // From then on, the next sync tries again too.
+    std::size_t looking_trims_ = 0;         // They wait for a look, and a close waits for them.
+    bool is_looking_ = false;               // A job of look_again() is under way, without a gate.
+    bool is_look_due_ = false;              // The timer for the next one is set or posted.
     bool are_readers_told_ = true;          // No reader has begun to wait since the last news.
 
     // On the executor.

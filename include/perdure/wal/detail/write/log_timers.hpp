@@ -17,11 +17,12 @@
 
 namespace perdure::detail {
 
-/* Keeps three timers in step with a log_core:
+/* Keeps four timers in step with a log_core:
  *
  *   deadline   detects a stalled disk, and requests the seal of an idle log
  *   expiry     applies a retention by age to a quiet log, and never keeps the loop running
  *   retry      requests the seal that a reader needs after an opening on a full disk
+ *   look       follows the places of consumers, and never keeps the loop running
  *
  * The runner holds its lock for each call but cancel(). Only the executor may set a timer, so
  * other threads ask whether they must post that.
@@ -41,6 +42,7 @@ public:
         deadline_.cancel();
         retry_.cancel();
         expiry_.reset();
+        look_.reset();
     }
 
     bool must_post_deadline()
@@ -110,11 +112,19 @@ public:
     }
     void end_retry() noexcept { is_retrying_ = false; }
 
+    template <class Handler>
+    void set_look(Handler handler)
+    {
+        if (!look_)
+            look_.emplace(world_);
+        look_->set(std::chrono::seconds(1), false, std::move(handler));
+    }
+
 private:
     World const& world_;
     log_core const& core_;
     any_world::timer deadline_, retry_;
-    std::optional<background_alarm> expiry_;
+    std::optional<background_alarm> expiry_, look_;
     std::optional<time_point> due_;
     std::optional<std::uint64_t> expiry_ms_;
     bool is_deadline_posted_ = false;

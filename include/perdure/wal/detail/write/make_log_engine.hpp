@@ -103,6 +103,18 @@ std::vector<hold_info> log_calls<World>::holds() const
 }
 
 template <class World>
+std::vector<consumer_status> log_calls<World>::consumers() const
+{
+    return log_runner<World>::of(engine).consumers();
+}
+template <class World>
+void log_calls<World>::trim(position up_to, log_engine::plain_handler handler,
+                            asio::any_io_executor ex) const
+{
+    log_runner<World>::of(engine).trim_after_look(up_to, std::move(handler), std::move(ex));
+}
+
+template <class World>
 std::string log_calls<World>::describe(std::string const& what, error_code const& ec) const
 {
     std::string out = what + " the log in " + engine.directory();

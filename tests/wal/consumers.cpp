@@ -1,0 +1,429 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+// Named consumers on a simulated disk. tests/durable/consumer_kills.cpp has real processes.
+
+#include "support/catch.hpp"
+#include "support/disk_world.hpp"
+#include <perdure/simulation/crash_search.hpp>
+#include <perdure/wal.hpp>
+#include <perdure/wal/metrics.hpp>
+
+#include <boost/asio/io_context.hpp>
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
+#include <sstream>
+#include <stdexcept>
+#include <string>
+#include <tuple>
+#include <utility>
+#include <vector>
+
+namespace consumers_test {
+namespace {
+
+namespace simulation = perdure::simulation;
+using namespace std::chrono_literals;
+using perdure::errc;
+using perdure::error_code;
+using perdure::position;
+using perdure::reader_place;
+using consumer = perdure::basic_log_consumer<test::disk_world>;
+
+/// A producer and one consumer, with blocking calls.
+struct outbox {
+    explicit outbox(simulation::disk_files files, std::uint64_t seed = 1)
+        : world(io, std::move(files), seed)
+    {
+        options.on_event = [this](perdure::wal_event const& e) { events += to_string(e); };
+    }
+
+    error_code finish(auto start)
+    {
+        auto const result = std::make_shared<error_code>(errc::timed_out);
+        start([result](error_code ec, auto&&...) { *result = ec; });
+        io.restart();
+        io.poll();
+        return *result;
+    }
+    void stop()
+    {
+        log.reset();
+        reader.reset();
+        finish([](auto) {});
+    }
+    error_code open()
+    {
+        log.reset();
+        finish([](auto) {});
+        log.emplace(world, options);
+        return finish([&](auto done) { log->async_open(done); });
+    }
+    void close()
+    {
+        REQUIRE(!finish([&](auto done) { log->async_close(done); }));
+    }
+    void append(int count, char filler = '.')
+    {
+        for (int i = 0; i != count; ++i) {
+            auto const record = std::to_string(log->next_position()) + std::string(bytes, filler);
+            if (auto const ec = finish([&](auto done) { log->async_append(record, done); }))
+                FAIL(ec.message());
+        }
+    }
+    void trim_all()
+    {
+        REQUIRE(!finish([&](auto done) { log->async_trim(log->durable_position(), done); }));
+    }
+    perdure::consumer_status status()
+    {
+        trim_all(); // It looks at the consumers, and the timer for that follows the real clock.
+        return log->consumers().at(0);
+    }
+
+    error_code join(std::optional<reader_place> const& after = {})
+    {
+        reader.reset();
+        reader.emplace(world, perdure::log_consumer_options{"log", "mailer", after});
+        return finish([&](auto done) { reader->async_open(done); });
+    }
+    error_code next()
+    {
+        return finish([&](auto done) { reader->async_next(done); });
+    }
+    /// Reads up to `last`, and returns the place after it.
+    reader_place read(position last)
+    {
+        for (auto expected = reader->place().last;;) {
+            auto const ec = next();
+            INFO(ec.what());
+            REQUIRE(!ec);
+            for (auto const& record : reader->records()) {
+                REQUIRE(record.at == ++expected);
+                REQUIRE(std::stoull(std::string(perdure::as_text(record.bytes))) == record.at);
+                if (record.at == last)
+                    return record.place;
+            }
+        }
+    }
+    error_code commit(reader_place const& place)
+    {
+        return finish([&](auto done) { reader->async_commit(place, done); });
+    }
+
+    boost::asio::io_context io;
+    test::disk_world world;
+    perdure::wal_options options{.directory = "log", .segment_bytes = 8192};
+    std::size_t bytes = 1000;
+    std::string events;
+    std::optional<perdure::basic_wal<test::disk_world>> log;
+    std::optional<consumer> reader;
+};
+
+struct with_disk {
+    simulation::disk disk;
+};
+struct queue : with_disk, outbox {
+    queue() : outbox(simulation::disk_files(disk)) {}
+
+    using copy = std::map<std::string, std::vector<std::byte>>;
+    copy copy_log() const
+    {
+        copy all;
+        for (auto const& path : disk.paths())
+            if (path.starts_with("log/wal-"))
+                all[path] = disk.contents(path);
+        return all;
+    }
+    /// The consumers' files stay.
+    void restore(copy const& all)
+    {
+        stop();
+        error_code ec;
+        for (auto const& file : copy_log())
+            simulation::disk_files(disk).remove(file.first, ec);
+        for (auto const& [path, contents] : all)
+            disk.put(path, contents);
+        REQUIRE(!open());
+    }
+};
+
+} // namespace
+
+TEST_CASE("consumer: holds its records through restarts, and only those", "[wal][sim]")
+{
+    queue q;
+    std::string const deleter = GENERATE("trim", "records", "age");
+    std::uint64_t now_ms = 1;
+    q.options.unix_time_ms = [&] { return now_ms; };
+    q.options.retention = {deleter == "records" ? 1u : 0u, 0, deleter == "age" ? 1h : 0h};
+    bool const is_declared = GENERATE(false, true);
+    if (is_declared)
+        q.options.consumers = {{"mailer"}};
+    CAPTURE(deleter, is_declared);
+    auto const churn = [&] {
+        for (int i = 0; i != 20; ++i, now_ms += 3'600'000)
+            q.append(1);
+        if (deleter == "trim")
+            q.trim_all();
+    };
+    REQUIRE(!q.open());
+    if (!is_declared)
+        REQUIRE(!q.join());
+    churn();
+    REQUIRE(q.log->first_position() == 1);
+    REQUIRE(!q.join());
+    REQUIRE(!q.commit(q.read(10)));
+    q.read(20);
+
+    q.stop();
+    REQUIRE(!q.open());
+    churn();
+    CHECK(q.log->first_position() == 11);
+    CHECK(q.log->holds() == std::vector<perdure::hold_info>{{"consumer mailer", 11}});
+    REQUIRE(!q.join());
+    CHECK(q.reader->place().last == 10);
+    REQUIRE(!q.commit(q.read(40)));
+    churn();
+    CHECK(q.log->first_position() == 41);
+    CHECK(q.copy_log().size() < 25);
+    CHECK(q.events.empty());
+}
+
+TEST_CASE("consumer: a close waits for a trim that still looks for consumers", "[wal][sim]")
+{
+    queue q;
+    REQUIRE(!q.open());
+    q.append(20);
+    error_code trimmed = errc::timed_out;
+    q.log->async_trim(20, [&](error_code ec) { trimmed = ec; });
+    q.close();
+    CHECK(!trimmed);
+    CHECK(!q.disk.exists("log/" + perdure::wal_format::segment_name(1)));
+}
+
+TEST_CASE("consumer: a name has one owner, and bad input is refused", "[wal][sim]")
+{
+    queue q;
+    CHECK(q.join() == boost::system::errc::no_such_file_or_directory);
+    CHECK(q.next() == errc::closed);
+    CHECK(q.commit({}) == errc::closed);
+    REQUIRE(!q.open());
+    REQUIRE(!q.join());
+    CHECK(q.finish([&](auto done) { q.reader->async_open(done); }) == errc::already_open);
+    consumer twin(q.world, {"log", "mailer"});
+    CHECK(q.finish([&](auto done) { twin.async_open(done); }) == errc::locked);
+    q.reader.reset();
+    CHECK(!q.finish([&](auto done) { twin.async_open(done); }));
+
+    for (auto const* const name : {"", "../a", "Mailer", "a.place"}) {
+        CHECK_THROWS_AS(consumer(q.world, {"log", name}), std::invalid_argument);
+        q.options.consumers = {{name}};
+        CHECK_THROWS_AS(validate(q.options), std::invalid_argument);
+    }
+    q.options.consumers = {{"a"}, {"a"}};
+    CHECK_THROWS_AS(validate(q.options), std::invalid_argument);
+    CHECK(perdure::parse_reader_place("1.2.3.4.5.6.7") == reader_place{1, {2, 3}, {4, 5, 6, 7}});
+    for (auto const* const text : {"", "100", "1.2.3.4.5.6", "1.2.3.4.5.6.7.8", "1.2.3.4.5.6.x"})
+        CHECK(!perdure::parse_reader_place(text));
+}
+
+TEST_CASE("consumer: a place of another log or history is refused, and frees nothing", "[wal][sim]")
+{
+    queue q;
+    q.bytes = GENERATE(std::size_t{10}, std::size_t{1000});
+    // The copy lacks `lost` records. Those that replace them have the same bytes, if `filler` is '.'.
+    auto const [kind, lost, filler] = GENERATE(
+        std::tuple("new", 20, '.'), std::tuple("closed", 10, '.'), std::tuple("closed", 1, '.'),
+        std::tuple("open", 10, '.'), std::tuple("open", 2, '.'), std::tuple("open", 1, '!'));
+    std::string const copied = kind;
+    auto const written = GENERATE(0, 30);
+    CAPTURE(q.bytes, copied, lost, written);
+    REQUIRE(!q.open());
+    q.append(20 - lost);
+    if (copied == "closed")
+        q.close();
+    auto const copy = copied == "new" ? queue::copy() : q.copy_log();
+    if (copied == "closed")
+        REQUIRE(!q.open());
+    q.append(lost);
+    REQUIRE(!q.join());
+    auto const place = q.read(20);
+    REQUIRE(!q.commit(place));
+
+    q.restore(copy);
+    q.append(written, filler);
+    q.trim_all();
+    auto const first_new = static_cast<position>(21 - lost);
+    CHECK(q.log->first_position() <= first_new);
+    REQUIRE(!q.join(GENERATE(false, true) ? perdure::parse_reader_place(to_string(place))
+                                          : std::nullopt));
+    for (int attempt = 0; attempt != 2; ++attempt) {
+        auto const ec = q.next();
+        CHECK((ec == errc::wrong_log || ec == errc::log_truncated));
+        CHECK_THAT(ec.what(), Catch::Contains(copied == "new" ? "another log" : "restore"));
+        CHECK_THAT(ec.what(), Catch::Contains("resume_at()"));
+    }
+    q.append(1);
+    q.reader->resume_at(first_new);
+    REQUIRE(!q.commit(q.read(q.log->durable_position())));
+    CHECK(q.status().lag_records == 0);
+}
+
+TEST_CASE("consumer: its place outlasts openings, and truncations after it", "[wal][sim]")
+{
+    queue q;
+    q.bytes = GENERATE(std::size_t{10}, std::size_t{1000});
+    REQUIRE(!q.open());
+    REQUIRE(!q.join());
+    for (position last = 1; last != 12; ++last) {
+        q.append(1);
+        REQUIRE(!q.commit(q.read(last)));
+        for (auto n = last % 3; n != 0; --n)
+            REQUIRE(!q.open()); // The first one writes the record again.
+        CHECK(q.status().lag_records == 0);
+        CHECK(!q.status().error);
+        REQUIRE(!q.join());
+    }
+    q.append(3);
+    auto const place = q.read(13);
+    REQUIRE(!q.commit(place));
+    auto const cut = GENERATE(position{12}, position{13});
+    REQUIRE(!q.finish([&](auto done) { q.log->async_truncate(cut, done); }));
+    q.append(1);
+    REQUIRE(!q.join());
+    if (cut == 12) {
+        CHECK(q.next() == errc::log_truncated);
+        CHECK(q.reader->cut_at() == 12);
+    } else {
+        REQUIRE(!q.next());
+        CHECK(q.reader->records().at(0).at == 15);
+    }
+}
+
+TEST_CASE("consumer: its lag is reported, and its hold has a cap", "[wal][sim]")
+{
+    queue q;
+    q.options.consumers = {{.name = "mailer", .bytes_max = 40'000}};
+    REQUIRE(!q.open());
+    q.world.advance(1h); // An idle consumer is not stuck.
+    q.append(10);
+    CHECK(!q.status().is_stuck);
+    q.world.advance(4min);
+    REQUIRE(!q.join());
+    REQUIRE(!q.commit(q.read(2)));
+    CHECK(!q.status().is_stuck);
+    q.world.advance(4min); // Neither is a slow one.
+    auto status = q.status();
+    CHECK(!status.is_stuck);
+    CHECK(status.lag_records == 8);
+    CHECK((status.lag_bytes > 8000 && status.lag_bytes < 11'000));
+    CHECK(status.lag_time == 8min);
+    q.world.advance(1min);
+    CHECK(q.status().is_stuck);
+    CHECK_THAT(q.events, Catch::Contains("stuck consumer 'mailer'"));
+    std::ostringstream metrics;
+    perdure::write_metrics(metrics, *q.log);
+    CHECK_THAT(metrics.str(), Catch::Contains(R"(lag_seconds{name="log",consumer="mailer"} 540)"));
+    REQUIRE(!q.commit(q.read(10)));
+    CHECK(!q.status().is_stuck);
+
+    q.append(100);
+    q.trim_all();
+    status = q.status();
+    CHECK(status.error == errc::position_out_of_range);
+    CHECK(status.is_stuck);
+    CHECK((q.log->first_position() > 85 && q.log->first_position() < 100));
+    REQUIRE(!q.join());
+    CHECK(q.next() == errc::position_out_of_range);
+}
+
+TEST_CASE("consumer: a damaged place is an error, and holds the log", "[wal][sim]")
+{
+    queue q;
+    REQUIRE(!q.open());
+    q.append(20);
+    REQUIRE(!q.join());
+    auto const early = q.read(1);
+    REQUIRE(!q.commit(early));
+    REQUIRE(!q.join());
+    REQUIRE(!q.commit(q.read(20)));
+    q.disk.flip("log/consumers/mailer.place", 4096 + 30);
+    REQUIRE(!q.join());
+    CHECK(q.reader->place() == early);
+    q.disk.flip("log/consumers/mailer.place", 30);
+    CHECK(q.join() == errc::checksum_mismatch);
+    CHECK(q.status().error == errc::checksum_mismatch);
+    CHECK(q.log->first_position() == 1);
+}
+
+TEST_CASE("consumer: a power cut loses neither a commit nor a record after it", "[wal][sim]")
+{
+    simulation::disk disk;
+    position committed = 0, committing = 0, appended = 0;
+    bool const is_declared = GENERATE(false, true);
+    auto const check = [&](simulation::disk& left) -> std::string {
+        outbox after(simulation::disk_files(left), 2);
+        if (after.open() || after.join())
+            return "the log or the consumer does not open";
+        auto const last = after.reader->place().last;
+        if (last < committed || last > committing)
+            return "the place is " + std::to_string(last);
+        after.append(1);
+        after.read(after.log->durable_position());
+        return after.log->durable_position() > appended ? "" : "a record is lost";
+    };
+    simulation::crash_search search(disk, check, {.tries_per_cut = 4, .drawn_per_cut = 2});
+    outbox q(search.files());
+    if (is_declared)
+        q.options.consumers = {{"mailer"}};
+    q.bytes = 2100;
+    REQUIRE(!q.open());
+    REQUIRE(!q.join());
+    while (appended != 3) {
+        q.append(1);
+        auto const place = q.read(++appended);
+        committing = appended;
+        REQUIRE(!q.commit(place));
+        committed = appended;
+        q.trim_all();
+    }
+    search.cut();
+    INFO(search.report());
+    CHECK(search.report().ok());
+    CHECK(q.log->first_position() == 4);
+}
+
+TEST_CASE("consumer: a writer makes a place durable before it relies on it", "[wal][sim]")
+{
+    queue q;
+    REQUIRE(!q.open());
+    REQUIRE(!q.join());
+    q.append(20);
+    // The consumer is killed between the write and the sync of its commit.
+    perdure::detail::place_entry const entry{2, q.read(20)};
+    q.reader.reset();
+    std::vector<std::byte> bytes(entry.size);
+    entry.encode(bytes);
+    error_code ec;
+    simulation::disk_files(q.disk)
+        .open("log/consumers/mailer.place", perdure::open_mode::read_write, ec)
+        .write_at(entry.offset(), bytes, ec);
+    q.trim_all();
+    REQUIRE(q.log->first_position() == 21);
+    q.stop();
+    auto const check = [](simulation::disk& left) -> std::string {
+        outbox after(simulation::disk_files(left), 2);
+        return !after.join() && after.reader->place().last == 20 ? "" : "the place is lost";
+    };
+    simulation::crash_search search(q.disk, check);
+    search.cut();
+    CHECK(search.report().failure.empty());
+}
+
+} // namespace consumers_test
