@@ -1,5 +1,6 @@
 perdure_benchmark(wal PARTS wal LINK perdure::compiled_wal)
 target_sources(benchmark_wal PRIVATE wal/peers.cpp wal/appending.cpp wal/latency.cpp wal/reading.cpp)
+target_link_libraries(benchmark_wal PRIVATE ${CMAKE_DL_LIBS})
 foreach(peer rocksdb leveldb)
   find_path(PERDURE_${peer}_INCLUDE ${peer}/db.h)
   find_library(PERDURE_${peer}_LIBRARY ${peer})

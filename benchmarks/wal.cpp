@@ -7,7 +7,8 @@
  *              written and synced in one go; for coroutines also N bare ones that wait for that on
  *              another thread. And the same on a disk whose sync takes 3 ms.
  *   batches:   the same with and without direct I/O, against RocksDB's synced batches and both floors.
- *   equal:     a blocking batch of N, and N appends in flight, against RocksDB's synced batch of N.
+ *   equal:     a blocking batch of N, and N appends in flight, against a synced batch of N in RocksDB, okaywal
+ *              and raft-engine. `benchmarks/headline/build.sh wal_rust` builds the last two.
  *   threads:   256 in flight on one loop against the peers' synced batch of 256; 64 threads against 64.
  *   unsynced:  appends left to the operating system, 1024 in flight, all checksums and the chain on.
  *              Floor: bare callbacks and coroutines that copy, checksum, and share a write on another thread.

@@ -29,14 +29,15 @@ build_go() {
     CGO_ENABLED=0 go build -C "benchmarks/$1" -buildvcs=false -o "$build/benchmarks/$2"
 }
 
-build_rust_ring() {
+# build_rust <directory> <file>
+build_rust() {
     if ! command -v cargo >/dev/null; then
         conda_packages rust rust
         PATH=$toolchains/rust/bin:$PATH
     fi
-    say "building ring_rust"
-    cargo build --quiet --release --locked --manifest-path benchmarks/ring/rust/Cargo.toml --target-dir "$build/rust"
-    cp "$build/rust/release/ring_rust" "$build/benchmarks"
+    say "building $2"
+    cargo build --quiet --release --locked --manifest-path "benchmarks/$1/Cargo.toml" --target-dir "$build/rust"
+    cp "$build/rust/release/$2" "$build/benchmarks"
 }
 
 targets=()
@@ -44,7 +45,8 @@ for program; do
     case $program in
         memberlist) build_go membership/memberlist memberlist_node ;;
         ring_go) build_go ring/go ring_go ;;
-        ring_rust) build_rust_ring ;;
+        ring_rust) build_rust ring/rust ring_rust ;;
+        wal_rust) build_rust wal/rust libwal_rust.so ;;
         dragonboat | hashicorp) build_go "replicated/peers/$program" "${program}_member" ;;
         *) targets+=("$program") ;;
     esac

@@ -40,12 +40,12 @@ def snapshots(rows: Rows) -> Iterator[Figure]:
 
 
 def log(rows: Rows) -> Iterator[Figure]:
-    yield Figure("a synced batch of 64", "k/s", cell(rows, 1, "a batch of 64"), {"RocksDB": beside(rows, "a batch of 64", "RocksDB")}, None)
-    for what, title in (("synced appends, 256 in flight", "N = 256, defaults"), ("the same with direct_io", "N = 256, direct_io"),
-                        ("synced appends, 1 024 in flight", "N = 1024, defaults")):
-        yield Figure(what, "k/s", cell(rows, 1, title), {"RocksDB": beside(rows, title, "RocksDB")}, beside(rows, title, "raw write"))
+    logs = "RocksDB", "okaywal", "raft-engine"
+    for what, title in (("a synced batch of 64", "a batch of 64"), ("synced appends, 256 in flight", "256 in flight"),
+                        ("synced appends, 1 024 in flight", "1024 in flight")):
+        yield Figure(what, "k/s", cell(rows, 1, title), {peer: beside(rows, title, peer) for peer in logs}, None)
     yield Figure("synced appends of 64 threads", "k/s", cell(rows, 1, "64 blocking threads"),
-                 {peer: beside(rows, "64 blocking threads", peer) for peer in ("RocksDB", "LevelDB")}, None)
+                 {peer: beside(rows, "64 blocking threads", peer) for peer in (*logs, "LevelDB")}, None)
 
 
 def ring(rows: Rows) -> Iterator[Figure]:
@@ -108,7 +108,7 @@ PARTS = {part.read.__name__: part for part in (
          'GOMAXPROCS=1 python3 "$SOURCE"/membership/compare.py . --only observers memberlist '  # One thread costs Go the least.
          '--nodes 25 --probe-interval 100 --seconds 10 --crashes 9'),
     Part("Snapshots", snapshots, "benchmark_snapshot", "./benchmark_snapshot --small-map"),
-    Part("Write-ahead log", log, "benchmark_wal", "for rows in equal threads batches; do ./benchmark_wal --only $rows || exit; done"),
+    Part("Write-ahead log", log, "benchmark_wal wal_rust", "for rows in equal threads; do ./benchmark_wal --only $rows || exit; done"),
     Part("Hash ring", ring, "benchmark_ring_libmemcached ring_go ring_rust", '"$SOURCE"/ring/compare.py .'),
     Part("Availability", availability, "solve_tree", '"$SOURCE"/availability/scram.py solve_tree'),
     Part("Durable state", durable, "benchmark_large_state",

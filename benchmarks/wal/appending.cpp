@@ -115,30 +115,35 @@ void measure_batches(plan const& p)
 
 void measure_equal_work(plan const& p)
 {
-    print_title("Durable appends of 100 bytes with default options, against RocksDB's synced batch");
+    print_title("Durable appends of 100 bytes with default options, against the peers' synced batch");
     asio::io_context io(1);
     wal log(io, options_in(p.make("log")));
     log.open();
     clients separate(io, log);
-    auto const rocksdb = open_rocksdb(p.make("rocksdb"));
+    std::map<std::string, std::unique_ptr<peer>> peers;
+    peers["RocksDB"] = open_rocksdb(p.make("rocksdb"));
+    for (auto const* const name : {"okaywal", "raft-engine"})
+        peers[name] = open_rust_log(name, p.make(name));
     std::string const record(record_size, 'x');
     for (int const n : {1, 16, 64, 256, 1024}) {
         std::vector const group(static_cast<std::size_t>(n), as_bytes(record));
-        samples batches, in_flight, theirs;
+        samples batches, in_flight;
+        std::map<std::string, samples> theirs;
         for (int turn = 0; turn != p.turns(9); ++turn) {
             double const seconds = p.seconds(0.06);
             batches.add(n * rate_of_threads(1, seconds, [&] { log.append_group(group); }));
-            if (rocksdb)
-                theirs.add(rate_of_batches(*rocksdb, record, n, true, seconds));
+            for (auto const& [name, peer] : peers)
+                if (peer)
+                    theirs[name].add(rate_of_batches(*peer, record, n, true, seconds));
             in_flight.add(separate.by_callback(n, durability::disk, seconds));
         }
         for (auto const* ours : {&batches, &in_flight})
-            print_line(ours == &batches ? "a batch of " + std::to_string(n)
-                                        : std::to_string(n) + " in flight",
-                       text("%.1f k/s", ours->median() / 1e3),
-                       rocksdb ? text("RocksDB %.1f k/s", theirs.median() / 1e3)
-                               : "RocksDB is not installed",
-                       rocksdb ? text("%.2fx", ours->median() / theirs.median()) : "");
+            for (auto const& [name, peer] : peers)
+                print_line(ours == &batches ? "a batch of " + std::to_string(n)
+                                            : std::to_string(n) + " in flight",
+                           text("%.1f k/s", ours->median() / 1e3),
+                           name + (peer ? text(" %.1f k/s", theirs[name].median() / 1e3) : " is not installed"),
+                           peer ? text("%.2fx", ours->median() / theirs[name].median()) : "");
     }
 }
 
@@ -154,6 +159,8 @@ void measure_threads(plan const& p)
     std::map<std::string, std::unique_ptr<peer>> peers;
     peers["RocksDB"] = open_rocksdb(p.make("rocksdb"));
     peers["LevelDB"] = open_leveldb(p.make("leveldb"));
+    for (auto const* const name : {"okaywal", "raft-engine"})
+        peers[name] = open_rust_log(name, p.make(name));
     samples floor, loop, threads;
     std::map<std::string, samples> peers_256, peers_64;
     for (int turn = 0; turn != p.turns(9); ++turn) {
@@ -170,9 +177,9 @@ void measure_threads(plan const& p)
                                                    [&] { peer->append(bytes, true); }));
     }
     double const sync_ms = 1e3 * floor.median();
-    print_title("Durable appends of 100 bytes, against the logs inside databases");
+    print_title("Durable appends of 100 bytes, against other logs");
     auto const compare = [&](char const* measure, samples const& ours, std::map<std::string, samples>& theirs) {
-        for (std::string const name : {"LevelDB", "RocksDB"}) {
+        for (std::string const name : {"LevelDB", "RocksDB", "okaywal", "raft-engine"}) {
             if (theirs[name].empty()) {
                 print_line(measure, text("%.0f k/s", ours.median() / 1e3), name + " is not installed");
                 continue;

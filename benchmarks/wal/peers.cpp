@@ -8,6 +8,9 @@
 #include <cstdint>
 #include <cstdio>
 #include <cstdlib>
+#include <dlfcn.h>
+#include <filesystem>
+#include <system_error>
 
 #ifdef PERDURE_BENCHMARK_rocksdb
 #include <rocksdb/db.h>
@@ -106,7 +109,39 @@ private:
 };
 #endif
 
+/// See rust/src/lib.rs.
+class rust_peer final : public peer {
+public:
+    rust_peer(void* library, char const* name, std::string const& directory)
+        : append_(reinterpret_cast<append_function*>(::dlsym(library, "peer_append"))),
+          log_(reinterpret_cast<open_function*>(::dlsym(library, "peer_open"))(name, directory.c_str()),
+               reinterpret_cast<close_function*>(::dlsym(library, "peer_close")))
+    {
+    }
+
+    void append_batch(std::string_view record, int count, bool) override
+    {
+        append_(log_.get(), record.data(), record.size(), static_cast<std::size_t>(count));
+    }
+
+private:
+    using open_function = void*(char const*, char const*);
+    using append_function = void(void*, char const*, std::size_t, std::size_t);
+    using close_function = void(void*);
+
+    append_function* append_;
+    std::unique_ptr<void, close_function*> log_;
+};
+
 } // namespace
+
+std::unique_ptr<peer> open_rust_log(char const* name, std::string const& directory)
+{
+    std::error_code unknown;
+    auto const path = std::filesystem::read_symlink("/proc/self/exe", unknown).replace_filename("libwal_rust.so");
+    auto* const library = ::dlopen(path.c_str(), RTLD_NOW);
+    return library ? std::make_unique<rust_peer>(library, name, directory) : nullptr;
+}
 
 std::unique_ptr<peer> open_rocksdb([[maybe_unused]] std::string const& directory)
 {

@@ -26,6 +26,8 @@ std::unique_ptr<peer> open_rocksdb(std::string const& directory);
 std::unique_ptr<peer> open_rocksdb_with_keys(std::string const& directory);
 /// LevelDB has no call for its log alone: Put, with the record as value of one and the same key.
 std::unique_ptr<peer> open_leveldb(std::string const& directory);
+/// "okaywal" or "raft-engine", which always sync. Null unless libwal_rust.so lies beside the program.
+std::unique_ptr<peer> open_rust_log(char const* name, std::string const& directory);
 
 } // namespace benchmark
 
