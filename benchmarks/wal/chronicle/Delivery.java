@@ -8,6 +8,7 @@ import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
 import net.openhft.chronicle.queue.ChronicleQueue;
+import net.openhft.chronicle.threads.BusyPauser;
 import net.openhft.chronicle.threads.Pauser;
 
 /** From an append to Chronicle Queue to its named tailer in another process, a record every 250 ms. Nothing is synced. */
@@ -51,7 +52,8 @@ public class Delivery {
     }
 
     static void tail(String directory, String name) {
-        var pauser = name.equals("busy") ? Pauser.busy() : Pauser.balanced();
+        // Pauser.busy() would sleep on a machine with few cores.
+        Pauser pauser = name.equals("busy") ? BusyPauser.INSTANCE : Pauser.balanced();
         var threads = ManagementFactory.getThreadMXBean();
         var late = new double[RECORDS];
         long began = 0, used = 0;
@@ -75,7 +77,7 @@ public class Delivery {
         }
         double share = 100.0 * (threads.getCurrentThreadCpuTime() - used) / (System.nanoTime() - began);
         Arrays.sort(late);
-        System.out.printf("| Chronicle Queue, `Pauser.%s` | %.3f ms | %.3f ms | %.2f %% |%n", name, late[RECORDS / 2],
+        System.out.printf("| Chronicle Queue, %s pauser | %.3f ms | %.3f ms | %.2f %% |%n", name, late[RECORDS / 2],
                           late[(RECORDS - 1) * 99 / 100], share);
     }
 }
