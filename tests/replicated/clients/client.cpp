@@ -97,6 +97,17 @@ struct sink {
     void serialize(auto& archive, unsigned) { archive& count; }
 };
 
+/// A program with another factor gives other results.
+template <long Factor>
+struct scaled_sum {
+    static constexpr bool exactly_once = true;
+    long value = 0;
+    long apply(long const& n) { return value += Factor * n; }
+    long get() const { return value; }
+    static constexpr std::tuple queries{&scaled_sum::get};
+    void serialize(auto& archive, unsigned) { archive& value; }
+};
+
 using member = basic_replicated<ledger, long, simulation::world>;
 using comparing_member = basic_replicated<compared_ledger, long, simulation::world>;
 using client = basic_replicated_client<ledger, long, simulation::world>;
@@ -1189,4 +1200,32 @@ TEST_CASE("client: the bytes of its messages", "[replicated][core][format]")
     CHECK(hex(message::encode(message::probe{5, true})) == "1e050000000000000001");
     auto const refusal = perdure::detail::overloaded_by(perdure::detail::command_limit::keys);
     CHECK(hex(message::encode(message::answer{5, 2, refusal})).ends_with("0003"));
+}
+
+TEST_CASE("client: it leaves an outvoted member", "[replicated][sim]")
+{
+    auto const wrong = GENERATE(1U, 2U, 3U); // One of them leads at first.
+    CAPTURE(wrong);
+    using right = scaled_sum<1>;
+    simulated_group<> g;
+    g.install(3, [wrong](simulation::world const& w, replicated_options const& o) {
+        auto const start = [&]<class State>(State) -> std::shared_ptr<void> {
+            auto m = std::make_shared<basic_replicated<State, long, simulation::world>>(w, o);
+            m->async_open([](error_code ec, replicated_report const&) { CHECK(!ec); });
+            return m;
+        };
+        return o.self == wrong ? start(scaled_sum<2>()) : start(right());
+    });
+    g.add_idle_machine("client");
+    g.machines.run_for(2s);
+    basic_replicated_client<right, long, simulation::world> c(
+        g.machines.world_of("client"), {.members = {g.listed.at(wrong - 1)}});
+    for (long total = 1; total != 100; ++total) {
+        auto const [ec, sum] = g.wait_for<long>(c.async_execute(1));
+        auto const [unread, seen] = g.wait_for<long>(c.async_query(&right::get));
+        REQUIRE((!ec && !unread));
+        if (total > 25) // Members compare their results each second.
+            REQUIRE((sum == total && seen == total));
+        g.machines.run_for(50ms);
+    }
 }

@@ -995,6 +995,22 @@ TEMPLATE_TEST_CASE("replicated: an outvoted member refuses until it has the majo
     CHECK(g.query[3]() == total);
 }
 
+TEST_CASE("replicated: an outvoted member opens although its own wrong results are in the log",
+          "[replicated][sim]")
+{
+    mixed_group<false> g;
+    // The third record has the wrong result's digest, and the fourth shows that it is committed.
+    for (long const by : {1, 7, 1, 1}) {
+        g.execute[3](by);
+        g.machines.run_for(200ms);
+    }
+    g.machines.run_for(2s);
+    REQUIRE(g.query[3]() == g.refused);
+    g.restart(3, 1);
+    g.machines.run_for(10s);
+    CHECK(g.answers() == std::vector<long>{10, 10, 10});
+}
+
 TEST_CASE("replicated: a restart with the wrong program gives no wrong answer", "[replicated][sim]")
 {
     mixed_group<false> g;

@@ -53,7 +53,7 @@ public:
             parts_.replay.limit_memory(parts_.options.consensus.bytes_kept);
         if (parts_.codec.types.database)
             parts_.replay.keep_indexes();
-        read_records(first, true, done);
+        read_verdict(done);
     }
 
     error_code identify(std::optional<manifest> const& stored, manifest& m) override
@@ -83,42 +83,6 @@ public:
 
     void repair(done_function done) override
     {
-        file_job([path = parts_.options.directory + '/' + majority_verdict::file_name](
-                     auto& files, error_code& ec) { return read_small_file(files, path, ec); },
-                 [this, done](error_code ec, std::vector<std::byte> const& verdict) {
-                     if (ec && ec != boost::system::errc::no_such_file_or_directory)
-                         return done(ec);
-                     if (!ec)
-                         core_.verdict().on_file(verdict);
-                     repair_log(done);
-                 });
-    }
-
-    void start(done_function done) override
-    {
-        if (parts_.replay.restored() && core_.identity() == 0)
-            return found_restored(done);
-        auto const runner = runner_; // `done` destroys this object.
-        auto const ec = runner->listen();
-        if (ec) {
-            report_.detail = "listening at " + parts_.options.network.listen;
-            if (parts_.options.connections)
-                report_.detail += ", where groups need different names and one executor";
-        }
-        done(ec);
-        if (!ec)
-            runner->run();
-    }
-
-private:
-    template <class Job, class F>
-    void file_job(Job job, F f)
-    {
-        parts_.world.file_job(std::move(job), guard(std::move(f)));
-    }
-
-    void repair_log(done_function const& done)
-    {
         parts_.log->on_trim_failure = trim_failure_handler();
         if (auto* const own = parts_.log->wal())
             log_access::engine(*own)->note_rarely();
@@ -147,6 +111,43 @@ private:
                     parts_.log->begin_writing(report_.log, done);
                 });
             });
+    }
+
+    void start(done_function done) override
+    {
+        if (parts_.replay.restored() && core_.identity() == 0)
+            return found_restored(done);
+        auto const runner = runner_; // `done` destroys this object.
+        auto const ec = runner->listen();
+        if (ec) {
+            report_.detail = "listening at " + parts_.options.network.listen;
+            if (parts_.options.connections)
+                report_.detail += ", where groups need different names and one executor";
+        }
+        done(ec);
+        if (!ec)
+            runner->run();
+    }
+
+private:
+    template <class Job, class F>
+    void file_job(Job job, F f)
+    {
+        parts_.world.file_job(std::move(job), guard(std::move(f)));
+    }
+
+    /// The replay needs it, because a corrected program gives other results than the log shows.
+    void read_verdict(done_function const& done)
+    {
+        file_job([path = parts_.options.directory + '/' + majority_verdict::file_name](
+                     auto& files, error_code& ec) { return read_small_file(files, path, ec); },
+                 [this, done](error_code ec, std::vector<std::byte> const& verdict) {
+                     if (ec && ec != boost::system::errc::no_such_file_or_directory)
+                         return done(ec);
+                     if (!ec)
+                         core_.verdict().on_file(verdict);
+                     read_records(parts_.log->first_position(), true, done);
+                 });
     }
 
     /// A directory keeps the kind of log that it has. Only a new one follows the options.
