@@ -245,3 +245,23 @@ TEST_CASE("standby core: records that miss their place after a full disk do not 
     REQUIRE(!s.core.promote(0, 77));
     CHECK(s.next<effect::store_own_epoch>());
 }
+
+TEST_CASE("standby core: it reports nothing while its disk hangs", "[standby][core]")
+{
+    spare s;
+    s.follow();
+    std::vector<std::byte> const empty_record(4);
+    s.hear(standby_format::records{0, 11, 0, 11, 1, empty_record});
+    REQUIRE(s.next<effect::append>());
+    auto const answers_heartbeat = [&] {
+        s.now += 400ms;
+        s.hear(standby_format::records{0, 12, 0, 11, 0, {}});
+        return s.next<effect::send>() != nullptr;
+    };
+    for (auto const expected : {true, true, false, false, false, false})
+        CHECK(answers_heartbeat() == expected);
+    s.follower().on_appended(s.session, 11, {}, 11);
+    CHECK(s.next<effect::send>());
+    for (int i = 0; i != 5; ++i)
+        CHECK(answers_heartbeat());
+}
