@@ -13,7 +13,6 @@
 #include <optional>
 #include <span>
 #include <string>
-#include <string_view>
 #include <vector>
 
 namespace perdure::detail {
@@ -25,8 +24,9 @@ using random_seed = std::array<std::byte, 16>;
 struct command_stamp {
     static constexpr std::uint8_t kind = 15;
     static constexpr std::size_t size = 28;
-    /// One of these ends the seed, where older programs take any bytes. Each includes those before it.
-    static constexpr std::string_view statistics_mark = "PLAN", mark_of_0_8 = "PLN2";
+    /// It ends the seed.
+    static constexpr std::array statistics_mark{std::byte{'P'}, std::byte{'L'}, std::byte{'A'},
+                                                std::byte{'N'}};
 
     std::uint64_t time = 0; ///< In milliseconds since 1970.
     random_seed seed{};
@@ -35,19 +35,26 @@ struct command_stamp {
     /// Whether the database's statistics are loaded before the command, so that they decide its plans.
     bool has_fresh_statistics() const noexcept
     {
-        return mark() == statistics_mark || has_rules_of_0_8();
+        return std::ranges::equal(std::span(seed).last<statistics_mark.size()>(), statistics_mark);
     }
-    void ask_for_fresh_statistics() noexcept { set_mark(statistics_mark); }
+    void ask_for_fresh_statistics() noexcept
+    {
+        std::ranges::copy(statistics_mark, std::span(seed).last<statistics_mark.size()>().begin());
+    }
 
     /// Whether a caught error after a write fails the command, and whether it may read pragmas.
-    bool has_rules_of_0_8() const noexcept { return mark() == mark_of_0_8; }
-    void ask_for_rules_of_0_8() noexcept { set_mark(mark_of_0_8); }
-
-    std::string_view mark() const noexcept { return as_text(std::span(seed).last<4>()); }
-    void set_mark(std::string_view text) noexcept
+    bool has_rules_of_0_8() const noexcept
     {
-        std::ranges::copy(as_bytes(text), std::span(seed).last<4>().begin());
+        return has_fresh_statistics() && load_little<std::uint32_t>(&seed[8]) == mark_of_0_8();
     }
+    /// Set `time` first. The statistics' mark stays, because perdure 0.7 must plan the same way.
+    void ask_for_rules_of_0_8() noexcept
+    {
+        store_little(&seed[8], mark_of_0_8());
+        ask_for_fresh_statistics();
+    }
+    /// It depends on the time, so that seeds repeat no more often than without it.
+    std::uint32_t mark_of_0_8() const noexcept { return ~static_cast<std::uint32_t>(time); }
 
     void prepend_to(std::vector<std::byte>& record) const
     {
