@@ -83,6 +83,8 @@ def upgrade(name: str, released: pathlib.Path, today: pathlib.Path, data: pathli
         doing = "member 3 loses its disk, and gets what both builds wrote"
         group.stop(3)
         shutil.rmtree(data / "member-3")
+        if name == "rolling_standby":  # The primary binds each id to a disk.
+            (data / "member-1/standby-3").unlink()
         group.start(3, today)
         group.await_commands()
         doing = "the members end"

@@ -33,12 +33,13 @@ inline perdure::replicated_client_options client_options()
     return o;
 }
 
-/// Completes when `leader` leads, and all members vote and understand each other's commands.
+/// Completes when `leader` leads, and all members vote. One of perdure 0.7 stays `older`, because it
+/// compares no commands by default.
 inline boost::asio::awaitable<void> let_lead(ledger_group& group, unsigned leader,
                                              std::string directory, std::string point)
 {
     auto const is_ready = [](perdure::member_status const& m) {
-        return m.reachable && !m.older && m.role == perdure::member_role::voter;
+        return m.reachable && m.role == perdure::member_role::voter;
     };
     auto const before = point + " before";
     co_await meet(directory, before.c_str(), {});

@@ -53,10 +53,21 @@ add_test(NAME example/starter/replicated COMMAND ${tutorial}/replicated.sh $<TAR
 set_source_files_properties(examples/2_patterns/replicated_upgrade.cpp DIRECTORY examples/2_patterns PROPERTIES COMPILE_OPTIONS -Wno-for-loop-analysis)
 target_link_options(example_2_patterns_sqlite_existing_code PRIVATE -fuse-ld=bfd)
 
-# The changelog's upgrade step for a new field that an older version may drop.
-set(upgrade ${PROJECT_SOURCE_DIR}/examples/2_patterns/replicated_upgrade.cpp)
-file(READ ${upgrade} source)
-if(NOT source MATCHES "perdure::unsaved")
-  string(REPLACE "archive& why;" "archive& why; else perdure::unsaved(archive, why);" source "${source}")
-  file(WRITE ${upgrade} "${source}")
-endif()
+# Applies an upgrade step of the changelog to an example, unless that has it already.
+function(upgrade_step example old new)
+  set(file ${PROJECT_SOURCE_DIR}/examples/${example})
+  file(READ ${file} source)
+  string(FIND "${source}" "${new}" at)
+  if(at EQUAL -1)
+    string(REPLACE "${old}" "${new}" source "${source}")
+    file(WRITE ${file} "${source}")
+  endif()
+endfunction()
+
+# An older version may drop a new field.
+upgrade_step(2_patterns/replicated_upgrade.cpp "archive& why;" "archive& why; else perdure::unsaved(archive, why);")
+# A lone founder lists the voter that it adds.
+upgrade_step(2_patterns/replicated_from_durable.cpp "shared(io, first);"
+  "shared(io, {.directory = first.directory, .self = 1, .members = {one, two}});")
+# A placement map says that it ignores its zones.
+upgrade_step(tools/choosing_avoidance.cpp "two.copies = 2;" "two.copies = 2; free.at_most_per_zone = free.copies;")
