@@ -10,6 +10,9 @@
 #include <perdure/durable/detail/skips/rebuild_budget.hpp>
 #include <perdure/durable/detail/skips/skip_decision.hpp>
 
+#include <boost/serialization/array_wrapper.hpp>
+#include <boost/serialization/traits.hpp>
+
 #include <map>
 #include <memory>
 #include <optional>
@@ -43,7 +46,41 @@ struct charging_account {
     void serialize(auto& archive, unsigned) { archive& balance; }
 };
 
+/// A result whose version 1 has gained a field.
+template <unsigned Version>
+struct statement_of
+    : boost::serialization::traits<statement_of<Version>, boost::serialization::object_class_info,
+                                   boost::serialization::track_never, Version> {
+    explicit statement_of(long b) : balance(b) {}
+    long balance, limit = 7;
+    void serialize(auto& archive, unsigned version)
+    {
+        archive& balance;
+        if (version >= 1)
+            archive& limit;
+    }
+};
+
+struct purse {
+    long coins = 0;
+    void serialize(auto& archive, unsigned) { archive& coins; }
+};
+
+struct pointing_account {
+    static inline long applied = 0;
+    purse own;
+    purse* current = &own;
+    void apply(long amount)
+    {
+        ++applied;
+        if ((current->coins += amount) < 0)
+            throw std::domain_error("too little");
+    }
+    void serialize(auto& archive, unsigned) { archive& own& current; }
+};
+
 /// A machine whose process is killed after each life.
+template <class Account = charging_account>
 struct bank_machine : simulated_group<> {
     bank_machine()
     {
@@ -71,7 +108,7 @@ struct bank_machine : simulated_group<> {
         return error_of([&](auto done) { state->async_execute(amount, done); });
     }
 
-    using state_type = basic_durable<charging_account, long, simulation::world>;
+    using state_type = basic_durable<Account, long, simulation::world>;
     durable_options options{.directory = "state"};
     state_type* state = nullptr;
     durable_report report;
@@ -90,7 +127,7 @@ std::string hex_of(std::span<std::byte const> bytes)
 
 TEST_CASE("replay: other results are refused, until the program accepts them", "[durable][sim]")
 {
-    bank_machine m;
+    bank_machine<> m;
     REQUIRE(!m.restart());
     for (int i = 0; i != 3; ++i)
         REQUIRE(!m.pay(500));
@@ -111,7 +148,7 @@ TEST_CASE("replay: other results are refused, until the program accepts them", "
 
 TEST_CASE("replay: a command that first throws there is not skipped", "[durable][sim]")
 {
-    bank_machine m;
+    bank_machine<> m;
     REQUIRE(!m.restart());
     REQUIRE(m.pay(-1) == errc::apply_threw);
     REQUIRE(!m.pay(2));
@@ -125,7 +162,61 @@ TEST_CASE("replay: a command that first throws there is not skipped", "[durable]
     CHECK(m.state->state().balance == 497);
 }
 
-TEST_CASE("replay: the hash of a result ignores orders and addresses", "[durable][format]")
+TEST_CASE("replay: a result whose class has a new version is not compared", "[durable][format]")
+{
+    auto const sums_of = [](auto const& result) {
+        detail::result_sums sums;
+        sums.check_up_to(1000, 0);
+        for (position at = 1; at <= 256; ++at)
+            sums.add(at, result_hash::of(std::vector{result}));
+        return sums;
+    };
+    auto const is_refused = [&](auto const& first, auto const& replayed) {
+        std::vector<std::byte> record;
+        sums_of(first).take_digest(256).value().prepend_to(record);
+        return sums_of(replayed).find_difference(257, record).has_value();
+    };
+    CHECK(!is_refused(statement_of<0>{5}, statement_of<1>{5}));
+    CHECK(!is_refused(statement_of<1>{5}, statement_of<1>{5}));
+    CHECK(is_refused(statement_of<0>{5}, statement_of<0>{6}));
+    CHECK(is_refused(statement_of<1>{5}, statement_of<1>{6}));
+}
+
+TEST_CASE("skips: a state that points into itself survives a rebuild", "[durable][sim]")
+{
+    bank_machine<pointing_account> m;
+    REQUIRE(!m.restart());
+    REQUIRE(!m.pay(5));
+    REQUIRE(m.pay(-9) == errc::apply_threw);
+    REQUIRE(m.state->state().current == &m.state->state().own);
+    REQUIRE(!m.restart());
+    REQUIRE(m.state->state().current == &m.state->state().own);
+    CHECK(m.state->state().own.coins == 5);
+}
+
+TEST_CASE("skips: only the first rebuild replays a long log", "[durable][sim]")
+{
+    bank_machine<pointing_account> m;
+    bool const has_snapshots = GENERATE(true, false);
+    if (!has_snapshots)
+        m.options.snapshot_every_bytes = 0;
+    REQUIRE(!m.restart());
+    constexpr long count = 20'000;
+    REQUIRE(!m.error_of([&](auto done) {
+        for (long i = 1; i != count; ++i)
+            m.state->async_execute(1L, [](error_code) {});
+        m.state->async_execute(1L, done);
+    }));
+    REQUIRE(m.pay(-2 * count) == errc::apply_threw);
+    m.machines.run_for(1s);
+    pointing_account::applied = 0;
+    REQUIRE(m.pay(-3 * count) == errc::apply_threw);
+    CHECK(pointing_account::applied == (has_snapshots ? 1 : count + 1));
+    CHECK(m.state->state().own.coins == count);
+}
+
+TEST_CASE("replay: the hash of a result ignores orders, addresses and rounding",
+          "[durable][format]")
 {
     std::unordered_map<int, std::string> small{{1, "a"}, {2, "b"}, {30, "c"}}, large(1000);
     large.insert(small.begin(), small.end());
@@ -136,7 +227,10 @@ TEST_CASE("replay: the hash of a result ignores orders and addresses", "[durable
     CHECK(result_hash::of(receipt{1, {"a"}}) != result_hash::of(receipt{1, {"b"}}));
     CHECK(result_hash::of(std::optional<int>()) != result_hash::of(std::optional(0)));
     CHECK(result_hash::of(std::make_shared<int>(1)) == 0);
-    CHECK(result_hash::of(0) == 0x9e3779b9e17d05ac); // Stored logs depend on it.
+    int buffer = 1; // An array may have unused elements.
+    CHECK(result_hash::of(boost::serialization::make_array(&buffer, 1)) == 0);
+    CHECK(result_hash::of(std::pair(1, 0.1 + 0.2)) == result_hash::of(std::pair(1, 0.3)));
+    CHECK(result_hash::of(0) == 0x9e3779b9e1000000); // Stored logs depend on it.
 }
 
 TEST_CASE("replay: the bytes of a digest and of a skip", "[durable][format]")

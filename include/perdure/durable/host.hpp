@@ -18,7 +18,8 @@ enum class state_use : std::uint8_t {
     live,
     /// It loads a snapshot, and then replaces the contents of the live state, unless loading fails.
     /// After a snapshot in slices, it first applies the commands that this may hold in part. After
-    /// a failed opening, an empty one replaces the recovered contents.
+    /// a failed opening, an empty one replaces the recovered contents. After `apply` has thrown, it
+    /// first replays all commands since the snapshot.
     incoming,
     /// It tests a snapshot, rehearses commands, or makes a snapshot for `snapshots_by_replay`, and
     /// is then discarded. It must have no effect outside itself.
@@ -56,9 +57,9 @@ struct apply_info {
     /// The command's log index. It is the same on all members and in every replay, so the state may
     /// keep it. Positions rise, and may have gaps.
     position at = 0;
-    /// The state is opening or is a trial state, so another object may have applied the command. That
-    /// differs between members: the state and the result must not depend on it. A member may also
-    /// repeat its last commands after the opening, so only `at` tells whether you have seen one.
+    /// The state is opening, is rebuilt, or is a trial state, so another object may have applied the
+    /// command. That differs between members: the state and the result must not depend on it. A member
+    /// may also repeat its last commands after the opening, so only `at` tells whether you have seen one.
     bool is_replay = false;
     std::uint8_t version =
         1; ///< The version of `apply` that it was given for: see apply_version_of.

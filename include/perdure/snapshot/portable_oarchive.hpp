@@ -578,6 +578,7 @@ private:
         static_assert(detail::pointee<object>,
                       "a pointer is saved as the object that it points to: void, functions and C "
                       "strings are none (use std::string)");
+        static_cast<void>(&detail::raw_pointers::noted<object>);
         put_pointer<object>(p, detail::pointer_kind::raw, tracked<object>);
     }
 

@@ -111,7 +111,7 @@ public:
     {
         BOOST_ASSERT(!rebuilt.coming_ && !rebuilt.broken_);
         reached_ = rebuilt.reached_;
-        take(*rebuilt.value_);
+        take(*rebuilt.value_, true);
         sessions_ = std::move(rebuilt.sessions_);
         coming_ = nullptr;
         complete_ = 0;
@@ -131,12 +131,12 @@ public:
     }
 
     /// The state before the first command.
-    void clear()
+    void clear(bool for_rebuild = false)
     {
         bool const has_changed = reached_ != 0 || replaced_;
         reached_ = complete_ = 0;
         if (has_changed)
-            take(*new_states(types_, state_use::incoming));
+            take(*new_states(types_, state_use::incoming), for_rebuild);
         coming_ = nullptr;
         sessions_ = {};
         broken_ = false;
@@ -283,7 +283,7 @@ public:
 
 private:
     /// The digest of a command that threw without an effect.
-    static constexpr std::uint64_t thrown_digest = ~std::uint64_t{0};
+    static constexpr std::uint64_t thrown_digest = ~result_hash::version_bits;
 
     void pass(skip_record const& r, position at, char const*& reason, error_code& refused)
     {
@@ -337,12 +337,14 @@ private:
     }
 
     /// Replaces all states with those of `others`.
-    void take(any_state& others)
+    void take(any_state& others, bool is_rebuilt = false)
     {
         BOOST_ASSERT(&others != value_.get());
+        others.is_rebuilt = is_rebuilt;
         value_->take(others);
         value_->changed_at = reached_;
         for (auto& [name, state] : value_->beside) {
+            others.beside.at(name)->is_rebuilt = is_rebuilt;
             state->take(*others.beside.at(name));
             state->used = others.beside.at(name)->used;
             state->changed_at = reached_;

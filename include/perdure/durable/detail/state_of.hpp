@@ -102,8 +102,9 @@ public:
     void take(any_state& other) override
     {
         auto& incoming = static_cast<state_of&>(other);
-        points_into_itself_ = incoming.points_into_itself_; // A rebuilt state is taken again.
-        if (incoming.points_into_itself_)
+        // Only a load shows where pointers point. A state in slices may have no whole `serialize`.
+        if (incoming.is_rebuilt ? raw_pointers::are_saved && !loads_slices<State>
+                                : incoming.points_into_itself_)
             copy(incoming.value);
         else
             std::swap(this->value, incoming.value);

@@ -331,7 +331,7 @@ private:
         replayed_bytes_ = replayed_count_ = 0;
         resume_.clear();
         unapplied_.clear();
-        parts_.state.clear();
+        parts_.state.clear(true);
         steps_begun_ = load_step_;
         choose_snapshot(opener_->scanned().oldest_usable_snapshot);
     }

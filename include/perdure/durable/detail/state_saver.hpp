@@ -319,6 +319,7 @@ public:
     /// The snapshot from which the log leads to the live state.
     replay_base base() const noexcept { return replay_rules_.base(); }
 
+    void on_rebuilt() { schedule_.rebuilt(world_.now()); }
     /// A snapshot_replay does not look ahead for skips.
     void on_skipped() { forbid_replay({{}, "the log has a command that is skipped"}); }
 

@@ -9,11 +9,8 @@
 #include <boost/mpl/bool.hpp>
 #include <boost/serialization/nvp.hpp>
 #include <boost/serialization/version.hpp>
-#include <boost/serialization/wrapper.hpp>
 
-#include <bit>
 #include <chrono>
-#include <cmath>
 #include <cstddef>
 #include <cstdint>
 #include <iterator>
@@ -37,13 +34,18 @@ concept hashed_container = requires(T const& t) {
 /* An archive that hashes the result of a command: docs/formats/durable.md#digests-of-results.
  *
  * A difference refuses an opening, so it leaves out all that a correct replay may change. The order
- * in a container does not count, because even a vector may be filled from an unordered map. Pointers
- * and types that it does not know add nothing.
+ * in a container does not count, because even a vector may be filled from an unordered map. Reals add
+ * nothing, because that order or another build changes their rounding. Nor do pointers, and types that
+ * it does not know.
  */
 class result_hash {
 public:
     using is_saving = boost::mpl::true_;
     using is_loading = boost::mpl::false_;
+
+    /// These bits of a hash add up the class versions in the result. A class that has gained a field
+    /// has another hash, although `apply` is the same.
+    static constexpr std::uint64_t version_bits = (std::uint64_t{1} << 24) - 1;
 
     /// 0 if the result has nothing to compare.
     template <class T>
@@ -55,7 +57,7 @@ public:
         } catch (...) { // A replay throws too.
             return 0;
         }
-        return hash.value_;
+        return (hash.value_ & ~version_bits) | (hash.versions_ & version_bits);
     }
 
     template <class T>
@@ -89,14 +91,13 @@ private:
         if constexpr (std::is_integral_v<T> || std::is_enum_v<T>) {
             auto const n = static_cast<std::uint64_t>(v);
             mix(sizeof(T) == 1 ? n & 0xff : n); // Whether `char` has a sign depends on the machine.
-        } else if constexpr (std::is_floating_point_v<T>) {
-            mix(std::isnan(v) ? 0 : std::bit_cast<std::uint64_t>(static_cast<double>(v)));
-        } else if constexpr (!std::is_class_v<T> ||
-                             boost::serialization::is_wrapper<T>::type::value) {
+        } else if constexpr (!std::is_class_v<T> || requires { requires T::is_wrapper::value; }) {
             return;
         } else if constexpr (requires(T& t) { t.serialize(*this, 0U); }) {
+            constexpr unsigned version = boost::serialization::version<T>::value;
+            versions_ += version;
             // NOLINTNEXTLINE(cppcoreguidelines-pro-type-const-cast): as every saving archive does
-            const_cast<T&>(v).serialize(*this, unsigned{boost::serialization::version<T>::value});
+            const_cast<T&>(v).serialize(*this, version);
         } else if constexpr (hashed_container<T>) {
             add_elements(v);
         }
@@ -111,8 +112,11 @@ private:
             mix(crc32c(std::as_bytes(std::span(all.begin(), all.end()))));
         } else {
             std::uint64_t sum = 0;
-            for (auto const& e : all)
-                sum += 1 + of(e);
+            for (auto const& e : all) {
+                auto const hash = of(e);
+                sum += 1 + hash;
+                versions_ += hash & version_bits;
+            }
             mix(sum);
         }
     }
@@ -156,7 +160,7 @@ private:
         add(t.time_since_epoch());
     }
 
-    std::uint64_t value_ = 0;
+    std::uint64_t value_ = 0, versions_ = 0;
 };
 
 } // namespace perdure::detail

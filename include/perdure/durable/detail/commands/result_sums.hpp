@@ -6,6 +6,7 @@
 
 #include <perdure/bytes/codec.hpp>
 #include <perdure/durable/detail/commands/command_stamp.hpp>
+#include <perdure/durable/detail/commands/result_hash.hpp>
 #include <perdure/wal/position.hpp>
 
 #include <algorithm>
@@ -72,10 +73,11 @@ public:
         history_.assign(1, {at, 0});
     }
 
-    /// @param result  the digest of one result, which is not 0
+    /// @param result  the result_hash of one result, which is not 0
     void add(position at, std::uint64_t result)
     {
-        total_ += result * (2 * at + 1);
+        auto const versions = result & result_hash::version_bits;
+        total_ += (result - versions) * (2 * at + 1) + versions;
         if (!history_.empty())
             remember(at);
     }
@@ -108,7 +110,9 @@ public:
         auto const d = digest_in(record);
         if (!d || d->author != author_ || d->after < history_.front().at || d->up_to >= at)
             return std::nullopt;
-        return total_at(d->up_to) - total_at(d->after) == d->sum ? std::nullopt : d;
+        auto const difference = total_at(d->up_to) - total_at(d->after) - d->sum;
+        bool const has_same_classes = (difference & result_hash::version_bits) == 0;
+        return difference != 0 && has_same_classes ? d : std::nullopt;
     }
 
 private:

@@ -257,6 +257,7 @@ private:
                 parts_.state.results().restart(held_ - 1);
                 parts_.restart_comparison(held_ - 1);
             }
+            runner_.saver_.on_rebuilt();
             last_pause_ = now - since_;
             parts_.rebuilds.charge(command_, since_, now);
             end();

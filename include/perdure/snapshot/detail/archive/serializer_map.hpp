@@ -74,6 +74,14 @@ inline basic_serializer const* archive_serializer_map<perdure::portable_iarchive
 
 namespace perdure::detail {
 
+/// Whether the program has compiled the save of any raw pointer.
+struct raw_pointers {
+    static inline bool are_saved = false;
+    /// Initialised before main in a program that uses it.
+    template <class T>
+    static inline bool const noted = (are_saved = true);
+};
+
 /* How an archive remembers a T that lies by value in another object, once put_pointer or get_object was compiled for T.
  *
  * Where nobody points to a T, `known` costs a load. No object of such a type is remembered, and the tables for that are not compiled.
