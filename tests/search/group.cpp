@@ -729,6 +729,7 @@ private:
             };
             if (!poll(is_noticed, recovery_time()))
                 fail("a wrong program is not noticed;", statuses());
+            pass(2s); // Until the verdict is on its disk, its own digests refuse the right program.
             if (random_.chance(0.5))
                 wipe(m);
             m.may_stop = false;

@@ -905,6 +905,7 @@ struct mixed_group : simulated_group<> {
     {
         using state = ruled<Program, Hidden>;
         auto const id = o.self;
+        o.storage.accepts_changed_results = accepts_changed_results;
         o.storage.on_event = [this, id](durable_event const& e) { events[id].push_back(e); };
         auto m =
             std::make_shared<basic_replicated<state, long, simulation::world>>(w, std::move(o));
@@ -933,6 +934,7 @@ struct mixed_group : simulated_group<> {
 
     static constexpr long refused = -1;
     std::map<member_id, int> programs;
+    bool accepts_changed_results = false;
     std::map<member_id, std::vector<durable_event>> events;
     std::map<member_id, std::function<replicated_status()>> status;
     std::map<member_id, std::function<void(long)>> execute;
@@ -1037,6 +1039,7 @@ TEST_CASE("replicated: an upgrade that changes results keeps a serving majority"
           "[replicated][sim]")
 {
     mixed_group<false> g({{1, 1}, {2, 1}, {3, 1}});
+    g.accepts_changed_results = true; // Its members are killed, so they replay with the new rule.
     for (member_id const id : {1U, 2U, 3U, 1U, 2U, 3U}) {
         CAPTURE(id);
         g.restart(id, 2);
