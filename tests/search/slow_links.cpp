@@ -196,8 +196,8 @@ private:
         note(simulator_.now(), ' ', callers, " callers in the ", where, " send commands of ", size,
              " bytes, while m", leader_, " leads");
 
-        constexpr auto length = 25s;
-        auto const end = simulator_.now() + length;
+        auto const began = simulator_.now();
+        auto const end = began + 25s;
         auto const ended = ended_;
         failure_ = {};
         elections_ = delivered_ = between_followers_ = 0;
@@ -208,8 +208,9 @@ private:
                            1, size, end);
         while (simulator_.now() < end)
             pass();
+        await_commands(); // All callers' commands may end at once, so no fixed time can count them.
         auto const done = static_cast<std::int64_t>(ended_ - ended);
-        await_commands();
+        auto const length = simulator_.now() - began;
         reached("links that stay full");
         require(elections_ == 0, "equal links change the leader; ", elections_, " times");
         require(!failure_, "commands fail that the links can carry; ", failure_);
