@@ -46,14 +46,14 @@ class Table(NamedTuple):
 
 
 RATES_AND_CALLERS: list[Row] = list(itertools.product([10, 100, 1000], [1, 64]))
-EQUAL_LINKS: list[Row] = [(members, *load, callers) for members in (3, 5) for load in [(2, 0, 10), (10, 0, 900), (2, 200, 100)]
-                          for callers in ("leader", "members", "client")]
+EQUAL_LINKS: list[Row] = [(members, *load) for members in (3, 5) for load in [
+    (2, 0, 10, "leader"), (2, 0, 10, "members"), (2, 0, 10, "client"), (10, 0, 900, "leader"), (10, 0, 900, "client"), (2, 200, 100, "members")]]
 TABLES = [Table(situations.small, ["Mbit/s", "callers"], RATES_AND_CALLERS),
           Table(situations.large, ["Mbit/s", "callers"], RATES_AND_CALLERS, systems=("perdure",)),
           Table(situations.overload, ["Mbit/s"], [(10,)], concurrent=2),
           Table(situations.lasting, ["Mbit/s"], [(10,)], systems=("perdure",)),
           Table(situations.equal, ["members", "Mbit/s", "round trip in ms", "kB", "callers in"], EQUAL_LINKS, 12, ("perdure", "0.6.0")),
-          Table(situations.bad_leader, ["link", "change in s"], list(itertools.product(["thin", "late"], [0, 20])), 2, ("perdure",)),
+          Table(situations.bad_leader, ["link", "change in s"], list(itertools.product(["thin", "late"], [0, 20])), 4, ("perdure",)),
           Table(situations.busy_failover, ["slow member"], [("none",), ("observer",), ("voter",)], systems=("perdure", "mixed")),
           Table(situations.kills, ["kills"], [(20,)], systems=("perdure", "0.7.0")),
           Table(situations.pause, ["ms"], [(400,)], systems=("perdure",)),

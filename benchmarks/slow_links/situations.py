@@ -138,7 +138,7 @@ def lasting(group: Group, host: int, mbit: int) -> Figures:
 
 
 def equal(group: Group, _host: int, members: int, mbit: int, milliseconds: int, kilobytes: int, where: str) -> Figures:
-    """Each host sends at the given rate, and callers keep the leader's link full for a minute. Each begins its next command when the
+    """Each host sends at the given rate, and callers keep the leader's link full for 40 s. Each begins its next command when the
     last has ended. There are as many callers as the leader can serve in 4 s."""
     group.kill(CLIENT, *group.members)  # Their connections have learned a rate that such links never had.
     group.network.cards(HOSTS, up=mbit)
@@ -155,7 +155,7 @@ def equal(group: Group, _host: int, members: int, mbit: int, milliseconds: int, 
     with contextlib.ExitStack() as loads:
         for turn, host in enumerate(hosts):
             loads.enter_context(group.putting(host, Load(len(range(turn, callers, len(hosts))), size)))
-        time.sleep(60)
+        time.sleep(40)
         ended = [call.outcome for call in meter.calls()]
         elections = meter.elections()
     return {"elections": str(elections), "calls succeed": str(ended.count("ok")), "fail": str(len(ended) - ended.count("ok"))}
@@ -183,7 +183,7 @@ def bad_leader(group: Group, host: int, link: str, seconds: int) -> Figures:
             time.sleep(seconds / 10)
         time.sleep(10)
         afterwards = Meter(group)
-        time.sleep(10)
+        time.sleep(5)
         leads, health = group.status(group.others(bad)[0]).leader == bad, health_of(group)
     slow = [call for call in meter.calls() if call.ended - call.began > 0.3 or call.outcome != "ok"]
     slow_for = max(call.ended for call in slow) - min(call.began for call in slow) if slow else 0
