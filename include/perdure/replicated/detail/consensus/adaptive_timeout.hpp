@@ -110,7 +110,9 @@ public:
 
     /// Call it once in each heartbeat interval.
     /// @param elapsed  since the last call
-    void tick(duration configured, duration elapsed)
+    /// @param backoff  Heartbeats are as rare as if the configured timeout were longer by this.
+    ///                 News is older then, so one prompt response cuts a long timeout less.
+    void tick(duration configured, duration elapsed, duration backoff = {})
     {
         bool const ends_window = ++ticks_ % ticks_per_window == 0;
         for (auto& [id, p] : peers_) {
@@ -119,7 +121,7 @@ public:
                 p.round_trip = std::exchange(p.fastest_lately, none);
                 needed = take_need(p, configured);
                 // Only a long round trip needs more, and this one is new.
-                p.timeout = (std::min)(p.timeout, queueing_max * configured);
+                p.timeout = (std::min)(p.timeout, queueing_max * configured + backoff);
             }
             if (ends_window) // A route may have become longer for good.
                 p.fastest = std::exchange(p.next_fastest, none);

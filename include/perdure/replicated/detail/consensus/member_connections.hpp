@@ -151,7 +151,7 @@ public:
             }
         auto const elapsed = now - measured_at_.value_or(now);
         measured_at_ = now;
-        measured_.tick(configured_, elapsed);
+        measured_.tick(configured_, elapsed, shortest_ - configured_);
         quorum_timeout_ = quickest_quorum(s, now);
         if (!any())
             return;
