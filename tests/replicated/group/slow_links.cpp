@@ -289,6 +289,12 @@ TEST_CASE("link measurement: only links that are clearly faster for seconds succ
     CHECK(m.result().has_value() == r.succeeds);
     CHECK(now - time_point() < (r.succeeds || r.burst != 0 ? 2100ms : 400ms));
     CHECK(!m.is_due(now));
+
+    m.on_leader_rate(1.3 * r.leader, now);
+    CHECK(m.result().has_value() == r.succeeds);
+    m.on_leader_rate(r.own, now); // The leader's link is as good after all.
+    CHECK(!m.result());
+    CHECK(m.is_due(now) == r.succeeds);
 }
 
 TEST_CASE(
@@ -476,7 +482,7 @@ TEST_CASE("slow links: a follower that hears nothing of a burst keeps the leader
     g.submit(g.leader, 1, 100'000);
     g.machines.run_for(30ms); // The announcement has arrived, and no frame with entries has.
     g.machines.isolate(g.name(g.leader));
-    g.machines.run_for(500ms);
+    g.machines.run_for(500ms); // TCP tries again after 600 ms, and next after more than 4 timeouts.
     g.machines.heal();
     g.traffic_until(100'000);
     CHECK(!g.has_lost_leader);

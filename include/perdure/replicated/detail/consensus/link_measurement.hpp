@@ -74,6 +74,16 @@ public:
         unanswered_.erase(sent);
     }
 
+    /// Withdraws a success once the leader carries nearly as much as the filler did. While TCP
+    /// starves a follower, its leader looks slower than it is. Such results must not add up to a quorum.
+    void on_leader_rate(double bytes_per_second, time_point now)
+    {
+        if (result_ && advantage_kept * bytes_per_second > proven_rate_) {
+            result_.reset();
+            due_at_ = now;
+        }
+    }
+
     /// Judges the last round, if there is one. That may end the measurement.
     void end_round(time_point now)
     {
@@ -82,6 +92,7 @@ public:
         if (run_->missing == 0) {
             run_->credit = (std::min)(run_->credit + 1, credit_max);
             run_->total += run_->took;
+            run_->total_bytes += run_->bytes;
             ++run_->passed;
         } else {
             run_->credit -= failure_cost;
@@ -90,6 +101,8 @@ public:
             end(std::nullopt, now + pause_);
             pause_ = (std::min)(2 * pause_, pause_max);
         } else if (run_->credit == credit_max && now >= run_->began_at + length) {
+            proven_rate_ = run_->total_bytes /
+                           (std::max)(std::chrono::duration<double>(run_->total).count(), 1e-9);
             end(run_->total / run_->passed, now + result_lasts);
         }
     }
@@ -109,6 +122,7 @@ public:
                                    leader.delay / advantage);
         run_->heartbeat = r.heartbeat;
         run_->sent_at = now;
+        run_->bytes = share * all;
         run_->missing = r.needed;
         for (auto const id : r.peers)
             if (std::ranges::find(unanswered_, id, &unanswered::to) == unanswered_.end()) {
@@ -121,6 +135,7 @@ public:
 
 private:
     static constexpr int advantage = 2;
+    static constexpr double advantage_kept = 1.5; ///< Less, so that a result does not flicker.
     /// A very thin link delivers a frame only every few seconds, so its rate may look like 0.
     static constexpr double backlog_bytes_min = 8 << 10;
     /// A busy machine fails a round now and then. Four failures at the start end the measurement.
@@ -138,9 +153,11 @@ private:
         int credit = credit_max - failure_cost;
         std::int64_t passed = 0;
         duration total{0}; ///< Of the rounds that have passed.
+        double total_bytes = 0;
 
         std::uint64_t heartbeat = 0; ///< Of the present round; 0: none.
         time_point sent_at{};
+        double bytes = 0; ///< For a quorum.
         duration allowed{0}, took{0};
         std::size_t missing = 0; ///< The responses that the round still needs.
     };
@@ -154,6 +171,7 @@ private:
 
     std::optional<run> run_;
     std::optional<duration> result_;
+    double proven_rate_ = 0; ///< The bytes a second of that result's filler.
     time_point due_at_ = (time_point::min)();
     duration pause_ = std::chrono::seconds(1); ///< After the next failure.
     std::vector<unanswered> unanswered_;

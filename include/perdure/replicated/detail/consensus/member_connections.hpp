@@ -158,6 +158,7 @@ public:
         note_leader_traffic(leader_traffic, elapsed);
         watch_.tick(s.leader, judge_leader(s, now), (std::min)(elapsed, 2 * heartbeat_interval()),
                     now);
+        watch_.measurement().on_leader_rate(leader_traffic_rate(s), now);
         if (watch_.wants_round(now))
             measure_links(s, now);
     }
@@ -215,6 +216,14 @@ private:
             (static_cast<double>(bytes) - leader_rate_ * seconds) / (std::max)(seconds, 2.0);
     }
 
+    /// An estimate of the bytes a second between the leader and all its followers.
+    double leader_traffic_rate(standing const& s) const
+    {
+        auto const followers = std::ranges::count_if(
+            s.heartbeats.reports(), [&](member_report const& r) { return is_connected(r.id); });
+        return leader_rate_ * static_cast<double>(followers);
+    }
+
     /// Precondition: the leader's link is slow.
     void measure_links(standing const& s, time_point now)
     {
@@ -233,15 +242,13 @@ private:
             peers.clear(); // The round fails anyway.
 
         auto const leader = s.leader.member;
-        auto const followers = std::ranges::count_if(
-            s.heartbeats.reports(), [&](member_report const& r) { return is_connected(r.id); });
         watch_.measurement().begin_round(
             {.heartbeat = s.heartbeats.round() + 1,
              .peers = peers,
              .needed = needed,
              .longest = adaptive_timeout::longest_good_round_trip(configured_),
              .bytes_max = filler_bytes_max_},
-            {.bytes_per_second = leader_rate_ * static_cast<double>(followers),
+            {.bytes_per_second = leader_traffic_rate(s),
              .has_backlog = s.length < s.heartbeats.find(leader)->length ||
                             find(leader)->has_entries() || is_arriving(leader),
              .delay = (std::max)(entries_.delay(now), measured_.round_trip(leader))},
