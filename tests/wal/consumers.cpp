@@ -5,8 +5,10 @@
 
 #include "support/catch.hpp"
 #include "support/disk_world.hpp"
+#include "support/temporary_directory.hpp"
 #include <perdure/simulation/crash_search.hpp>
 #include <perdure/wal.hpp>
+#include <perdure/wal/detail/write/log_keeping.hpp>
 #include <perdure/wal/metrics.hpp>
 
 #include <boost/asio/io_context.hpp>
@@ -14,6 +16,7 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <filesystem>
 #include <map>
 #include <memory>
 #include <optional>
@@ -205,6 +208,75 @@ TEST_CASE("consumer: a close waits for a trim that still looks for consumers", "
     q.close();
     CHECK(!trimmed);
     CHECK(!q.disk.exists("log/" + perdure::wal_format::segment_name(1)));
+}
+
+TEST_CASE("consumer: a trim shows at once, and waits for no later trim", "[wal][sim]")
+{
+    queue q;
+    REQUIRE(!q.open());
+    q.append(20);
+    bool const has_consumer = GENERATE(false, true);
+    if (has_consumer)
+        REQUIRE(!q.join());
+    // Each trim begins while the one before still looks for consumers.
+    std::vector<position> firsts;
+    for (position const up_to : {position{10}, position{15}, position{20}}) {
+        q.log->async_trim(up_to, [&](error_code ec) {
+            CHECK(!ec);
+            firsts.push_back(q.log->first_position());
+        });
+        CHECK(q.log->first_position() == up_to + 1);
+        CHECK(q.log->holds().empty());
+    }
+    q.finish([](auto) {});
+    CHECK(firsts == std::vector<position>(3, has_consumer ? 1 : 21));
+    CHECK(q.disk.exists("log/" + perdure::wal_format::segment_name(1)) == has_consumer);
+
+    perdure::detail::log_keeping keeping;
+    auto const earlier = keeping.close_gate();
+    keeping.trim(11);
+    keeping.close_gate();
+    keeping.trim(21);
+    CHECK(keeping.front() == 1);
+    keeping.open_gate(earlier);
+    CHECK(keeping.front() == 11);
+}
+
+TEST_CASE("consumer: a directory that goes away takes no commit, and keeps its holds", "[wal]")
+{
+    temporary_directory const d;
+    boost::asio::io_context io;
+    auto const finish = [&](auto start) {
+        error_code result = errc::timed_out;
+        start([&](error_code ec) { result = ec; });
+        io.restart();
+        io.run();
+        return result;
+    };
+    perdure::wal_options options{.directory = d / "log"};
+    if (GENERATE(false, true))
+        options.consumers = {{"mailer"}};
+    perdure::wal log(io, options);
+    log.open();
+    log.append("first");
+    log.append("second");
+    perdure::log_consumer reader(io, {.directory = d / "log", .name = "mailer"});
+    auto const commit = [&](position last) {
+        return finish([&](auto done) { reader.async_commit(reader_place{last}, done); });
+    };
+    auto const trim = [&] { return finish([&](auto done) { log.async_trim(2, done); }); };
+    REQUIRE(!finish([&](auto done) { reader.async_open(done); }));
+    REQUIRE(!commit(1));
+    REQUIRE(!trim());
+
+    std::filesystem::rename(d / "log", d / "moved");
+    CHECK(!trim());
+    CHECK(log.first_position() == 2);
+    CHECK(!std::filesystem::exists(d / "log"));
+    std::filesystem::copy(d / "moved", d / "copy", std::filesystem::copy_options::recursive);
+    CHECK(commit(1) == boost::system::errc::no_such_file_or_directory);
+    std::filesystem::rename(d / "copy", d / "log");
+    CHECK_THAT(commit(1).what(), Catch::Contains("was removed or replaced"));
 }
 
 TEST_CASE("consumer: a name has one owner, and bad input is refused", "[wal][sim]")

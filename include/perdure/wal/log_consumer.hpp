@@ -114,8 +114,9 @@ public:
      *  except on a file system that copies on write. It may run beside async_next().
      *
      *  @par Completion signature        void(error_code)
-     *  @par Errors                      closed: it is not open. The system's: either place may count
-     *                                   after a restart, and you may commit again.
+     *  @par Errors                      closed: it is not open. no_such_file_or_directory: its file was
+     *                                   removed or replaced, so open a new object. The system's: either
+     *                                   place may count after a restart, and you may commit again.
      *  @par Per-operation cancellation  terminal, partial, total: before it has begun.
      *  @par Executor                    the handler's associated executor, else get_executor().
      */
@@ -123,11 +124,14 @@ public:
     [[nodiscard]] auto async_commit(reader_place const& place, Token&& token = {})
     {
         return this->me_->world.async_file_job(
-            [shared = file_, place](detail::any_files&, error_code& ec) mutable {
-                if (auto const file = std::exchange(shared, {}); file->is_open())
+            [shared = file_, place](detail::any_files& files, error_code& ec) mutable {
+                auto const file = std::exchange(shared, {});
+                if (file->is_open())
                     file->commit(place, ec);
                 else
                     ec = errc::closed;
+                if (!ec)
+                    file->check_name(files, ec);
             },
             std::forward<Token>(token));
     }

@@ -8,6 +8,7 @@
 #include <perdure/bytes/crc32c.hpp>
 #include <perdure/wal/consumer_status.hpp>
 #include <perdure/wal/reader_place.hpp>
+#include <perdure/world/detail/explained.hpp>
 #include <perdure/world/detail/temporary_file.hpp>
 #include <perdure/world/files.hpp>
 
@@ -148,7 +149,8 @@ public:
     /// Locks the file without reading it. It fails with `locked` if another object has it.
     void lock(Files& files, std::string const& directory, std::string const& name, error_code& ec)
     {
-        file_ = files.open(consumer_path(directory, name), open_mode::read_write, ec);
+        path_ = consumer_path(directory, name);
+        file_ = files.open(path_, open_mode::read_write, ec);
         if (!ec)
             file_.lock(ec);
         // A process may have been killed before its syncs, and commit() relies on the newest entry.
@@ -175,7 +177,22 @@ public:
             newest_ = next;
     }
 
+    /// Call it after a commit. It fails if the file's name no longer leads to that commit, because
+    /// neither the log nor a restart would find it. Other errors prove nothing.
+    void check_name(Files& files, error_code& ec) const
+    {
+        error_code unread;
+        auto named = files.open(path_, open_mode::read, unread);
+        auto const [newer, older] = unread ? place_entries() : read_places(named, unread);
+        bool const is_other = newer.number != older.number &&
+                              (newer.number != newest_.number || newer.place != newest_.place);
+        if (is_other || unread == boost::system::errc::no_such_file_or_directory)
+            ec = explained(make_error_code(boost::system::errc::no_such_file_or_directory),
+                           '\'' + path_ + "' was removed or replaced; open a new consumer");
+    }
+
 private:
+    std::string path_;
     typename Files::file file_;
     place_entry newest_;
 };

@@ -8,6 +8,7 @@
 
 #include <cstdint>
 #include <string>
+#include <utility>
 #include <vector>
 
 namespace perdure::detail {
@@ -25,7 +26,29 @@ struct consumer_look {
     template <class Files>
     void run(Files& files)
     {
-        consumers = read_consumers(files, directory, consumers, error);
+        auto found = read_consumers(files, directory, consumers, error);
+        // A directory that was moved keeps its consumers, and its old name must not come back.
+        bool const lacks_all = !error && found.empty() && !(consumers.empty() && declared.empty());
+        if (!lacks_all || has_directory(files)) {
+            consumers = std::move(found);
+            add_declared(files);
+        }
+        if (!consumers.empty())
+            free_bytes = files.free_space(directory);
+    }
+
+private:
+    template <class Files>
+    bool has_directory(Files& files) const
+    {
+        error_code ec;
+        files.list(directory, ec);
+        return ec != boost::system::errc::no_such_file_or_directory;
+    }
+
+    template <class Files>
+    void add_declared(Files& files)
+    {
         for (auto const& d : declared) {
             bool exists = false;
             for (auto const& c : consumers)
@@ -36,8 +59,6 @@ struct consumer_look {
             create_consumer(files, directory, d.name, start, ignored);
             consumers.push_back({d.name, start});
         }
-        if (!consumers.empty())
-            free_bytes = files.free_space(directory);
     }
 };
 

@@ -90,7 +90,7 @@ public:
     {
         if (!is_open() && !is_between_steps())
             return errc::closed;
-        return from < keeping_.front() || from > next ? errc::position_out_of_range : error_code();
+        return from < keeping_.first() || from > next ? errc::position_out_of_range : error_code();
     }
 
     // -- opening and closing
@@ -350,6 +350,9 @@ public:
     }
     void move_hold(log_holds::id n, position from) { keeping_.move_hold(n, from); }
     void release(log_holds::id n) { keeping_.release(n); }
+    /// A trim needs a gate until a look has found the consumers.
+    log_holds::id close_gate() { return keeping_.close_gate(); }
+    void open_gate(log_holds::id n) { keeping_.open_gate(n); }
     consumer_holds const& consumers() const noexcept { return consumers_; }
     consumer_look request_look()
     {
@@ -404,7 +407,7 @@ public:
     {
         if (auto const ec = refusal())
             return ec;
-        return last < keeping_.front() - 1 ? errc::position_out_of_range : error_code();
+        return last < keeping_.first() - 1 ? errc::position_out_of_range : error_code();
     }
     /// Plans the cut, once everything is written. Returns nothing if there is nothing to cut, or if
     /// `ec` reports an error.
@@ -414,7 +417,7 @@ public:
         ec = {};
         BOOST_ASSERT(writes() && !working_);
         position const given = writing_.written();
-        if (last < keeping_.front() - 1) // It was trimmed since.
+        if (last < keeping_.first() - 1) // It was trimmed since.
             ec = errc::position_out_of_range;
         else if (last < given && !writing_.is_begun())
             ec = errc::no_space;

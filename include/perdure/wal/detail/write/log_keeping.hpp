@@ -20,14 +20,17 @@ namespace perdure::detail {
  *
  * Invariants (check_invariants):
  *   1. the front only grows, and never passes the position that trims want;
- *   2. the front has passed no hold since the opening.
+ *   2. the front has passed no hold since the opening, and no gate.
  */
 class log_keeping {
 public:
     void open(position front) { front_ = wanted_ = opened_at_ = front; }
 
-    /// The first position that can be read.
+    /// The records before this position may be removed.
     position front() const noexcept { return front_; }
+    /// The first position that can be read. Gates do not delay it, so a trim shows at once. It falls
+    /// back only if a new consumer is found behind a gate.
+    position first() const noexcept { return (std::max)(front_, holds_.limit(wanted_)); }
     /// Where trims would have the front.
     position wanted() const noexcept { return wanted_; }
 
@@ -35,7 +38,7 @@ public:
     void trim(position front)
     {
         wanted_ = (std::max)(wanted_, front);
-        front_ = (std::max)(front_, holds_.limit(wanted_));
+        front_ = (std::max)(front_, gates_.limit(holds_.limit(wanted_)));
         PERDURE_COSTLY_ASSERT(check_invariants() == 0);
     }
 
@@ -46,7 +49,7 @@ public:
     }
     void move_hold(log_holds::id n, position from)
     {
-        holds_.move(n, (std::max)(from, front_));
+        holds_.move(n, (std::max)(from, first()));
         trim(wanted_);
     }
     void release(log_holds::id n)
@@ -55,6 +58,15 @@ public:
         trim(wanted_);
     }
     log_holds const& holds() const noexcept { return holds_; }
+
+    /// Later trims do not move the front until open_gate(). Earlier ones do, or trims that overlap
+    /// would never free a record.
+    log_holds::id close_gate() { return gates_.add(wanted_, {}); }
+    void open_gate(log_holds::id n)
+    {
+        gates_.remove(n);
+        trim(wanted_);
+    }
 
     /// How many segments of `chain` hold nothing that is wanted; the last one always stays.
     static std::size_t trimmed_segments(std::vector<chain_segment> const& chain, position front)
@@ -94,13 +106,13 @@ private:
     {
         if (front_ > wanted_)
             return 1;
-        return may_remove_before(front_) ? 0 : 2;
+        return may_remove_before(front_) && gates_.limit(front_) == front_ ? 0 : 2;
     }
 
     position front_ = 1;
     position wanted_ = 1;
     position opened_at_ = 1; // A hold from before the opening may want older records.
-    log_holds holds_;
+    log_holds holds_, gates_;
     std::vector<position> cuts_;
 };
 

@@ -232,9 +232,9 @@ public:
         plain_waiter w{std::move(handler), std::move(ex)};
         if (auto const ec = core_.refusal())
             return finish(w, ec);
-        auto const gate = hold_front(lock);
+        auto const gate = core_.close_gate();
         if (auto const ec = core_.trim(up_to)) {
-            core_.release(gate);
+            core_.open_gate(gate);
             return finish(w, ec);
         }
         ++looking_trims_;
@@ -306,7 +306,7 @@ public:
     bool is_stopped() const noexcept { return is_stopped_; }
     bool is_open() const override { return locked()->is_open(); }
     wal_format::log_id id() const override { return locked()->writing().id(); }
-    position front() const override { return locked()->keeping().front(); }
+    position front() const override { return locked()->keeping().first(); }
     position next() const override { return collector_.next(); }
     position durable() const override { return locked()->writing().durable(); }
     /// A copy.
@@ -902,13 +902,7 @@ private:
 
     // -- consumers: see consumer_holds
 
-    // Keeps the front in its place until a look has ended.
-    log_holds::id hold_front(guard const&)
-    {
-        return core_.hold(core_.keeping().front(), "a look for new consumers");
-    }
-
-    // Releases `gate` afterwards, and calls `then(lock, error)`.
+    // Opens `gate` afterwards, and calls `then(lock, error)`.
     template <class Then>
     void look(guard const&, log_holds::id gate, Then then)
     {
@@ -926,7 +920,7 @@ private:
                 }
                 ec = found.error;
                 self->looked(lock, std::move(found));
-                self->core_.release(gate);
+                self->core_.open_gate(gate);
                 then(lock, ec);
             });
     }
@@ -1082,7 +1076,7 @@ private:
             return;
         auto const now = now_ms();
         if (is_expiry_due(lock, now)) {
-            auto const gate = hold_front(lock);
+            auto const gate = core_.close_gate();
             core_.expire(now);
             look_again(lock, gate);
         }
