@@ -9,6 +9,7 @@
 #include <fstream>
 #include <optional>
 #include <string>
+#include <utility>
 
 namespace inspect_check {
 
@@ -55,6 +56,16 @@ void consumers()
     expect("consumers outbox --move mailer --position 4 --apply", 0);
     lists(R"("committed":3,"lag_records":2)");
     check(first_record() == 4, "a consumer continues where it was moved", {});
+
+    expect("backup outbox outbox-copy", 0);
+    expect("restore outbox-copy outbox-early --position 2", 0);
+    for (auto const& [copy, text] :
+         {std::pair("outbox-copy", R"("committed":3,"lag_records":2)"),
+          std::pair("outbox-early", R"("committed":2,"lag_records":0)")}) {
+        auto const r = expect(std::string("consumers --json ") + copy, 0);
+        check(r.says(text), "a copy has the consumer's place", r);
+        fs::remove_all(root / copy);
+    }
 
     mailer.reset();
     log.async_close([](perdure::error_code) {});

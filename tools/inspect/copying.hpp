@@ -7,7 +7,10 @@
 #include "arguments.hpp"
 #include "log_writer.hpp"
 #include "places.hpp"
+#include <perdure/wal/detail/read/place_match.hpp>
 
+#include <algorithm>
+#include <filesystem>
 #include <iostream>
 #include <optional>
 #include <string>
@@ -151,6 +154,29 @@ inline copied_log copy_log(places const& from, std::string const& to, copy_range
         }
         if (!is_gone(c.error) || attempt == attempts_max)
             return c;
+    }
+}
+
+/** Gives the copy of a log the places of its consumers, or a retention would delete their records.
+ *
+ *  The copy has other segments, so only the positions stay. A place in doubt goes to the beginning.
+ */
+inline void copy_consumers(std::string const& from, std::string const& to, copied_log const& c,
+                           error_code& ec)
+{
+    namespace detail = perdure::detail;
+    files fs;
+    std::filesystem::remove_all(detail::consumers_path(to)); // Of a copy that has crashed.
+    for (auto const& consumer : detail::read_consumers(fs, from, {}, ec)) {
+        position last = c.positions.first - 1;
+        if (!consumer.error && !c.source.readable.empty()) {
+            auto const match = detail::match_place(consumer.place, c.source.readable);
+            if (match.error != perdure::errc::wrong_log)
+                last = match.error ? match.common : consumer.place.last;
+        }
+        if (!ec)
+            detail::create_consumer(fs, to, consumer.name,
+                                    {std::min(last, c.positions.last), c.source.log}, ec);
     }
 }
 

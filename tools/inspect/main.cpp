@@ -632,6 +632,8 @@ private:
             note_lost_tail(at_, mode(), range.last, target.root(), ec);
         if (!ec && is_state && at_.log)
             copy_damaged_tail_note(*at_.state, state_directory(target.root()), ec);
+        if (!ec && at_.log && !at_.binding)
+            copy_consumers(*at_.log, target.log(), c, ec);
         check(ec, args_.paths[0]);
         if (at_.log) {
             out_.item("copy", {{"records", c.records},

@@ -175,7 +175,7 @@ private:
             name.remove_suffix(4);
         return name == state_directory::manifest_name || name == state_directory::commands_name ||
                name == "epochs" || name == "damaged-tail" || name == "log" || name == "LOCK" ||
-               name == "backup-history" || name.starts_with("wal-") ||
+               name == "backup-history" || name == "consumers" || name.starts_with("wal-") ||
                name.starts_with("snapshot-");
     }
 
