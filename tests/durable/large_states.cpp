@@ -11,6 +11,7 @@
 #include <perdure/durable/durable.hpp>
 #include <perdure/snapshot/detail/store/chunk_pipe.hpp>
 #include <perdure/snapshot/detail/store/process_memory.hpp>
+#include <perdure/wal/detail/recover/segment_sizes.hpp>
 #include <perdure/world/detail/small_file.hpp>
 
 #include <boost/asio/io_context.hpp>
@@ -89,6 +90,24 @@ TEST_CASE("large states: the interval grows only at its default, and while the d
     usual.keep_interval();
     CHECK(interval(usual) == 64);
     CHECK(interval(snapshot_schedule({.snapshot_every_bytes = 10 * mebibyte})) == 10);
+}
+
+TEST_CASE("large states: a snapshot is due before the log has used up its share of the volume",
+          "[durable]")
+{
+    for (auto volume = 200 * mebibyte; volume != 2000 * mebibyte; volume += 50 * mebibyte) {
+        snapshot_schedule s{perdure::durable_options()};
+        std::uint64_t written = 0;
+        while (!s.due({})) {
+            s.logged(mebibyte / 16); // Tiny commands, one at a time.
+            s.log_has_written(written += mebibyte);
+            if (s.asks_for_space())
+                s.has_space(volume - written);
+        }
+        auto const recent = written + volume / 16; // A trim frees only whole segments.
+        CAPTURE(volume / mebibyte, written / mebibyte);
+        CHECK(perdure::detail::volume_share{.recent = recent}.next_max(volume - recent) != 0);
+    }
 }
 
 TEST_CASE("large states: a failed snapshot is due again after a backoff", "[durable]")
