@@ -802,11 +802,14 @@ TEST_CASE("wal: an opening that fails has changed nothing, and holds no lock",
             f.faults->fail(system_call::fsync, error, ++nth, call_faults::for_ever);
         else
             f.faults->fail(system_call::open, error, ++nth);
-        f.log.open(ec);
+        auto const report = f.log.open(ec);
         f.faults->clear();
         if (!ec)
             break;
         REQUIRE(ec.value() == error);
+        // The report of the loss stays only if a power cut could bring the new segment back.
+        bool const may_come_back = report.detail.find("could not be undone") != std::string::npos;
+        REQUIRE(std::filesystem::remove(d / "log/wal-loss") == may_come_back);
         REQUIRE((contents_of(d.path()) == before));
     }
     CHECK(nth > 3);
