@@ -56,6 +56,23 @@ def table(parts: dict[str, list[Figure]]) -> str:
     return "\n".join(lines)
 
 
+def read_table(text: str) -> dict[str, list[Figure]]:
+    """The figures in a text of table(), each with only its best peer."""
+    def amount(cell: str) -> tuple[float, str]:
+        unit = cell.lstrip("0123456789. ")
+        return float(cell.removesuffix(unit).replace(" ", "")), unit
+
+    parts: dict[str, list[Figure]] = {}
+    part = ""
+    for line in [line for line in text.splitlines() if line.startswith("|")][2:]:
+        title, what, ours, peer, floor, _ = (cell.strip() for cell in line.split("|")[1:-1])
+        part = title or part
+        name, _, theirs = peer.rpartition(": ")
+        value, unit = amount(ours)
+        parts.setdefault(part, []).append(Figure(what, unit, value, {name: amount(theirs)[0]}, amount(floor)[0] if floor else None))
+    return parts
+
+
 def label(x: float, y: float, text: str, anchor: str = "start", colour: str = "#222222", weight: str = "normal") -> str:
     return f'<text x="{x:.0f}" y="{y:.0f}" text-anchor="{anchor}" fill="{colour}" font-weight="{weight}">{escape(text)}</text>'
 

@@ -4,6 +4,7 @@
 """Builds and measures the first table of benchmarks/RESULTS.md, prints it, and draws the README's chart. Run nothing else meanwhile.
 
 Each part's output stays in build/headline/results. So you can repeat one part, and the others keep their figures.
+A part without an output there keeps its published figures.
 """
 
 import argparse
@@ -16,7 +17,7 @@ import time
 from pathlib import Path
 
 from parts import PARTS
-from report import Figure, chart, table
+from report import Figure, chart, read_table, table
 
 ROOT = Path(__file__).resolve().parents[2]
 PROGRAMS = ROOT / "build/headline/benchmarks"
@@ -54,10 +55,15 @@ def measure(name: str) -> bool:
 def show(publish: bool) -> None:
     figures: dict[str, list[Figure]] = {}
     machines: set[str] = set()
+    page, mark = ROOT / "benchmarks/RESULTS.md", "<!-- headline -->"
+    before, published, after = page.read_text().split(mark)
     for name, part in PARTS.items():
         result = RESULTS / f"{name}.md"
         if not result.exists():
-            progress(f"{name} has no result yet")
+            progress(f"{name} has no result here, so it keeps its published figures")
+            if kept := read_table(published).get(part.title):
+                figures[part.title] = kept
+                machines.update(line for line in published.splitlines() if line and not line.startswith("|"))
             continue
         try:
             first, *lines = result.read_text().splitlines()
@@ -73,8 +79,6 @@ def show(publish: bool) -> None:
     picture.write_text(chart(figures))
     progress(f"the chart is {picture}")
     if publish:
-        page, mark = ROOT / "benchmarks/RESULTS.md", "<!-- headline -->"
-        before, _, after = page.read_text().split(mark)
         page.write_text(mark.join([before, f"\n\n{text}\n\n", after]))
 
 
