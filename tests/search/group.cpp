@@ -924,6 +924,7 @@ private:
                                                            : kind::no_leader);
         take(kind::snapshot_failed); // It outlasts an earlier fault, until the next snapshot.
         take(kind::backup_failed);   // The faulty member may still hold the lock of the storage.
+        take(kind::unsafe_founder);  // The group may have outgrown the list of its last start.
         if (options_.storage.sessions.keys <= 10)
             std::erase_if(all, [](auto const& p) { return p.kind == kind::keys_run_out; });
         std::erase_if(all, [](auto const& p) { return p.kind == kind::backup_shortened; });
