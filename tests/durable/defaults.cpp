@@ -6,6 +6,7 @@
 
 #include "support/catch.hpp"
 #include "support/temporary_directory.hpp"
+#include <perdure/durable/detail/problem_printer.hpp>
 #include <perdure/durable/durable.hpp>
 #include <perdure/simulation/cluster.hpp>
 
@@ -291,6 +292,23 @@ TEST_CASE("problems: without a hook, each prints a line when it begins and ends"
     CHECK_THAT(lines[0], Catch::StartsWith("perdure: " + options.directory + ": problem: ") &&
                              Catch::Contains("a mistake in loading"));
     CHECK_THAT(lines[1], Catch::Contains("no longer true"));
+}
+
+TEST_CASE("problems: an election of the usual length prints nothing", "[durable]")
+{
+    auto const lasted = GENERATE(1s, 5s);
+    std::vector<std::string> lines;
+    {
+        captured_errors const errors;
+        perdure::detail::problem_printer print("member");
+        health_problem problem{problem_kind::no_leader, "knows no leader"};
+        print({health_event_kind::problem, problem});
+        problem.lasted = lasted;
+        print({health_event_kind::problem, problem});
+        print({health_event_kind::problem_ended, problem});
+        lines = errors.lines();
+    }
+    CHECK(lines.size() == (lasted == 5s ? 2U : 0U));
 }
 
 TEST_CASE("problems: the simulator prints none", "[durable][sim]")

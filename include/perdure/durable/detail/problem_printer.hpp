@@ -9,12 +9,19 @@
 #include <perdure/world/detail/print_problem.hpp>
 
 #include <algorithm>
+#include <chrono>
 #include <cstdint>
 #include <string>
 #include <utility>
 #include <vector>
 
 namespace perdure::detail {
+
+/// Each start and each hand-over has such a time without a leader, which is not worth a line.
+inline bool is_usual_election(health_problem const& p) noexcept
+{
+    return p.kind == problem_kind::no_leader && p.lasted < std::chrono::seconds(5);
+}
 
 /// The hook durable_options::on_health of a program that has none.
 class problem_printer {
@@ -23,18 +30,23 @@ public:
 
     void operator()(health_event const& e)
     {
-        std::pair const id(e.problem.kind, e.problem.member);
-        if (e.kind == health_event_kind::problem_ended) {
-            std::erase(begun_, id);
+        if (e.kind == health_event_kind::problem)
+            on_lasting(e.problem);
+        else if (e.kind == health_event_kind::problem_ended &&
+                 std::erase(begun_, std::pair(e.problem.kind, e.problem.member)) != 0)
             print_problem(directory_, "no longer true: this node " + e.problem.text);
-        } else if (e.kind == health_event_kind::problem &&
-                   std::find(begun_.begin(), begun_.end(), id) == begun_.end()) {
-            begun_.push_back(id); // Its text may change at each look.
-            print_problem(directory_, "problem: this node " + problem_line(e.problem));
-        }
     }
 
 private:
+    void on_lasting(health_problem const& p)
+    {
+        std::pair const id(p.kind, p.member);
+        if (is_usual_election(p) || std::find(begun_.begin(), begun_.end(), id) != begun_.end())
+            return;
+        begun_.push_back(id); // Its text may change at each look.
+        print_problem(directory_, "problem: this node " + problem_line(p));
+    }
+
     std::string directory_;
     std::vector<std::pair<problem_kind, std::uint32_t>> begun_;
 };

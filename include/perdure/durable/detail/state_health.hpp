@@ -8,6 +8,7 @@
 // Qt's macros are hidden until the end of this file.
 
 #include <perdure/durable/detail/problem_list.hpp>
+#include <perdure/durable/detail/problem_printer.hpp>
 #include <perdure/durable/detail/state_core.hpp>
 #include <perdure/durable/detail/state_engine.hpp>
 #include <perdure/durable/detail/state_parts.hpp>
@@ -63,6 +64,10 @@ public:
             found.problems.push_back(*standbys_stop_);
         for (auto& change : problems_.update(std::move(found), world_.now()))
             report(std::move(change));
+        // The printer has passed over its beginning.
+        if (auto const* const p = find_problem(problems_.all(), problem_kind::no_leader);
+            p && !is_usual_election(*p) && parts_.options.on_health.target<problem_printer>())
+            report({health_event_kind::problem, *p});
         return problems_.all();
     }
 
