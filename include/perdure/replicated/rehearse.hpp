@@ -62,6 +62,8 @@ inline std::ostream& operator<<(std::ostream& out, rehearsal_report const& r)
     out << r.commands << " commands were applied";
     if (r.commands != 0)
         out << ", " << r.first << " to " << r.last;
+    else if (r.refused == 0)
+        out << ", so this rehearsal does not test `apply`";
     if (r.refused != 0)
         out << "; command " << r.refused << ' ' << r.detail;
     return out;
@@ -331,7 +333,18 @@ inline rehearsal_report rehearse(durable_types const& types, durable_options opt
     error_code why;
     snapshot_info info;
     std::string misread;
-    if (auto image = oldest_image(codec, options, first, info, why, misread)) {
+    auto image = oldest_image(codec, options, first, info, why, misread);
+    // After the first close, the only snapshot has all commands, and the log still has them too.
+    if (image && info.id == 1 && first == 1) {
+        position last = is_member ? member.log().length() : 0;
+        if (!is_member)
+            read_all(
+                log, [&](position at, std::span<std::byte const>) { return last = at, true; },
+                [] {}, ec);
+        if (last != 0 && codec.next_position(info.position) == last + 1)
+            image.reset();
+    }
+    if (image && !ec) {
         if (is_member)
             point = decode_log_point(image->resume, ec);
         next = all.recovery().load(std::move(*image), info);
@@ -392,7 +405,8 @@ inline rehearsal_report rehearse(durable_types const& types, durable_options opt
  *
  *  Run it in the old program and in the new one, each with its own file. Then
  *  `perdure-inspect compare old.txt new.txt` names the first command whose result differs. The
- *  replay begins with the oldest snapshot. A close takes one, so copy a service while it runs.
+ *  replay begins with the oldest snapshot, or with the log if a state's first snapshot has all
+ *  commands.
  *
  *  If several states share a group, this function replays only the first, unnamed one. The overload
  *  below replays all states, and workflows.

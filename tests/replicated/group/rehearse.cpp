@@ -157,8 +157,7 @@ TEST_CASE("rehearsal: a program that does something else with old commands is fo
     temporary_directory const directory;
     {
         asio::io_context io;
-        durable<stock, command> state(
-            io, {.directory = directory / "stock", .snapshot_every_bytes = 0});
+        durable<stock, command> state(io, {.directory = directory / "stock"});
         state.async_open([](error_code ec, durable_report const&) { REQUIRE(!ec); });
         io.run();
         use(io, state, 2500);
@@ -281,10 +280,8 @@ TEST_CASE("rehearsal: a group's restored backup is no member yet", "[replicated]
     CHECK(digests.str().empty());
     {
         asio::io_context io;
-        replicated<stock, command> state(io, {.directory = member,
-                                              .self = 1,
-                                              .members = {{1, ""}},
-                                              .storage = {.snapshot_every_bytes = 0}});
+        replicated<stock, command> state(io,
+                                         {.directory = member, .self = 1, .members = {{1, ""}}});
         state.async_open([&](error_code ec, replicated_report const&) {
             REQUIRE(!ec);
             state.async_execute(receive{"glass", 1}, [&](error_code failed, long) {
