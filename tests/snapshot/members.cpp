@@ -213,6 +213,23 @@ struct numbered {
     }
 };
 
+/// Its archive is not perdure's, so nothing could stop its trial.
+struct counter_codec : perdure::portable_codec {
+    void encode(int const&, perdure::byte_sink&) const { ++static_counter; }
+    void decode(perdure::byte_source&, int&) const { static_counter = 0; }
+};
+
+TEST_CASE("members: a store tries no other codec unasked", "[snapshot]")
+{
+    static_counter = 0;
+    temporary_directory const directory;
+    boost::asio::io_context io;
+    perdure::snapshot_store store(io, directory.path());
+    store.async_save(1, 0, counter_codec(), [](error_code ec, auto const&) { CHECK(!ec); });
+    io.run();
+    CHECK(static_counter == 1);
+}
+
 TEST_CASE("members: a trial loads into no shared variable", "[snapshot]")
 {
     static_counter = heap_counter() = 0;
@@ -253,7 +270,9 @@ TEST_CASE("members: a comparator's state is saved, or its loss is refused", "[sn
 
     using unsaved = std::multiset<int, direction>;
     unsaved const falling({1, 2, 2}, direction{true});
-    CHECK_THROWS_WITH(reloaded<unsaved>(falling), Contains("out of order"));
+    CHECK_THAT(refusal(falling), Contains("out of order"));
+    CHECK(refusal(unsaved{1, 2, 2}).empty());
+    CHECK(reloaded<unsaved>(falling).size() == 3); // Stored data opens, as in earlier releases.
     CHECK(reloaded(falling, unsaved(direction{true})) == falling);
     CHECK(*reloaded<std::set<int, std::greater<>>>(std::set{1, 2}).begin() == 2);
 }

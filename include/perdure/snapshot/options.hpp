@@ -63,7 +63,7 @@ struct snapshot_options {
      *  snapshot_info::detail says why. It takes the time of a load and the memory of one more state.
      *
      *  If it is empty, async_save tries the type that it saves, unless a second state does not fit into memory. A save in slices
-     *  does not know the type, and gets no trial. `[](perdure::byte_source&) {}` turns all trials off.
+     *  or with another codec gets no trial. `[](perdure::byte_source&) {}` turns all trials off.
      */
     std::function<void(byte_source&)> trial_load{};
 

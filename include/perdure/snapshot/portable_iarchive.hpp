@@ -366,10 +366,11 @@ private:
         std::size_t const n = checked_count(count);
         auto const start = remaining();
         v.clear();
-        // The writer's comparator may have had another value than this one.
+        // The writer's comparator may have had another value than this one. Stored data must load
+        // all the same, so only new bytes are refused.
         auto const in_order = [&](typename S::iterator at) {
             if constexpr (detail::has_stateful_order<S> && !detail::has_saved_order<S, portable_iarchive>)
-                if (at != std::prev(v.end()))
+                if (is_trial() && at != std::prev(v.end()))
                     detail::throw_archive_error(errc::malformed,
                                                 "the keys of a set or map arrive out of order, because its "
                                                 "comparator has lost its state; give the comparator a serialize");

@@ -99,7 +99,8 @@ public:
      *  may change afterwards; the encoded bytes stay in memory until they are written. For states
      *  too big for that see async_save_in_slices and async_save_view.
      *
-     *  If T has a default constructor, the bytes are loaded on trial first, off the loop: see snapshot_options::trial_load.
+     *  With the portable_codec, and a T that has a default constructor, the bytes are loaded on trial first, off the loop:
+     *  see snapshot_options::trial_load.
      *
      *  @par Completion signature        void(error_code, snapshot_info)
      *  @par Errors                      errc::cannot_encode: the type threw; errc::too_large: objects lie deeper than

@@ -38,11 +38,13 @@ public:
             out_ = std::move(ar);
     }
 
+    /// @param original  see source_context
     template <class T>
-    void decode(std::span<std::byte const> bytes, T& value)
+    void decode(std::span<std::byte const> bytes, T& value, member_watch* original = nullptr)
     try {
         memory_source source(bytes);
         shape_watch_of(source) = std::exchange(watch, nullptr);
+        context_of(source).original = original;
         auto ar = borrow(in_, source);
         report_versions(*ar, held);
         *ar >> value;

@@ -120,6 +120,9 @@ protected:
 
     std::uint64_t offset() const noexcept { return size_ - remaining(); }
 
+    // Whether this process has just saved the bytes, and loads them to prove them.
+    bool is_trial() const noexcept { return trial_ != nullptr || context_of(*source_).original != nullptr; }
+
     // See shape_watch and trial_watch.
     [[gnu::cold]] void watch_object(class_table::entry& type, passed_object object);
     void watch_member(passed_value const& value, std::type_info const* within);

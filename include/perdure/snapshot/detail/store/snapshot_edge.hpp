@@ -34,12 +34,13 @@ private:
     Codec const* codec_;
 };
 
-/// The trial of a value in a plain store. Empty if its bytes always load, or no T can be made for them.
+/// The trial of a value in a plain store. Empty if no T can be made, and for other codecs, because a
+/// trial_watch cannot stop those before a static variable.
 template <class T, class Codec>
 std::function<void(byte_source&)> usual_trial([[maybe_unused]] Codec const& codec)
 {
     if constexpr (std::default_initializable<T> && !std::is_array_v<T> &&
-                  !std::same_as<Codec, bytes_codec> && !std::same_as<Codec, raw_codec>)
+                  std::same_as<Codec, portable_codec>)
         return trial_load_of<T>(codec);
     else
         return nullptr;
