@@ -5,6 +5,7 @@
 // No other errors.
 
 #include <perdure/durable/durable.hpp>
+#include <perdure/transaction/prepared_state.hpp>
 #include <perdure/workflow/workflows.hpp>
 
 #include <any>
@@ -87,6 +88,13 @@ struct judge {
     char const* apply(int) { return "accepted"; }
     void serialize(auto&, unsigned) {}
 };
+
+struct reserving : judge {
+    bool prepare(int) { return true; }
+    void commit(int) {}
+    void abort(int) {}
+};
+static_assert(perdure::detail::has_constant_views<perdure::prepared_state<reserving, int>>);
 
 auto const ignore = [](perdure::error_code, auto const&) {};
 

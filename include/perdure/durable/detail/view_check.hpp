@@ -98,11 +98,16 @@ constexpr bool holds_view()
         return false;
 }
 
+/// A program cannot add the declaration to one of perdure's wrappers.
+template <class State>
+concept has_constant_views = requires { requires State::views_are_constant; } ||
+                             requires { requires State::wrapped_state::views_are_constant; };
+
 /// Its return type is deduced, so that the compiler names the program's line at once.
 template <class State, class Result>
 auto refuse_view()
 {
-    if constexpr (!std::is_void_v<Result> && !requires { requires State::views_are_constant; })
+    if constexpr (!std::is_void_v<Result> && !has_constant_views<State>)
         static_assert(!holds_view<std::decay_t<Result>>(),
                       "this query or apply returns a view, a pointer or an iterator. A later "
                       "command can free that memory before your handler runs, so return a copy, "
