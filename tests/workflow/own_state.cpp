@@ -66,7 +66,7 @@ TEST_CASE("workflow: a step and a change of the program's own state are one reco
         CAPTURE(crash);
         shop s(add_accounts);
         int there = 0;
-        s.now()->async_apply<accounts>(deposit{"a", 100})([&](error_code ec) { there += !ec; });
+        s.now()->async_apply<accounts, deposit>("a", 100)([&](error_code ec) { there += !ec; });
         for (auto const* const id : {"1", "2"})
             s.now()->async_start(id, move_money,
                                  20 + *id % 2)([&](error_code ec, bool) { there += !ec; });
@@ -193,7 +193,7 @@ TEST_CASE("workflow: it waits for the program that keeps its state", "[workflow]
 TEST_CASE("workflow: an empty id does not repeat a change at each start", "[workflow][sim]")
 {
     shop s(add_accounts);
-    s.now()->async_apply<accounts>(deposit{"a", 100})([](error_code) {});
+    s.now()->async_apply<accounts, deposit>("a", 100)([](error_code) {});
     s.now()->async_start("", move_money, 1)(ignore);
     for (int start = 0; start != 3; ++start) {
         s.machines.run_for(100ms);
@@ -231,7 +231,7 @@ TEST_CASE("workflow: a reference to a kept state survives a snapshot from the le
     std::string const name(4000, 'a');
     auto const pay_in = [&](int times) {
         for (int i = 0; i != times; ++i) {
-            flows[leader].lock()->async_apply<accounts>(deposit{name, 1})([](error_code) {});
+            flows[leader].lock()->async_apply<accounts, deposit>(name, 1)([](error_code) {});
             machines.run_for(100ms);
         }
     };
@@ -254,7 +254,7 @@ TEST_CASE("workflow: a reference to a kept state shows what the opening loads", 
     });
     s.adjust = [](workflow_options& o) { o.storage.snapshot_every_bytes = 1; };
     for (long start = 1; start != 4; ++start) {
-        s.now()->async_apply<accounts>(deposit{"a", 1})([](error_code) {});
+        s.now()->async_apply<accounts, deposit>("a", 1)([](error_code) {});
         s.machines.run_for(1s);
         s.crash();
         REQUIRE(held == &s.now()->state<accounts>());

@@ -549,7 +549,7 @@ std::string run_depot(workflow_options const& o, char const* carrier = nullptr)
         return error ? error.what() : "";
     auto const stored = flows.state<depot<Version>>().last.carrier;
     for (int i = 0; carrier && i != 20; ++i)
-        finish(flows.async_apply<depot<Version>>(parcel<Version>{"18", carrier}));
+        finish(flows.async_apply<depot<Version>, parcel<Version>>("18", carrier));
     CHECK(!error);
     finish(flows.async_close());
     return stored;

@@ -106,8 +106,17 @@ public:
         requires detail::made_from<Command, Args...>
     step undo_by(Args&&... args) const
     {
-        return undo_by<State>(Command{std::forward<Args>(args)...});
+        Command const made{std::forward<Args>(args)...};
+        return undo_by<State>(made);
     }
+    /// @cond
+    template <class State, detail::any_unsafe_rvalue Command>
+    step undo_by(Command&& c) const
+    {
+        detail::refuse_temporary<true, State, Command>();
+        return undo_by<State>(std::as_const(c));
+    }
+    /// @endcond
     /// The same for a command that has a name.
     template <class State, class Command>
     step undo_by(Command const& c) const;
@@ -256,8 +265,17 @@ public:
         requires detail::made_from<Command, Args...>
     auto apply(Args&&... args)
     {
-        return apply<State>(Command{std::forward<Args>(args)...});
+        Command const made{std::forward<Args>(args)...};
+        return apply<State>(made);
     }
+    /// @cond
+    template <class State, detail::any_unsafe_rvalue Command>
+    auto apply(Command&& c)
+    {
+        detail::refuse_temporary<true, State, Command>();
+        return apply<State>(std::as_const(c));
+    }
+    /// @endcond
     /// The same for a command that has a name.
     template <class State, class Command>
     auto apply(Command const& c)

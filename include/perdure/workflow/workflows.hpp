@@ -239,7 +239,8 @@ public:
         requires detail::made_from<Command, Args...>
     [[nodiscard]] auto async_apply(Args&&... args)
     {
-        return async_apply<State>(Command{std::forward<Args>(args)...});
+        Command const made{std::forward<Args>(args)...};
+        return async_apply<State>(made);
     }
     /// The same with a completion token after the command.
     template <class State, class Command,
@@ -248,6 +249,18 @@ public:
     {
         return async_apply<State>(c)(std::forward<Token>(token));
     }
+    /// @cond
+    template <class State, detail::any_unsafe_rvalue Command,
+              asio::completion_token_for<detail::change_signature<State, Command>> Token =
+                  asio::deferred_t>
+    [[nodiscard]] auto async_apply(Command&& c, Token&& token = {})
+    {
+        using operation =
+            decltype(async_apply<State>(std::as_const(c), std::forward<Token>(token)));
+        detail::refuse_temporary<detail::may_be_awaited<operation>, State, Command>();
+        return async_apply<State>(std::as_const(c), std::forward<Token>(token));
+    }
+    /// @endcond
     /// The same with a completion token after the command's fields.
     template <class State, class Command, class... Args>
         requires detail::fields_and_token<Command, Command,

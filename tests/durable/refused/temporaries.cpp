@@ -35,7 +35,15 @@ flow buy(perdure::steps&, change);
 flow right(perdure::steps& run, change c)
 {
     co_await run("take", take, 1, c).retry({.attempts = 3});
+    co_await run.apply<shop, change>("apple", 3).undo_by<shop, change>("apple", -3);
+    co_await run.apply<shop>(c).undo_by<shop>(c);
     co_await run.again(buy, c);
+}
+task right(perdure::workflows& w, change c)
+{
+    co_await w.async_apply<shop, change>("apple", 3);
+    co_await w.async_apply<shop>(c);
+    w.async_apply<shop>(change{"apple", 3}, [](perdure::error_code, int) {});
 }
 task right(state& s, perdure::group_member& g, change c, std::string item)
 {
@@ -76,6 +84,8 @@ task wrong(state& s, perdure::group_member& g, perdure::workflows& w, std::strin
     co_await w.async_start("id", buy, other<2>{{"apple", 3}});
     // error: GCC 12 corrupts memory
     co_await w.async_signal("id", "name", other<3>{{"apple", 3}});
+    // error: GCC 12 corrupts memory
+    co_await w.async_apply<shop>(other<5>{{"apple", 3}});
 }
 
 flow wrong(perdure::steps& run, perdure::durable<orders, order>& nested)
@@ -84,6 +94,8 @@ flow wrong(perdure::steps& run, perdure::durable<orders, order>& nested)
     co_await run("take", take, 1, change{"apple", 3});
     // error: GCC 12 corrupts memory
     co_await run.again(buy, other<4>{{"apple", 3}});
+    // error: GCC 12 corrupts memory
+    co_await run.apply<shop>(other<6>{{"apple", 3}});
     // error: this compiler destroys an aggregate twice
     static_cast<void>(nested.async_execute(change{"apple", 3}, 1));
 }
