@@ -20,6 +20,7 @@
 #include <memory>
 #include <new>
 #include <optional>
+#include <set>
 #include <stdexcept>
 #include <string>
 #include <unistd.h>
@@ -67,6 +68,16 @@ struct endless_purse : purse {
     }
     void load_slices(portable_iarchive&) {}
     static inline int slices = 0;
+};
+
+struct direction {
+    bool falls = false;
+    bool operator()(int a, int b) const { return falls ? b < a : a < b; }
+};
+using prices = std::set<int, direction>;
+struct auction {
+    int apply(prices const& offered) { return *offered.begin(); }
+    void serialize(auto&, unsigned) {}
 };
 
 struct machine {
@@ -260,6 +271,27 @@ TEST_CASE("opening: the directory of another class is refused", "[durable][sim]"
         CHECK(!m.live({}));
     }
     CHECK(m.balance == 1);
+}
+
+TEST_CASE("commands: one that would load in another order is refused", "[durable][asio]")
+{
+    temporary_directory const directory;
+    asio::io_context io;
+    durable<auction, prices> state(io, {.directory = directory / "state"});
+    std::vector<error_code> ended;
+    auto const offer = [&](bool falls) {
+        prices const offered({1, 2}, direction{falls});
+        state.async_execute(offered, [&](error_code ec, int) { ended.push_back(ec); });
+    };
+    state.async_open([&](error_code, auto const&) { offer(true); });
+    for (bool const falls : {true, false}) { // A call from outside the loop takes another way.
+        io.restart();
+        io.run();
+        offer(falls);
+    }
+    io.restart();
+    io.run();
+    CHECK(ended == std::vector<error_code>{errc::cannot_encode, errc::cannot_encode, {}});
 }
 
 TEST_CASE("problems: without a hook, each prints a line when it begins and ends", "[durable][asio]")

@@ -238,6 +238,7 @@ inline std::optional<durable_image> oldest_image(durable_codec const& codec,
             break;
         if (why)
             continue;
+        info.id = id;
         info.position = content.header().position;
         return image;
     }

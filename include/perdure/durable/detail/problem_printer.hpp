@@ -17,10 +17,10 @@
 
 namespace perdure::detail {
 
-/// Each start and each hand-over has such a time without a leader, which is not worth a line.
-inline bool is_usual_election(health_problem const& p) noexcept
+/// Each start of a member has these problems for a moment, which is not worth a line.
+inline bool is_usual_at_start(problem_kind kind) noexcept
 {
-    return p.kind == problem_kind::no_leader && p.lasted < std::chrono::seconds(5);
+    return kind == problem_kind::no_leader || kind == problem_kind::member_unreachable;
 }
 
 /// The hook durable_options::on_health of a program that has none.
@@ -41,7 +41,8 @@ private:
     void on_lasting(health_problem const& p)
     {
         std::pair const id(p.kind, p.member);
-        if (is_usual_election(p) || std::find(begun_.begin(), begun_.end(), id) != begun_.end())
+        if ((is_usual_at_start(p.kind) && p.lasted < std::chrono::seconds(5)) ||
+            std::find(begun_.begin(), begun_.end(), id) != begun_.end())
             return;
         begun_.push_back(id); // Its text may change at each look.
         print_problem(directory_, "problem: this node " + problem_line(p));

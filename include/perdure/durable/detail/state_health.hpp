@@ -64,10 +64,11 @@ public:
             found.problems.push_back(*standbys_stop_);
         for (auto& change : problems_.update(std::move(found), world_.now()))
             report(std::move(change));
-        // The printer has passed over its beginning.
-        if (auto const* const p = find_problem(problems_.all(), problem_kind::no_leader);
-            p && !is_usual_election(*p) && parts_.options.on_health.target<problem_printer>())
-            report({health_event_kind::problem, *p});
+        // The printer passes over some problems until they have lasted, and prints none twice.
+        if (parts_.options.on_health.target<problem_printer>() != nullptr)
+            for (auto const& p : problems_.all())
+                if (is_usual_at_start(p.kind))
+                    report({health_event_kind::problem, p});
         return problems_.all();
     }
 
