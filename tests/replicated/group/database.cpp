@@ -259,7 +259,8 @@ TEST_CASE("database: a local fault is no result, and a restart applies only the 
         CHECK(!f.add(row));
         CHECK(f.number == row);
     }
-    CHECK(f.add(5) == errc::apply_threw);
+    CHECK(f.add(5, insert::throws) == errc::apply_threw);
+    CHECK(f.add(5) == errc::key_reused);
     f.state->async_execute_once({9, 2}, later, f.into(f.number));
     CHECK(!f.wait());
     CHECK(f.read(*f.state) == rows{1, 2, 3, 4, 7, 8});

@@ -181,13 +181,18 @@ TEST_CASE("hosted state: it keeps its host through snapshots and replays", "[dur
     m.run(first.async_close());
     CHECK(before.made == std::vector{state_use::live, state_use::trial});
 
+    std::vector made{state_use::live, state_use::incoming};
+    std::size_t applied = 2;
     SECTION("the incoming state takes the place of the live one")
     {
         durable_till t(m.world(), {.directory = "till"}, made_for<till>(h));
         m.run(t.async_open());
         CHECK(m.get<long>(t.async_execute(4L)) == 7);
         CHECK(m.error_of(t.async_execute(-1L)) == errc::apply_threw);
-        CHECK(t.state().sum == 7); // It was rebuilt.
+        CHECK(t.state().sum == 7); // A new state took a loaded one, and replayed both commands.
+        made.insert(made.end(), 2, state_use::incoming);
+        applied += 2;
+        CHECK((h.applied.back().at == 3 && h.applied.back().is_replay));
         CHECK(m.error_of(t.async_execute(-2L)) == boost::system::errc::not_enough_memory);
         m.error_of(t.async_close());
 
@@ -205,8 +210,8 @@ TEST_CASE("hosted state: it keeps its host through snapshots and replays", "[dur
         CHECK(h.applied.front().version == 1);
         CHECK(h.applied.back().version == 2);
     }
-    CHECK(h.made == std::vector{state_use::live, state_use::incoming});
-    REQUIRE(h.applied.size() == 2);
+    CHECK(h.made == made);
+    REQUIRE(h.applied.size() == applied);
     CHECK((h.applied[0].at == 2 && h.applied[0].is_replay));
     CHECK((h.applied[1].at == 3 && !h.applied[1].is_replay));
 }
