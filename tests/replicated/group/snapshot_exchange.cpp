@@ -360,8 +360,7 @@ TEST_CASE("snapshot exchange: a part that is damaged, or of another file, is not
             detail::types_of<cells, std::uint32_t, archive_command_codec<std::uint32_t>>(),
             {},
             detail::snapshot_layout::of_member()},
-        10s,
-        exchange::calls{note, [](auto const&) { FAIL("the fetch has ended"); }, {}, {}});
+        10s, exchange::calls{note, [](auto const&) { FAIL("the fetch has ended"); }, {}, {}});
     auto const bytes = as_bytes("abc");
     auto const give = [&](std::uint64_t digest, std::uint32_t checksum, std::uint64_t offset) {
         fetcher->on_part(2, group::checked_part{digest, checksum, {7, 12, offset, bytes}});

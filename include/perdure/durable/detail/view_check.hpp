@@ -84,6 +84,7 @@ template <class T, int Depth>
 constexpr bool holds_view()
 {
     using type = std::remove_cv_t<T>;
+    // NOLINTBEGIN(bugprone-branch-clone): each test compiles only if those before it have failed.
     if constexpr (Depth == 0 || !requires { sizeof(T); })
         return false;
     else if constexpr (std::is_reference_v<T>)
@@ -96,6 +97,7 @@ constexpr bool holds_view()
         return detail::member_holds_view<type, Depth - 1>(std::index_sequence<0>());
     else
         return false;
+    // NOLINTEND(bugprone-branch-clone)
 }
 
 /// A program cannot add the declaration to one of perdure's wrappers.

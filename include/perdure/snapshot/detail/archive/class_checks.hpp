@@ -61,7 +61,7 @@ constexpr class_checks make_checks()
     using its = checked_class<T>;
     constexpr auto version = class_version_of<T>;
     if constexpr (has_own_bytes<T>)
-        return {};
+        return {}; // NOLINT(bugprone-branch-clone): the later tests need not compile for this type.
     else if constexpr (version != 0 && listable<T>)
         return {&typeid(T), version,        its::make, its::destroy,
                 its::list,  its::serialize, UINT32_MAX};

@@ -130,6 +130,7 @@ consteval std::size_t count_members()
 {
     using next = after<N>;
     if constexpr (!next::template has_element<T>) // Or it has no default constructor.
+        // NOLINTNEXTLINE(misc-redundant-expression): the template arguments differ.
         return next::template takes<T, any_value> || next::template takes<T, any_lvalue> ||
                        next::template takes<T, stranger> || next::template constructs<T>
                    ? 0
