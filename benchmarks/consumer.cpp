@@ -41,7 +41,10 @@ public:
     explicit reader(std::function<void(std::function<void()> const&)> const& program)
     {
         std::array<int, 2> ends{};
-        if (::pipe(ends.data()) != 0 || (pid_ = ::fork()) < 0)
+        if (::pipe(ends.data()) != 0)
+            fail("pipe");
+        pid_ = ::fork();
+        if (pid_ < 0)
             fail("fork");
         if (pid_ == 0) {
             ::prctl(PR_SET_PDEATHSIG, SIGKILL);

@@ -141,21 +141,21 @@ int main(int argc, char** argv)
         ports[0] = std::to_string(one.local_endpoint().port());
         ports[1] = std::to_string(two.local_endpoint().port());
     }
-    auto first = options(directory, 1, ports[0], ports[1]);
+    auto own = options(directory, 1, ports[0], ports[1]);
     {
-        group founder(io, first);
+        group founder(io, own);
         bool is_closed = false;
         founder.async_open([&](error_code ec, perdure::replicated_report const&) {
             check(ec, "founding");
             founder.async_execute({}, [&](error_code failed, std::uint64_t) {
                 check(failed, "the first command");
-                first.joins = founder.status().identity; // A lone founder needs it to grow.
+                own.joins = founder.status().identity; // A lone founder needs it to grow.
                 founder.async_close([&](error_code) { is_closed = true; });
             });
         });
         benchmark::run_until(io, [&] { return is_closed; });
     }
-    group here(io, first);
+    group here(io, own);
     bool open = false;
     here.async_open([&](error_code ec, perdure::replicated_report const&) {
         check(ec, "opening");

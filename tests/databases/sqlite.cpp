@@ -677,7 +677,7 @@ TEST_CASE("SQLite: a caught error after a write fails the command, unless it is 
         });
         if (!s.has_kept_batch)
             s.base.begin();
-        auto const rows = s.all("id");
+        auto rows = s.all("id");
         s.run("DELETE FROM t WHERE id != 9");
         if (result == "ok")
             return rows;

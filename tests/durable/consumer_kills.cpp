@@ -68,7 +68,7 @@ void finish(boost::asio::io_context& io, auto start)
 perdure::wal_options options_in(std::string const& directory)
 {
     return {.directory = directory + "/log",
-            .segment_bytes = 16 * 1024,
+            .segment_bytes = 16'384,
             .consumers = {{names[0]}, {names[1]}, {names[2]}}};
 }
 
@@ -171,7 +171,7 @@ TEST_CASE("consumers: each gets every record exactly once, through kills of both
     INFO("replay the moments of the kills: PERDURE_SEED=" << seed << " PERDURE_CYCLES=" << kills);
     std::mt19937_64 random(seed);
     temporary_directory const d;
-    std::string const directory = d.path();
+    auto const& directory = d.path();
     std::filesystem::create_directory(d / "log");
     auto const start_consumer = [&](std::size_t n) {
         return start([&] { consume(directory, names[n]); });

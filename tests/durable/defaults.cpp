@@ -80,8 +80,8 @@ struct auction {
     void serialize(auto&, unsigned) {}
 };
 
-struct machine {
-    explicit machine(simulation::options const& o = {}) : cluster(1, o)
+struct one_machine {
+    explicit one_machine(simulation::options const& o = {}) : cluster(1, o)
     {
         cluster.add("a", [](simulation::world const&) { return std::make_shared<int>(); });
     }
@@ -168,7 +168,7 @@ private:
 
 TEST_CASE("close: it takes a snapshot, so that no command is replayed", "[durable][sim]")
 {
-    machine m;
+    one_machine m;
     REQUIRE(!m.live({1, 2}, GENERATE(false, true)));
     m.cluster.run_for(1s);
     REQUIRE(!m.live({})); // Commands that were replayed count too.
@@ -185,27 +185,27 @@ TEST_CASE("close: it takes no snapshot that would do harm", "[durable][sim]")
 {
     SECTION("snapshots are off")
     {
-        machine m;
+        one_machine m;
         m.options.snapshot_every_bytes = 0;
         REQUIRE(!m.live({1}));
         CHECK(m.replayed() == 1);
     }
     SECTION("room is short")
     {
-        machine m({.disk = {.capacity = 4'000'000}});
+        one_machine m({.disk = {.capacity = 4'000'000}});
         REQUIRE(!m.live({1}));
         CHECK(m.replayed() == 1);
     }
     SECTION("the state has failed")
     {
-        machine m;
+        one_machine m;
         REQUIRE(!m.live({1, 0}));
         m.options.skip_commands = {2};
         CHECK(m.replayed() == 1);
     }
     SECTION("a version would rise")
     {
-        machine m;
+        one_machine m;
         REQUIRE(!m.live({1}));
         REQUIRE(!m.live<next_purse>({2}));
         CHECK(m.replayed() == 1); // The previous release still opens it.
@@ -213,7 +213,7 @@ TEST_CASE("close: it takes no snapshot that would do harm", "[durable][sim]")
     }
     SECTION("but a version that has always been there does not rise")
     {
-        machine m;
+        one_machine m;
         for (long const amount : {1, 2}) {
             REQUIRE(!m.live<next_purse>({amount}));
             CHECK(m.replayed<next_purse>() == 0);
@@ -223,7 +223,7 @@ TEST_CASE("close: it takes no snapshot that would do harm", "[durable][sim]")
 
 TEST_CASE("close: it succeeds although its snapshot fails, and reports that", "[durable][sim]")
 {
-    machine m;
+    one_machine m;
     std::vector<health_event> health;
     m.options.on_health = [&](health_event const& e) { health.push_back(e); };
     loads_fail = true;
@@ -239,7 +239,7 @@ TEST_CASE("close: it gives its snapshot five seconds", "[durable][sim]")
 {
     simulation::options slow;
     slow.disk.write_min = 200ms;
-    machine m(slow);
+    one_machine m(slow);
     endless_purse::slices = 0;
     REQUIRE(!m.live<endless_purse>({1}));
     CHECK(m.close_time >= 5s);
@@ -249,7 +249,7 @@ TEST_CASE("close: it gives its snapshot five seconds", "[durable][sim]")
 
 TEST_CASE("opening: the directory of another class is refused", "[durable][sim]")
 {
-    machine m;
+    one_machine m;
     REQUIRE(!m.live({1}));
     auto const refusal = m.live<stranger>({});
     CHECK(refusal == errc::wrong_type);
@@ -348,7 +348,7 @@ TEST_CASE("problems: the simulator prints none", "[durable][sim]")
     std::vector<std::string> lines;
     {
         captured_errors const errors;
-        machine().live({1, 0});
+        one_machine().live({1, 0});
         lines = errors.lines();
     }
     CHECK(lines.empty());

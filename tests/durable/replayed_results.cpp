@@ -73,7 +73,8 @@ struct pointing_account {
     void apply(long amount)
     {
         ++applied;
-        if ((current->coins += amount) < 0)
+        current->coins += amount;
+        if (current->coins < 0)
             throw std::domain_error("too little");
     }
     void serialize(auto& archive, unsigned) { archive& own& current; }

@@ -148,12 +148,13 @@ public:
     template <class F>
     void visit(F&& f) const
     {
-        me_->tail.visit([&](position p, std::span<std::byte const> record, auto const& group) {
-            if constexpr (std::invocable<F&, position, std::span<std::byte const>>)
-                f(p, record);
-            else
-                f(p, record, group.seal.written_ms);
-        });
+        me_->tail.visit(
+            [&](position p, std::span<std::byte const> record, [[maybe_unused]] auto const& group) {
+                if constexpr (std::invocable<F&, position, std::span<std::byte const>>)
+                    f(p, record);
+                else
+                    f(p, record, group.seal.written_ms);
+            });
     }
     /// The same records for a loop, in which a coroutine may wait. It takes a checksum of each.
     std::vector<delivered_record> records() const
