@@ -5,10 +5,12 @@
 
 #include "support/catch.hpp"
 #include "support/kill_after.hpp"
+#include "support/seeds.hpp"
 #include <perdure/durable/durable.hpp>
 #include <perdure/simulation/cluster.hpp>
 
 #include <algorithm>
+#include <array>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -32,6 +34,15 @@ struct ballast {
     void apply(std::string const&) { ++commands; }
     void serialize(auto& archive, unsigned) { archive& weight& commands; }
 };
+
+std::vector<std::string> snapshots_on(simulation::disk const& disk)
+{
+    auto all = disk.paths();
+    std::erase_if(all, [](std::string const& path) {
+        return !path.starts_with("state/snapshots/snapshot-") || !path.ends_with(".snap");
+    });
+    return all;
+}
 
 struct small_server {
     using state = perdure::basic_durable<ballast, std::string, simulation::world>;
@@ -78,14 +89,7 @@ struct small_server {
         return is_saved;
     }
 
-    std::vector<std::string> snapshots()
-    {
-        auto all = cluster.disk("a").paths();
-        std::erase_if(all, [](std::string const& path) {
-            return !path.starts_with("state/snapshots/snapshot-") || !path.ends_with(".snap");
-        });
-        return all;
-    }
+    std::vector<std::string> snapshots() { return snapshots_on(cluster.disk("a")); }
 
     /// @returns snapshots()
     std::vector<std::string> prepare_third_snapshot()
@@ -202,67 +206,178 @@ TEST_CASE("full disk: the log's real size makes snapshots due, and sooner on a s
 
 namespace {
 
-/// Returns how often the state has dropped its older snapshot.
-int run_busy_state(std::size_t size, std::uint64_t capacity, std::uint64_t seed)
-{
-    CAPTURE(capacity, seed);
-    ballast::bytes = size;
-    simulation::cluster cluster(seed, {.disk = {.capacity = capacity}});
-    std::weak_ptr<small_server::state> process;
-    bool is_open = false;
-    int acknowledged = 0, in_flight = 0, drops = 0, listed = 0;
-    cluster.add("a", [&](simulation::world const& w) {
+/// Each command begins with its number.
+struct numbered_commands {
+    static inline bool snapshots_by_replay = false;
+    ballast rest;
+    std::vector<int> numbers;
+    void apply(std::string const& text) { numbers.push_back(std::stoi(text)); }
+    void serialize(auto& archive, unsigned) { archive& rest& numbers; }
+};
+
+/// Commands arrive as fast as the state answers them. Kills and power cuts come at any step.
+class busy_state {
+public:
+    int drops = 0;             ///< Of the older snapshot.
+    int faults_after_drop = 0; ///< They have left only one snapshot.
+
+    busy_state(std::uint64_t seed, std::size_t size, std::uint64_t capacity)
+        : random_(seed), cluster_(seed, {.disk = {.capacity = capacity}})
+    {
+        ballast::bytes = size;
+        numbered_commands::snapshots_by_replay = below(4) == 0;
+        cluster_.add("a", [this](simulation::world const& w) { return open(w); });
+        cluster_.disk("a").watch([this](auto const&, auto when) { on_change(when.end); });
+    }
+
+    /// Runs until commands of so many bytes are acknowledged.
+    void run(std::uint64_t bytes)
+    {
+        CAPTURE(command_bytes_max_, in_flight_max_, numbered_commands::snapshots_by_replay);
+        while (acknowledged_bytes_ < bytes) {
+            REQUIRE(cluster_.run_until([this] { return is_fault_due_ || may_send(); }, 1min));
+            REQUIRE(cluster_.now() - progress_at_ < 20s);
+            if (is_fault_due_)
+                restart(below(2) == 0);
+            else
+                send();
+        }
+        cluster_.disk("a").watch({});
+        restart(true);
+        REQUIRE(cluster_.run_until([this] { return is_open_; }, 1min));
+    }
+
+private:
+    using state = perdure::basic_durable<numbered_commands, std::string, simulation::world>;
+
+    std::size_t below(std::size_t limit) { return static_cast<std::size_t>(random_() % limit); }
+
+    std::shared_ptr<state> open(simulation::world const& w)
+    {
         perdure::durable_options o{.directory = "state"};
-        o.on_event = [&](perdure::durable_event const& e) {
-            if (e.detail.find("only the newest snapshot") == std::string::npos)
+        o.on_event = [this](perdure::durable_event const& e) {
+            auto const is_drop = [](std::string const& text) {
+                return text.find("only the newest snapshot") != std::string::npos;
+            };
+            if (!is_drop(e.detail))
                 return;
             ++drops;
-            for (auto const& problem : process.lock()->problems())
-                listed += problem.text.find("only the newest snapshot") != std::string::npos;
+            CHECK(std::ranges::any_of(process_.lock()->problems(),
+                                      [&](auto const& problem) { return is_drop(problem.text); }));
         };
-        auto made = std::make_shared<small_server::state>(w, o);
-        made->async_open([&](error_code ec, perdure::durable_report const&) {
+        auto made = std::make_shared<state>(w, o);
+        made->async_open([this](error_code ec, perdure::durable_report const& report) {
+            CAPTURE(ec.what(), report);
             REQUIRE(!ec);
-            CHECK(process.lock()->state().commands >= acknowledged);
-            is_open = true;
+            check_recovered(process_.lock()->state());
+            is_open_ = true;
         });
-        process = made;
+        process_ = made;
         return made;
-    });
-
-    // Commands arrive faster than snapshots are saved, and the power fails at any step.
-    std::mt19937_64 random(seed);
-    auto progress_at = cluster.now();
-    for (int cuts = 0; acknowledged < 250;) {
-        REQUIRE(cluster.run_until([&] { return is_open && in_flight < 4; }, 1min));
-        REQUIRE(cluster.now() - progress_at < 20s);
-        ++in_flight;
-        process.lock()->async_execute(std::string(400'000, 'c'), [&](error_code ec) {
-            --in_flight;
-            CHECK((!ec || ec == perdure::errc::no_space));
-            acknowledged += ec ? 0 : 1;
-            progress_at = ec ? progress_at : cluster.now();
-        });
-        cluster.run_for(cluster.now() - progress_at < 100ms ? 1ms : 50ms);
-        if (cuts != 4 && random() % 100 == 0) {
-            ++cuts;
-            cluster.crash("a");
-            is_open = false;
-            in_flight = 0;
-            cluster.restart("a");
-        }
     }
-    CHECK(listed == drops);
-    return drops;
-}
+
+    /// Unanswered commands may follow the acknowledged ones. Refused commands must not.
+    void check_recovered(numbered_commands const& found)
+    {
+        REQUIRE(found.rest.weight.size() == ballast::bytes);
+        for (int const number : std::exchange(unanswered_, {}))
+            if (std::ranges::count(found.numbers, number) != 0)
+                expected_.push_back(number);
+        REQUIRE(found.numbers == expected_);
+    }
+
+    bool may_send() const
+    {
+        return is_open_ && !is_backing_off_ && unanswered_.size() < in_flight_max_;
+    }
+    void send()
+    {
+        auto text = std::to_string(++sent_);
+        text.append(below(command_bytes_max_), 'c');
+        auto const answered = [this, number = sent_, bytes = text.size()](error_code ec) {
+            std::erase(unanswered_, number);
+            if (ec)
+                return back_off(ec);
+            expected_.push_back(number);
+            acknowledged_bytes_ += bytes;
+            progress_at_ = cluster_.now();
+        };
+        unanswered_.push_back(sent_);
+        process_.lock()->async_execute(std::move(text), answered);
+    }
+    void back_off(error_code const& ec)
+    {
+        REQUIRE(ec == perdure::errc::no_space);
+        if (!std::exchange(is_backing_off_, true))
+            cluster_.after(1ms + (cluster_.now() - progress_at_) / 4,
+                           [this] { is_backing_off_ = false; });
+    }
+
+    /// The steps after a drop are few, so a fault is aimed at every other drop.
+    void on_change(simulation::duration end)
+    {
+        auto const before = std::exchange(snapshots_, snapshots_on(cluster_.disk("a")).size());
+        has_dropped_ = snapshots_ == 1 && (has_dropped_ || before == 2);
+        if (has_dropped_ && before == 2 && below(2) == 0)
+            changes_to_fault_ = 1 + below(12);
+        if (changes_to_fault_ != 0 && --changes_to_fault_ == 0)
+            cluster_.after(end - cluster_.now(), [this] { is_fault_due_ = true; });
+    }
+    void restart(bool cuts_power)
+    {
+        if (cuts_power)
+            cluster_.crash("a");
+        faults_after_drop += has_dropped_ ? 1 : 0;
+        is_open_ = is_fault_due_ = has_dropped_ = false;
+        snapshots_ = 0;
+        changes_to_fault_ = 1 + below(below(3) == 0 ? 15 : 400); // Some hit the recovery.
+        cluster_.restart("a");
+    }
+
+    std::mt19937_64 random_;
+    std::size_t command_bytes_max_ = std::size_t{250'000} << below(4);
+    std::size_t in_flight_max_ = 1 + below(8);
+    std::size_t changes_to_fault_ = 1 + below(400);
+    std::size_t snapshots_ = 0;
+    std::vector<int> expected_, unanswered_;
+    int sent_ = 0;
+    std::uint64_t acknowledged_bytes_ = 0;
+    simulation::duration progress_at_{};
+    bool is_open_ = false, is_backing_off_ = false, is_fault_due_ = false, has_dropped_ = false;
+    std::weak_ptr<state> process_;
+    simulation::cluster cluster_;
+};
 
 } // namespace
 
 TEST_CASE("full disk: a busy state runs on three times its size plus 16 MiB", "[durable][sim]")
 {
-    constexpr std::uint64_t size = 12'000'000, least = 3 * size + (16 << 20);
-    CHECK(run_busy_state(size, least, 2) + run_busy_state(size, least, 3) != 0);
-    CHECK(run_busy_state(size, 12 * size, 4) == 0);
+    constexpr std::array<std::size_t, 5> sizes{16'000'000, 12'000'000, 100'000, 2'000'000,
+                                               6'000'000};
+    constexpr std::size_t numbers_bytes = 20'000;
+    auto const seeds = searched_seeds(10);
+    int drops = 0, faults_after_drop = 0;
+    for (auto const seed : seeds) {
+        INFO("replay: PERDURE_SEED=" << seed << " tests/run.sh durable/full_disk -- '*16 MiB'");
+        auto const size = sizes.at(seed % sizes.size());
+        auto const capacity = 3 * (size + numbers_bytes) + (16U << 20);
+        busy_state s(seed, size, capacity);
+        s.run(capacity + capacity / 2);
+        drops += s.drops;
+        faults_after_drop += s.faults_after_drop;
+    }
+    // Only large states drop a snapshot, so the replay of another seed may not.
+    if (seeds.at(0) == 1) {
+        CHECK(drops != 0);
+        CHECK(faults_after_drop != 0);
+    }
+}
+
+TEST_CASE("full disk: a busy state with enough room keeps its older snapshot", "[durable][sim]")
+{
+    busy_state s(1, 12'000'000, 144'000'000);
+    s.run(100'000'000);
+    CHECK(s.drops == 0);
 }
 
 TEST_CASE("full disk: a state frees its own log, unless it takes no snapshots", "[durable][sim]")
