@@ -7,6 +7,7 @@ writes, and a random part of the others. The kernel mounts that. The subject mus
 The next round begins on a cut disk, so that recoveries are cut too."""
 
 import argparse
+import bisect
 import contextlib
 import os
 import random
@@ -22,8 +23,9 @@ import disks
 # The subjects, and for each control the files that it does not sync.
 CONTROLS = {"log": "*.seg", "log-direct": "*.seg", "log-large": "*.seg", "queue": "*.place", "store": "*.snap",
             "state": "*/snapshots/*", "state-replay": "*/snapshots/*", "sqlite": "*/database/*", "rocksdb": "*/database/*",
-            "group": "*.seg", "group-replay": "*.seg"}
+            "group": "*.seg", "group-replay": "*.seg", "small-volume": "*/snapshots/*"}
 LIVES, ROUNDS, ITEMS = 3, 2, 40
+SMALL_VOLUME = 3 * 12_100_000 + (16 << 20)  # The least that the manual allows for the state `with_ballast`.
 CONTROL_ROUNDS = 20  # A control ends at its first loss, which is nearly always in the first round.
 
 
@@ -42,6 +44,7 @@ class Trial:
     cuts: int = 0
     unmountable: int = 0  # These do not count as cuts.
     shortenings: int = 0  # Steps in which the recorded lives have freed removed files.
+    cuts_near_drops: int = 0  # Of an older snapshot, for lack of room.
 
     def subject(self, notes: str, items: int, ending: str, is_founded: bool) -> subprocess.CompletedProcess[str]:
         absent = self.luck.randint(1, 3) if is_founded else 0  # A new group needs all its members.
@@ -88,7 +91,13 @@ class Trial:
             sys.exit(f"{self.system} {self.kind}: FAILED, because the trace has no acknowledgement")
         # The most writes are at risk before a flush, and the most is promised after an acknowledgement.
         moments = [i for i in range(1, len(events)) if events[i].kind == "F" or events[i - 1].kind == "N"]
-        chosen = self.luck.sample(moments, min(cuts, len(moments)))
+        # A drop has few moments, so a third of the cuts aim at those around it.
+        drops = [bisect.bisect(moments, i) for i, event in enumerate(events) if event.kind == "D"]
+        near = sorted({i for drop in drops for i in moments[max(drop - 3, 0):drop + 6]})
+        aimed = self.luck.sample(near, min((cuts + 2) // 3, len(near)))
+        others = [i for i in moments if i not in aimed]
+        chosen = self.luck.sample(others, min(cuts - len(aimed), len(others))) + aimed
+        self.cuts_near_drops += len(aimed)
         acknowledged = self.acknowledged
         cached: list[disks.Event] = []
         for i, event in enumerate(events):
@@ -102,13 +111,15 @@ class Trial:
             elif event.kind == "F":
                 disks.write("flushed", cached)
                 cached = []
-            else:
+            elif event.kind == "N":
                 acknowledged = max(acknowledged, int(event.data))
         os.rename("next", "flushed")
 
     def first_loss(self, rounds: int, cuts: int) -> str:
         """Empty if there is none."""
         disks.copy("empty", "flushed")
+        if self.kind == "small-volume":
+            disks.fill(self.system, "flushed", SMALL_VOLUME)
         Path("next").unlink(missing_ok=True)
         self.acknowledged = 0
         try:
@@ -127,9 +138,13 @@ def check(trial: Trial, cuts: int) -> bool:
     elif trial.kind == "log-large" and trial.system.startswith("ext4") and not trial.shortenings:  # Only ext4 gets such steps.
         print(f"{trial.system} {trial.kind}: FAILED, because no removed file was freed in steps")
         return False
+    elif trial.kind == "small-volume" and not trial.cuts_near_drops:
+        print(f"{trial.system} {trial.kind}: FAILED, because no older snapshot was dropped")
+        return False
     else:
         steps = f", with {trial.shortenings} steps of gradual removals" if trial.shortenings else ""
-        print(f"{trial.system} {trial.kind}: {trial.cuts} cuts lose nothing{steps}")
+        drops = f", {trial.cuts_near_drops} of them near the drop of an older snapshot" if trial.cuts_near_drops else ""
+        print(f"{trial.system} {trial.kind}: {trial.cuts} cuts lose nothing{steps}{drops}")
     return not loss
 
 
@@ -161,6 +176,9 @@ def main() -> int:
     disks.run("ip link set lo up")
     with disks.workplace(asked.system):
         for kind in asked.kind or CONTROLS:
+            if kind == "small-volume" and not asked.system.startswith("ext4"):  # disks.fill knows no other.
+                print(f"{asked.system} {kind}: runs only on ext4")
+                continue
             results.append(check(Trial(programs, asked.system, kind, luck), asked.cuts))
             results.append(check_control(Trial(programs, asked.system, kind, luck, CONTROLS[kind])))
     return int(not all(results))

@@ -24,7 +24,7 @@ SURVIVALS = [(0.0, WHOLE), (0.5, WHOLE), (0.5, 4096), (0.9, 4096), (0.9, 512)]
 
 @dataclass(frozen=True)
 class Event:
-    kind: str  # W: a write, F: a flush, N: a note.
+    kind: str  # W: a write, F: a flush, N: a note of an acknowledgement, D: a note of a dropped snapshot.
     at: int
     data: bytes
 
@@ -60,6 +60,14 @@ def opened(system: str, image: str) -> contextlib.AbstractContextManager[None]:
     return mounted(f"{SYSTEMS[system][1]} {image}", "mnt")
 
 
+def fill(system: str, image: str, free: int) -> None:
+    """Leaves so many free bytes on an ext4, even for root."""
+    run("tune2fs -m 0", image)
+    with opened(system, image), open("mnt/others", "wb") as file:
+        volume = os.statvfs("mnt")
+        os.posix_fallocate(file.fileno(), 0, volume.f_bavail * volume.f_frsize - free)
+
+
 @contextlib.contextmanager
 def recorded(recorder: Path, system: str, image: str) -> Iterator[None]:
     """Opens a copy of the image. Afterwards, trace() has its events and the notes that went to `fuse/notes`."""
@@ -83,7 +91,8 @@ def trace() -> Iterator[Event]:
     with open("trace", "rb") as file:
         while head := file.read(24):
             kind, at, size = struct.unpack("QQQ", head)
-            yield Event(chr(kind), at, file.read(size))
+            data = file.read(size)
+            yield Event("D" if (chr(kind), data) == ("N", b"drop") else chr(kind), at, data)
 
 
 def surviving(cached: list[Event], luck: random.Random) -> list[Event]:

@@ -61,6 +61,24 @@ struct in_memory {
     void serialize(auto& archive, unsigned) { archive& last& newest; }
 };
 
+/// A large state whose commands are padded. cuts.py sizes the volume for it.
+struct with_ballast {
+    static constexpr std::size_t ballast_bytes = 12'000'000, padding = 400'000;
+    in_memory items;
+    std::string ballast = std::string(ballast_bytes, 'b');
+
+    long apply(std::string const& text)
+    {
+        return items.apply(text.substr(0, text.size() - padding));
+    }
+    long checked() const
+    {
+        require(ballast == std::string(ballast_bytes, 'b'), "the ballast is wrong");
+        return items.checked();
+    }
+    void serialize(auto& archive, unsigned) { archive& items& ballast; }
+};
+
 struct in_sqlite : perdure::sqlite_state {
     in_sqlite()
         : sqlite_state({.schema = "CREATE TABLE items (n INTEGER PRIMARY KEY, text TEXT);"

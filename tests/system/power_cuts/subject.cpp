@@ -19,6 +19,7 @@
 
 #include <boost/asio/post.hpp>
 #include <boost/asio/use_future.hpp>
+#include <boost/system/system_error.hpp>
 
 #include <chrono>
 #include <csignal>
@@ -36,6 +37,7 @@
 #include <sys/statfs.h>
 #include <sys/syscall.h>
 #include <thread>
+#include <type_traits>
 #include <unistd.h>
 #include <vector>
 
@@ -46,6 +48,7 @@ using namespace std::chrono_literals;
 using boost::asio::use_future;
 
 std::string unsynced;
+bool claims_more_space = true;
 
 int sync_call(long call, int file)
 {
@@ -93,6 +96,26 @@ struct life {
              [&](long n) { return state.async_execute(item(n), use_future); });
     }
 
+    /// It repeats a refused command before it sends the next, so that the items stay in order.
+    void execute_on_small_volume(auto& state)
+    {
+        work(state.async_query(&with_ballast::checked, use_future).get(), [&](long n) {
+            auto const text = item(n) + std::string(with_ballast::padding, 'p');
+            for (auto const end = std::chrono::steady_clock::now() + 60s;;) {
+                auto answer = state.async_execute(text, use_future).share();
+                try {
+                    answer.get();
+                    return answer;
+                } catch (boost::system::system_error const& e) {
+                    if (e.code() != perdure::errc::no_space ||
+                        std::chrono::steady_clock::now() > end)
+                        throw;
+                }
+                std::this_thread::sleep_for(10ms);
+            }
+        });
+    }
+
     template <class State>
     void run_state()
     {
@@ -101,8 +124,22 @@ struct life {
         std::cout << report << '\n';
         for (auto const& snapshot : report.snapshots.passed)
             require(snapshot.crashed_before, "a snapshot is damaged");
-        execute_on<State>(state);
+        if constexpr (std::is_same_v<State, with_ballast>)
+            execute_on_small_volume(state);
+        else
+            execute_on<State>(state);
         state.async_close(use_future).get();
+    }
+
+    /// Only default options share a volume. cuts.py aims at the note "drop".
+    void run_on_small_volume(std::string const& notes_path)
+    {
+        options = perdure::durable_options{.directory = options.directory};
+        options.on_event = [notes_path](perdure::durable_event const& e) {
+            if (e.detail.find("only the newest snapshot") != std::string::npos)
+                std::ofstream(notes_path, std::ios::in) << "drop";
+        };
+        run_state<with_ballast>();
     }
 
     /// All members lose power together. If another one was absent before, only one has the newest items.
@@ -224,7 +261,8 @@ extern "C" int fdatasync(int file)
 extern "C" int fstatfs(int file, struct statfs* volume) noexcept
 {
     auto const result = static_cast<int>(syscall(SYS_fstatfs, file, volume));
-    volume->f_bavail += 1 << 20;
+    if (claims_more_space)
+        volume->f_bavail += 1 << 20;
     return result;
 }
 // cuts.py requires this line, as proof that its cuts have met the gradual remover.
@@ -241,6 +279,7 @@ int main(int argc, char** argv)
     std::vector<std::string> const words(argv, argv + argc);
     auto const& kind = words[1];
     unsynced = words[7];
+    claims_more_space = kind != "small-volume";
     perdure::loop_thread loop;
     life l{loop.get_executor(),
            {.directory = words[2]},
@@ -261,6 +300,8 @@ int main(int argc, char** argv)
             l.run_store();
         else if (kind == "state" || kind == "state-replay")
             l.run_state<in_memory>();
+        else if (kind == "small-volume")
+            l.run_on_small_volume(words[3]);
         else if (kind == "sqlite")
             l.run_state<in_sqlite>();
         else if (kind == "rocksdb")
@@ -269,7 +310,7 @@ int main(int argc, char** argv)
             l.run_group(std::stoul(words[6]));
         else
             require(false, "KIND is none of log, log-direct, log-large, queue, store, state, "
-                           "state-replay, sqlite, rocksdb, group and group-replay");
+                           "state-replay, small-volume, sqlite, rocksdb, group and group-replay");
     } catch (std::exception const& e) {
         std::cout << e.what() << std::endl;
         std::_Exit(2);
