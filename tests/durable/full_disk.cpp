@@ -355,7 +355,7 @@ TEST_CASE("full disk: a busy state runs on three times its size plus 16 MiB", "[
     constexpr std::array<std::size_t, 5> sizes{16'000'000, 12'000'000, 100'000, 2'000'000,
                                                6'000'000};
     constexpr std::size_t numbers_bytes = 20'000;
-    auto const seeds = searched_seeds(10);
+    auto const seeds = searched_seeds(10, {11});
     int drops = 0, faults_after_drop = 0;
     for (auto const seed : seeds) {
         INFO("replay: PERDURE_SEED=" << seed << " tests/run.sh durable/full_disk -- '*16 MiB'");

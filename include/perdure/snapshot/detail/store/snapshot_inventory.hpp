@@ -327,9 +327,11 @@ public:
             remove_old();
     }
 
-    /// Removes all snapshots but the newest, if that is intact now. Returns whether it is.
+    /// Removes all snapshots but the newest usable one, if that is intact now. Returns whether it
+    /// is. Precondition: the state was recovered.
     bool drop_older()
     {
+        remove_suspected();
         if (!are_all_proven() || seen_.empty() || !counts(*seen_.rbegin()))
             return false;
         error_code ec;
@@ -338,6 +340,26 @@ public:
     }
 
 private:
+    /// The state was recovered without these. Only a newer snapshot would end their marks, and they
+    /// take its room.
+    void remove_suspected()
+    {
+        if (!opened_ || broken_)
+            return;
+        error_code ec;
+        auto const all = scan(ec);
+        for (auto const& [id, state] : all.ids) {
+            if (!state.exists || !unusable.contains(id) || damaged.contains(id) ||
+                state.marks.size() < options.load_attempts)
+                continue;
+            backend.remove(listing::name_of(id), ec);
+            if (ec)
+                return;
+            forget(id);
+            remove_marks(id, state.marks);
+        }
+    }
+
     bool are_all_proven()
     {
         if (!opened_ || broken_)
