@@ -365,13 +365,13 @@ void gap_in_state()
     make_state("holed", 50); // Its snapshot has 30 commands.
     fs::copy(root / "holed", root / "covered", fs::copy_options::recursive);
     fs::copy(root / "holed", root / "unhurt", fs::copy_options::recursive);
-    constexpr int in_tenth_record = 4096 + 1400; // Of a segment, which has about 28.
-    flip(root / "covered/log/wal-00000000000000000001.seg", in_tenth_record, 300);
+    constexpr int past_the_middle = 4096 + 2400; // Of a segment, which has about 21 records.
+    flip(root / "covered/log/wal-00000000000000000001.seg", past_the_middle, 300);
     auto r = expect("repair covered --apply", 0);
     expect("verify covered", 0);
     check(value_in("covered") == 50, "a snapshot makes up for lost records", r);
 
-    flip(root / "holed/log/wal-00000000000000000002.seg", in_tenth_record, 300);
+    flip(root / "holed/log/wal-00000000000000000002.seg", past_the_middle, 300);
     auto const before = contents(root / "holed");
     r = expect("repair holed --apply", 2);
     check(contents(root / "holed") == before, "a useless repair changes nothing", r);

@@ -206,6 +206,7 @@ void tokens_after_alone(std::size_t bytes_kept)
         perdure::replicated_options o{
             .directory = root / "tokens" / name, .self = 1, .members = {{1, ""}}};
         o.consensus.bytes_kept = bytes_kept;
+        o.storage.snapshot_every_bytes = 0; // So only a continuation takes a snapshot.
         o.storage.wall_clock = [seconds] { return seconds * 1'000'000'000; };
         perdure::coordination shared(io, o);
         perdure::replicated_report report;

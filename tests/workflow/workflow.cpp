@@ -326,7 +326,7 @@ TEST_CASE("workflow: a result that is asked for during the replay comes, or fail
     s.machines.run_for(1min);
     flows->async_cancel("asleep", ignore); // It lives in the snapshot, and ends in the log.
     s.machines.run_for(1s);
-    flows->async_close([](error_code) {});
+    flows.reset(); // A close would take a snapshot.
     s.machines.run_for(1s);
 
     bool asked = false;
