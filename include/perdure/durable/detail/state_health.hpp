@@ -65,7 +65,7 @@ public:
         for (auto& change : problems_.update(std::move(found), world_.now()))
             report(std::move(change));
         // The printer passes over some problems until they have lasted, and prints none twice.
-        if (parts_.options.on_health.target<problem_printer>() != nullptr)
+        if (prints())
             for (auto const& p : problems_.all())
                 if (is_usual_at_start(p.kind))
                     report({health_event_kind::problem, p});
@@ -81,9 +81,14 @@ public:
     }
 
 private:
+    bool prints() const { return parts_.options.on_health.target<problem_printer>() != nullptr; }
+
     void report(health_event change) const
     {
-        if (parts_.options.on_health)
+        // The printer hears of each look. If that were posted, polling status() would flood the loop.
+        if (prints())
+            parts_.options.on_health(change);
+        else if (parts_.options.on_health)
             run_on(world_.get_executor(),
                    guarded(parts_.lifetime,
                            [this, event = std::move(change)] { parts_.options.on_health(event); }));
