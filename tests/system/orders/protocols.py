@@ -8,6 +8,7 @@ import contextlib
 import email.utils
 import http.client
 import pathlib
+import re
 import select
 import signal
 import socket
@@ -238,12 +239,23 @@ def check_probes_without_majority(shop: Shop, program: str) -> None:
         assert ask(2, "GET", "/livez", timeout=5)[0] == 200, "Kubernetes would kill a healthy member"
 
 
+def check_lone_founder(shop: Shop, program: str) -> str:
+    """It takes no second member without ORDERS_JOINS. Returns the value that the refusal names."""
+    shop.start(1, program)
+    status, text = shop.call("PUT", f"/members/2/{HOST}:7002")
+    joins = re.search(r"\.joins = (\d+)", text)
+    assert status == 400 and joins, text
+    shop.end(1, signal.SIGTERM)
+    return joins[1]
+
+
 def main(program: str) -> None:
     with tempfile.TemporaryDirectory() as work, cleaned_up(shop := Shop(pathlib.Path(work))):
         shop.members = [1]
         (shop.work / "private").mkdir()
         (shop.work / "1").symlink_to("private")  # As DynamicUser= makes the StateDirectory.
-        shop.start(1, program, NOTIFY_SOCKET=f"{work}/systemd", WATCHDOG_USEC="200000")
+        joins = check_lone_founder(shop, program)
+        shop.start(1, program, ORDERS_JOINS=joins, NOTIFY_SOCKET=f"{work}/systemd", WATCHDOG_USEC="200000")
         wait_until("it is ready", lambda: ask(1, "GET", "/readyz")[0] == 200)
         check_statuses()
         check_fields()
