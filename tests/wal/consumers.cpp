@@ -58,12 +58,12 @@ struct outbox {
     {
         log.reset();
         reader.reset();
-        finish([](auto) {});
+        finish([](auto const&) {});
     }
     error_code open()
     {
         log.reset();
-        finish([](auto) {});
+        finish([](auto const&) {});
         log.emplace(world, options);
         return finish([&](auto done) { log->async_open(done); });
     }
@@ -228,7 +228,7 @@ TEST_CASE("consumer: a trim shows at once, and waits for no later trim", "[wal][
         CHECK(q.log->first_position() == up_to + 1);
         CHECK(q.log->holds().empty());
     }
-    q.finish([](auto) {});
+    q.finish([](auto const&) {});
     CHECK(firsts == std::vector<position>(3, has_consumer ? 1 : 21));
     CHECK(q.disk.exists("log/" + perdure::wal_format::segment_name(1)) == has_consumer);
 
