@@ -1506,6 +1506,8 @@ TEST_CASE("backup: only a self-contained client outlives it, and the storage ope
     REQUIRE_FALSE(s.open());
     REQUIRE_FALSE(s.back_up_to_bucket());
     s.work(1);
+    REQUIRE_FALSE(s.reach());
+    s.run_for(100ms); // An upload in flight would keep the storage until it ends.
     auto const calls = s.bucket->calls;
     s.bucket->is_self_contained = GENERATE(true, false);
     s.copy.reset();
