@@ -23,8 +23,9 @@ public:
     void run(any_files& files)
     {
         std::lock_guard lock(mutex_);
-        if (job_)
-            result_ = (*job_)(files);
+        if (!job_) // Then it writes no member, because take_result() may be reading them.
+            return;
+        result_ = (*job_)(files);
         job_.reset();
     }
 
