@@ -423,7 +423,7 @@ TEST_CASE("coordination: a program of another type is refused, and what is there
                 done();
             });
         });
-    run(make(std::type_identity<counting_member>()), refuses(errc::cannot_decode));
+    run(make(std::type_identity<counting_member>()), refuses(errc::wrong_type)); // By its class.
     for (int i = 0; i != 2; ++i)
         run(make(std::type_identity<member>()),
             [](auto& m, error_code ec, replicated_report const& r, auto done) {
