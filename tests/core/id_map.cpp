@@ -6,7 +6,9 @@
 
 #include <cstdint>
 #include <iterator>
+#include <map>
 #include <memory>
+#include <random>
 #include <stdexcept>
 #include <string>
 #include <utility>
@@ -46,6 +48,38 @@ TEST_CASE("an id_map keeps its elements in order and in place")
     CHECK(all.erase(c)->first == 4);
     all.erase_if([](auto const& e) { return e.second == "z"; });
     CHECK(joined_names(all) == "d");
+}
+
+TEST_CASE("an id_map agrees with std::map")
+{
+    std::mt19937_64 random(1);
+    perdure::detail::id_map<std::uint64_t, int> ours;
+    std::map<std::uint64_t, int> model;
+    auto const agree = [&](auto our, auto theirs) {
+        return theirs == model.end() ? our == ours.end()
+                                     : our != ours.end() && our->first == theirs->first &&
+                                           our->second == theirs->second;
+    };
+    for (int step = 0; step != 4000; ++step) {
+        // The ids wrap around 0, and the maps grow and shrink in turns.
+        std::uint64_t const id = random() % 32 - 16;
+        REQUIRE(agree(ours.find(id), model.find(id)));
+        REQUIRE(agree(ours.lower_bound(id), model.lower_bound(id)));
+        REQUIRE(agree(ours.upper_bound(id), model.upper_bound(id)));
+        if (step / 200 % 2 == 0 && random() % 4 != 0)
+            REQUIRE(ours.try_emplace(id, step).second == model.try_emplace(id, step).second);
+        else
+            REQUIRE(ours.erase(id) == model.erase(id));
+        if (step % 7 == 0)
+            ours = std::exchange(ours, {});
+
+        REQUIRE(ours.size() == model.size());
+        auto our = ours.end();
+        bool is_equal = true;
+        for (auto theirs = model.end(); theirs != model.begin();)
+            is_equal &= agree(--our, --theirs);
+        REQUIRE((is_equal && our == ours.begin()));
+    }
 }
 
 TEST_CASE("an id_map owns its elements")
