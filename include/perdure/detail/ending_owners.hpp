@@ -4,12 +4,13 @@
 #ifndef PERDURE_DETAIL_ENDING_OWNERS_HPP
 #define PERDURE_DETAIL_ENDING_OWNERS_HPP
 
+#include <perdure/detail/id_map.hpp>
+
 #include <boost/config.hpp>
 
 #include <chrono>
 #include <condition_variable>
 #include <cstdint>
-#include <map>
 #include <mutex>
 #include <string>
 #include <string_view>
@@ -34,7 +35,7 @@ public:
         {
             std::lock_guard const lock(all().mutex_);
             number_ = ++all().last_;
-            all().places_.emplace(number_, place);
+            all().places_.try_emplace(number_, place);
         }
         ticket(ticket const&) = delete;
         ticket& operator=(ticket const&) = delete;
@@ -84,7 +85,7 @@ private:
 
     std::mutex mutex_;
     std::condition_variable changed_;
-    std::map<std::uint64_t, std::string> places_;
+    id_map<std::uint64_t, std::string> places_;
     std::uint64_t last_ = 0;
 };
 

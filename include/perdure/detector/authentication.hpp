@@ -4,6 +4,8 @@
 #ifndef PERDURE_DETECTOR_AUTHENTICATION_HPP
 #define PERDURE_DETECTOR_AUTHENTICATION_HPP
 
+#include <perdure/detail/new_shared.hpp>
+
 #include <algorithm>
 #include <array>
 #include <cassert>
@@ -76,7 +78,7 @@ public:
     {
         static_assert(std::same_as<Key, no_key> || (Key::tag_size >= 8 && Key::tag_size <= tag_size_max),
                       "a tag has 8 to 64 bytes");
-        keys_.push_back(std::make_shared<model<Key>>(std::move(key)));
+        keys_.push_back(detail::new_shared<model<Key>>(std::move(key)));
         return *this;
     }
 

@@ -7,6 +7,7 @@
 #include <perdure/detail/hide_qt_macros.hpp>
 // Qt's macros are hidden until the end of this file.
 
+#include <perdure/detail/new_shared.hpp>
 #include <perdure/detector/description.hpp>
 #include <perdure/detector/detail/encoded_description.hpp>
 #include <perdure/detector/detail/heartbeat_keys.hpp>
@@ -141,7 +142,7 @@ public:
     /// @throws boost::system::system_error if this node is listed by name, and no socket is free to try IPv6.
     template <world_source<World> Source>
     basic_heartbeats(Source&& source, options_type const& o)
-        : basic_heartbeats(source, o, std::make_shared<work_watch>(o))
+        : basic_heartbeats(source, o, detail::new_shared<work_watch>(o))
     {
     }
 
@@ -277,7 +278,7 @@ private:
     template <class Source>
     basic_heartbeats(Source& source, options_type const& o, std::shared_ptr<work_watch> const& work)
         : detector(source, for_detector(source, o, work)),
-          sender_(std::make_shared<basic_heartbeat_sender<World>>(source, for_sender(o))),
+          sender_(detail::new_shared<basic_heartbeat_sender<World>>(source, for_sender(o))),
           roster_(detail::make_roster_engine(
               world_with_names(source),
               {this->inside(), sender_->engine_, for_sender(o), own_place(o).first, o.join,
@@ -324,7 +325,7 @@ private:
     {
         auto world = detail::erase_source_with_datagrams<World>(source);
         if constexpr (detail::looks_up_names<World>)
-            return world.with(detail::streams_of<World>(source));
+            return world.with(detail::names_of<World>(source));
         else
             return world;
     }

@@ -4,6 +4,7 @@
 #ifndef PERDURE_DETECTOR_WORK_MONITOR_HPP
 #define PERDURE_DETECTOR_WORK_MONITOR_HPP
 
+#include <perdure/detail/id_map.hpp>
 #include <perdure/detector/heartbeat.hpp>
 #include <perdure/time.hpp>
 
@@ -186,7 +187,7 @@ private:
     }
 
     work_options options_;
-    std::map<node_id, node> nodes_;
+    detail::id_map<node_id, node> nodes_;
 };
 
 /// The applied and the waiting commands of a durable or replicated state, or of the journals of workflows. See work_monitor.

@@ -10,8 +10,8 @@
 #include <perdure/world/detail/own_lock_file.hpp>
 #include <perdure/world/files.hpp>
 
+#include <algorithm>
 #include <cstdint>
-#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -129,9 +129,10 @@ public:
         std::vector<stored_object> objects;
         auto entries = files_.list(directory_, ec);
         if (!ec && locks_ && !taken_) {
-            listed_without_lock_ = {"LOCK"};
+            listed_without_lock_.clear();
+            listed_without_lock_.emplace_back();
             for (auto const& entry : entries)
-                listed_without_lock_.insert(entry.name);
+                listed_without_lock_.push_back(entry.name);
         }
         for (auto& entry : entries) {
             if (!is_object(entry))
@@ -219,7 +220,8 @@ private:
     bool is_unlisted(auto const& entry) const
     {
         return !listed_without_lock_.empty() && is_object(entry) &&
-               !listed_without_lock_.contains(entry.name);
+               !std::binary_search(listed_without_lock_.begin(), listed_without_lock_.end(),
+                                   entry.name);
     }
 
     // Whether create() makes such names. Other programs' temporary files may have the same prefix.
@@ -276,7 +278,8 @@ private:
     std::string directory_;
     file lock_;
     detail::directory_lock::held directory_lock_;
-    std::set<std::string> listed_without_lock_; // with LOCK; empty only if there was no such list
+    // Sorted. It begins with an empty name, so it is empty only if there was no such list.
+    std::vector<std::string> listed_without_lock_;
     bool locks_ = true;
     bool taken_ = false; // the directory may be changed
     bool opened_ = false;

@@ -160,6 +160,15 @@ private:
         return w.lane_->runs_on(w.executor_);
     }
 
+    // As the constructor with an executor for blocking work.
+    template <std::same_as<basic_system_world> World>
+    friend World with_launcher(World const& w, detail::lane::launcher launch)
+    {
+        World made(w.executor_);
+        made.lane_ = w.service().make_lane(launch);
+        return made;
+    }
+
     detail::flusher& service() const
     {
         if (!executor_)

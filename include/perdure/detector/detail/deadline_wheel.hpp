@@ -172,7 +172,8 @@ private:
     {
         if (slot >= bucket_of_.size()) {
             make_room(bucket_of_, slot + std::size_t(1));
-            bucket_of_.resize(slot + std::size_t(1), nowhere);
+            while (slot >= bucket_of_.size())
+                bucket_of_.push_back(nowhere);
         }
         bucket_of_[slot] = static_cast<std::uint16_t>(bucket);
         ++far_;

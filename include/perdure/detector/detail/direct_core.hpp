@@ -4,6 +4,7 @@
 #ifndef PERDURE_DETECTOR_DETAIL_DIRECT_CORE_HPP
 #define PERDURE_DETECTOR_DETAIL_DIRECT_CORE_HPP
 
+#include <perdure/detail/id_map.hpp>
 #include <perdure/detector/detail/address_book.hpp>
 #include <perdure/detector/detail/any_monitor.hpp>
 #include <perdure/detector/detail/detector_protocol.hpp>
@@ -17,7 +18,6 @@
 #include <cstddef>
 #include <cstdint>
 #include <iterator>
-#include <map>
 #include <memory>
 #include <optional>
 #include <span>
@@ -197,7 +197,7 @@ private:
 
     void follow_book(time_point now)
     {
-        auto const effects = book_->take_effects();
+        auto effects = book_->take_effects();
         for (auto const node : effects.forgotten)
             if (unlearn(node) && !has_address_.contains(node)) {
                 remove_peer(node);
@@ -208,8 +208,8 @@ private:
         for (auto const& n : effects.learned)
             learn(n, now);
         if (!has_left_) // Its successor may have the same id.
-            output_.join_messages.insert(output_.join_messages.end(), effects.messages.begin(),
-                                         effects.messages.end());
+            for (auto& message : effects.messages)
+                output_.join_messages.push_back(std::move(message));
     }
     void learn(located_node const& n, time_point now)
     {
@@ -230,12 +230,16 @@ private:
     bool unlearn(node_id node)
     {
         pause(node);
-        auto const found = learned_.extract(node);
-        return found && found.mapped().is_transient;
+        auto const found = learned_.find(node);
+        if (found == learned_.end())
+            return false;
+        bool const is_transient = found->second.is_transient;
+        learned_.erase(found);
+        return is_transient;
     }
 
     std::unique_ptr<any_monitor> monitor_;
-    std::map<node_id, hearing_pace> paces_;
+    id_map<node_id, hearing_pace> paces_;
     std::vector<heartbeat> taken_; // The buffer of handle_heartbeats().
     protocol_output output_;
 
@@ -243,9 +247,9 @@ private:
     std::optional<address_book> book_;
     std::chrono::microseconds interval_{};
     std::optional<time_point> next_round_; // None unless the node is open, and joins.
-    std::map<node_id, bool> has_address_;  // Of each listed peer.
-    std::map<node_id, learned_peer> learned_;
-    std::map<node_id, std::string> descriptions_;
+    id_map<node_id, bool> has_address_;    // Of each listed peer.
+    id_map<node_id, learned_peer> learned_;
+    id_map<node_id, std::string> descriptions_;
     bool joins_ = false, has_left_ = false;
 };
 

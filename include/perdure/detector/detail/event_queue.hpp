@@ -4,10 +4,9 @@
 #ifndef PERDURE_DETECTOR_DETAIL_EVENT_QUEUE_HPP
 #define PERDURE_DETECTOR_DETAIL_EVENT_QUEUE_HPP
 
+#include <perdure/detector/detail/peer_index.hpp>
 #include <perdure/detector/event.hpp>
 #include <perdure/detector/heartbeat.hpp>
-
-#include <boost/unordered/unordered_flat_map.hpp>
 
 #include <cstddef>
 #include <cstdint>
@@ -46,18 +45,18 @@ public:
     std::uint64_t keep_latest(Watched&& watched)
     {
         std::uint64_t skipped = 0;
-        boost::unordered_flat_map<node_id, std::size_t> latest;
-        for (std::size_t i = 0; i != events_.size(); ++i) {
-            auto const [place, first] = latest.try_emplace(events_[i].node, i);
-            if (!first) {
-                events_[i].skipped += events_[place->second].skipped + 1;
+        peer_index latest;
+        auto const node_of = [this](peer_index::slot_type i) { return events_[i].node; };
+        for (auto i = static_cast<peer_index::slot_type>(events_.size()); i-- != 0;)
+            if (auto const later = latest.find(node_of(i), node_of)) {
+                events_[*later].skipped += events_[i].skipped + 1;
                 ++skipped;
-                place->second = i;
+            } else {
+                latest.add(node_of(i), i);
             }
-        }
         std::deque<peer_event> kept;
         for (std::size_t i = 0; i != events_.size(); ++i)
-            if (latest[events_[i].node] == i && watched(events_[i].node))
+            if (latest.find(events_[i].node, node_of) == i && watched(events_[i].node))
                 kept.push_back(events_[i]);
         events_ = std::move(kept);
         return skipped;

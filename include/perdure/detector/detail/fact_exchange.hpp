@@ -4,6 +4,7 @@
 #ifndef PERDURE_DETECTOR_DETAIL_FACT_EXCHANGE_HPP
 #define PERDURE_DETECTOR_DETAIL_FACT_EXCHANGE_HPP
 
+#include <perdure/detail/id_map.hpp>
 #include <perdure/detector/detail/inquiries.hpp>
 #include <perdure/detector/detail/member_table.hpp>
 #include <perdure/detector/detail/observer_message.hpp>
@@ -15,7 +16,6 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
-#include <map>
 #include <optional>
 #include <set>
 #include <utility>
@@ -157,7 +157,8 @@ public:
         next_news_ = now + interval_ / 10;
         std::vector<node_fact> facts;
         for (std::size_t bytes = 0; !unsent_.empty() && bytes < observer_outbox::burst_bytes;) {
-            auto const node = unsent_.extract(unsent_.begin()).value();
+            auto const node = *unsent_.begin();
+            unsent_.erase(unsent_.begin());
             if (auto const* const m = table_->find(node);
                 m ? m->is_reliable() : node == table_->self().node)
                 bytes += facts.emplace_back(m ? m->fact : table_->self()).size();
@@ -271,8 +272,8 @@ private:
     observer_outbox* outbox_;
     inquiries* inquiries_;
     std::chrono::nanoseconds interval_;
-    std::set<node_id> unsent_;                    // Their facts are news.
-    std::map<std::uint64_t, node_fact> disputes_; // by key
+    std::set<node_id> unsent_;                  // Their facts are news.
+    id_map<std::uint64_t, node_fact> disputes_; // by key
     std::array<prober, 2 * observer_rings> probers_{};
     std::optional<node_id> pulls_from_;
     time_point next_news_ = (time_point::min)(), next_pull_ = (time_point::min)();

@@ -7,6 +7,8 @@
 #include <perdure/detail/hide_qt_macros.hpp>
 // Qt's macros are hidden until the end of this file.
 
+#include <perdure/detail/id_map.hpp>
+#include <perdure/detail/shared_function.hpp>
 #include <perdure/detector/heartbeat.hpp>
 #include <perdure/world/detail/any_streams.hpp>
 #include <perdure/world/detail/any_world.hpp>
@@ -18,8 +20,6 @@
 
 #include <algorithm>
 #include <chrono>
-#include <functional>
-#include <map>
 #include <memory>
 #include <string>
 #include <utility>
@@ -46,9 +46,9 @@ public:
      *  @param add    called with each new address
      *  @param remove called with each address that is no longer valid
      */
-    host_addresses(any_world world, std::function<boot_id(node_id)> boot,
-                   std::function<void(endpoint const&)> add,
-                   std::function<void(endpoint const&)> remove)
+    host_addresses(any_world world, shared_function<boot_id(node_id)> boot,
+                   shared_function<void(endpoint const&)> add,
+                   shared_function<void(endpoint const&)> remove)
         : driver(std::move(world)),
           boot_(std::move(boot)),
           add_(std::move(add)),
@@ -66,9 +66,13 @@ public:
     }
     void remove(node_id node)
     {
-        if (auto const found = hosts_.extract(node))
-            for (auto const& at : found.mapped().found)
-                remove_(at);
+        auto const h = hosts_.find(node);
+        if (h == hosts_.end())
+            return;
+        auto const addresses = std::move(h->second.found);
+        hosts_.erase(h);
+        for (auto const& at : addresses)
+            remove_(at);
     }
 
     void open()
@@ -86,7 +90,7 @@ public:
     bool is_at(node_id node, endpoint const& at) const
     {
         auto const h = hosts_.find(node);
-        return h != hosts_.end() && h->second.found == std::vector{at};
+        return h != hosts_.end() && h->second.found.size() == 1 && h->second.found[0] == at;
     }
 
     /// Calls `f(node, name, error)` for each name whose latest lookup has failed.
@@ -158,10 +162,10 @@ private:
         h.found = std::move(now);
     }
 
-    std::function<boot_id(node_id)> boot_;
-    std::function<void(endpoint const&)> add_, remove_;
+    shared_function<boot_id(node_id)> boot_;
+    shared_function<void(endpoint const&)> add_, remove_;
     alarm<any_world> timer_;
-    std::map<node_id, host> hosts_;
+    id_map<node_id, host> hosts_;
     std::uint64_t last_ = 0;
     bool opened_ = false;
 };

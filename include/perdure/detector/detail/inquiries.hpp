@@ -4,6 +4,7 @@
 #ifndef PERDURE_DETECTOR_DETAIL_INQUIRIES_HPP
 #define PERDURE_DETECTOR_DETAIL_INQUIRIES_HPP
 
+#include <perdure/detail/id_map.hpp>
 #include <perdure/detector/detail/member_table.hpp>
 #include <perdure/detector/detail/observer_message.hpp>
 #include <perdure/detector/detail/observer_outbox.hpp>
@@ -78,9 +79,11 @@ public:
         if (!proves_hearing(message.kind))
             return;
         auto* const m = table_->find(node);
-        if (auto const ended = open_.extract(node); ended && m)
-            m->has_outlived_closed_port |=
-                ended.mapped().is_port_closed && ended.mapped().version == m->fact.version;
+        if (auto const ended = open_.find(node); ended != open_.end()) {
+            if (m && ended->second.is_port_closed && ended->second.version == m->fact.version)
+                m->has_outlived_closed_port = true;
+            open_.erase(ended);
+        }
         // A successor whose clock was set back proves nothing about the process that was asked for.
         for (auto at = errands_.lower_bound({node, 0});
              at != errands_.end() && at->first.first == node;)
@@ -178,7 +181,7 @@ public:
         auto const round = interval_ / 2;
         wait_ = (tolerated_pause - interval_ + round - std::chrono::nanoseconds(1)) / round;
         std::vector<node_fact> verdicts;
-        std::erase_if(open_, [&](auto const& entry) {
+        open_.erase_if([&](auto const& entry) {
             auto const& [node, q] = entry;
             if (!is_current(node, q))
                 return true;
@@ -302,7 +305,7 @@ private:
     member_table* table_;
     observer_outbox* outbox_;
     std::chrono::nanoseconds interval_;
-    std::map<node_id, inquiry> open_;
+    id_map<node_id, inquiry> open_;
     std::map<std::pair<node_id, node_id>, errand> errands_; // by subject and observer
     std::array<std::optional<node_id>, 8> recent_{};
     std::int64_t wait_ = 0; // in rounds

@@ -4,6 +4,7 @@
 #ifndef PERDURE_DETECTOR_DETAIL_LIST_MISTAKES_HPP
 #define PERDURE_DETECTOR_DETAIL_LIST_MISTAKES_HPP
 
+#include <perdure/detail/id_map.hpp>
 #include <perdure/detector/heartbeat.hpp>
 #include <perdure/detector/monitor_options.hpp>
 #include <perdure/detector/phi_accrual.hpp>
@@ -11,7 +12,6 @@
 #include <algorithm>
 #include <concepts>
 #include <cstddef>
-#include <map>
 #include <string>
 #include <vector>
 
@@ -72,7 +72,7 @@ std::vector<std::string> list_mistakes(Options const& o)
 {
     auto found = list_ignored(o);
     bool const joins = joins_others(o);
-    std::map<node_id, std::size_t> entries;
+    id_map<node_id, std::size_t> entries;
     for (auto const& p : o.peers) {
         auto const node = "node " + std::to_string(p.node);
         if (++entries[p.node] == 2)

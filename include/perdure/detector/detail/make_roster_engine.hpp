@@ -4,6 +4,8 @@
 #ifndef PERDURE_DETECTOR_DETAIL_MAKE_ROSTER_ENGINE_HPP
 #define PERDURE_DETECTOR_DETAIL_MAKE_ROSTER_ENGINE_HPP
 
+#include <perdure/detail/id_map.hpp>
+#include <perdure/detail/new_shared.hpp>
 #include <perdure/detector/detail/direct_core.hpp>
 #include <perdure/detector/detail/host_addresses.hpp>
 #include <perdure/detector/detail/join_message.hpp>
@@ -20,7 +22,6 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
-#include <map>
 #include <memory>
 #include <optional>
 #include <set>
@@ -45,11 +46,11 @@ public:
           parts_(std::move(p)),
           announced_(parts_.listed_at),
           report_timer_(w),
-          peer_names_(std::make_shared<host_addresses>(
+          peer_names_(new_shared<host_addresses>(
               w, [this](node_id node) { return boot_if_up(node); },
               [this](endpoint const& at) { list(at); },
               [this](endpoint const& at) { unlist(at); })),
-          seed_names_(std::make_shared<host_addresses>(
+          seed_names_(new_shared<host_addresses>(
               w, [this](node_id) -> boot_id { return protocol().is_alone() ? 0 : 1; },
               [this](endpoint const& at) { add_configured_seed(at); },
               [this](endpoint const& at) {
@@ -146,8 +147,12 @@ public:
     }
     bool remove_peer(node_id node) override
     {
-        if (auto const found = listed_.extract(node); found && found.mapped())
-            unlist(*found.mapped());
+        if (auto const found = listed_.find(node); found != listed_.end()) {
+            auto const at = found->second;
+            listed_.erase(found);
+            if (at)
+                unlist(*at);
+        }
         expected_.erase(node);
         peer_names_->remove(node);
         parts_.on_removed(node);
@@ -431,9 +436,9 @@ private:
     endpoint announced_;
     alarm<World> report_timer_;
     std::shared_ptr<host_addresses> peer_names_, seed_names_;
-    std::map<node_id, std::optional<endpoint>> listed_; // without an endpoint if listed by name
-    std::set<node_id> expected_;                        // listed without an address
-    std::vector<node_address> seeds_;                   // without the listed peers
+    id_map<node_id, std::optional<endpoint>> listed_; // without an endpoint if listed by name
+    std::set<node_id> expected_;                      // listed without an address
+    std::vector<node_address> seeds_;                 // without the listed peers
     std::multiset<endpoint> receivers_;
     std::optional<node_address> own_seed_;
     std::string seeds_text_;
@@ -447,7 +452,7 @@ private:
 template <class World>
 std::shared_ptr<roster_engine> make_roster_engine(World const& world, roster_parts parts)
 {
-    auto made = std::make_shared<roster<World>>(world, std::move(parts));
+    auto made = new_shared<roster<World>>(world, std::move(parts));
     made->connect();
     return made;
 }

@@ -4,6 +4,7 @@
 #ifndef PERDURE_DETECTOR_DETAIL_MAKE_SENDER_ENGINE_HPP
 #define PERDURE_DETECTOR_DETAIL_MAKE_SENDER_ENGINE_HPP
 
+#include <perdure/detail/new_shared.hpp>
 #include <perdure/detector/detail/heartbeat_codec.hpp>
 #include <perdure/detector/detail/heartbeat_keys.hpp>
 #include <perdure/detector/detail/heartbeat_schedule.hpp>
@@ -170,7 +171,7 @@ template <class World>
 std::shared_ptr<sender_engine> make_sender_engine(World world, heartbeat_sender_options options)
 {
     options.keys = heartbeat_keys("heartbeat_sender_options::", options);
-    return std::make_shared<sender_state<World>>(std::move(world), std::move(options));
+    return new_shared<sender_state<World>>(std::move(world), std::move(options));
 }
 
 } // namespace perdure::detail

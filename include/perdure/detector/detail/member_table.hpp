@@ -4,6 +4,7 @@
 #ifndef PERDURE_DETECTOR_DETAIL_MEMBER_TABLE_HPP
 #define PERDURE_DETECTOR_DETAIL_MEMBER_TABLE_HPP
 
+#include <perdure/detail/id_map.hpp>
 #include <perdure/detector/detail/event_queue.hpp>
 #include <perdure/detector/detail/join_message.hpp>
 #include <perdure/detector/detail/observer_message.hpp>
@@ -20,7 +21,6 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
-#include <map>
 #include <optional>
 #include <set>
 #include <utility>
@@ -100,7 +100,7 @@ public:
 
     node_fact const& self() const { return self_->fact; }
     /// Includes this node.
-    std::map<std::uint64_t, fleet_member> const& all() const { return members_; }
+    id_map<std::uint64_t, fleet_member> const& all() const { return members_; }
     /// Null for this node, and for one that the table lacks.
     fleet_member* find(node_id node)
     {
@@ -356,8 +356,10 @@ private:
         }
         void erase(node_id node)
         {
-            if (auto const found = of_node_.extract(node))
-                in_order_.erase({found.mapped(), node});
+            if (auto const found = of_node_.find(node); found != of_node_.end()) {
+                in_order_.erase({found->second, node});
+                of_node_.erase(found);
+            }
         }
         std::optional<time_point> next() const
         {
@@ -373,7 +375,7 @@ private:
         }
 
     private:
-        std::map<node_id, time_point> of_node_;
+        id_map<node_id, time_point> of_node_;
         std::set<std::pair<time_point, node_id>> in_order_;
     };
 
@@ -549,7 +551,7 @@ private:
     settings settings_;
     monitor_options options_;
     std::chrono::nanoseconds tolerated_pause_{};
-    std::map<std::uint64_t, fleet_member> members_;
+    id_map<std::uint64_t, fleet_member> members_;
     fleet_member* self_;
     std::array<neighbours, observer_rings> rings_{};
     std::uint32_t digest_ = 0;

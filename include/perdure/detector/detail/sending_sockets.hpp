@@ -7,6 +7,7 @@
 #include <perdure/detail/hide_qt_macros.hpp>
 // Qt's macros are hidden until the end of this file.
 
+#include <perdure/detail/new_shared.hpp>
 #include <perdure/detector/heartbeat_options.hpp>
 #include <perdure/error.hpp>
 #include <perdure/world/concepts.hpp>
@@ -52,8 +53,7 @@ public:
         if (ec)
             return;
         if (on_closed_port)
-            on_closed_port_ =
-                std::make_shared<std::function<void(endpoint const&)>>(on_closed_port);
+            on_closed_port_ = new_shared<std::function<void(endpoint const&)>>(on_closed_port);
         watch(main_);
         if (receivers.empty())
             return;

@@ -256,6 +256,21 @@ template <class World>
 void look_up(World const& world, std::string const& host, std::string const& port,
              std::unique_ptr<resolve_operation>);
 
+/// Only looks up names, and makes no streams, so that a program without TCP does not compile it.
+template <class World>
+struct names_adapter final : streams_inside {
+    explicit names_adapter(World w) : world(std::move(w)) {}
+    void resolve(std::string const& host, std::string const& port,
+                 std::unique_ptr<resolve_operation> o) const override
+    {
+        look_up(world, host, port, std::move(o));
+    }
+    std::unique_ptr<stream_inside> make_stream() const override { return nullptr; }
+    std::unique_ptr<acceptor_inside> make_acceptor() const override { return nullptr; }
+
+    World world;
+};
+
 template <class World>
 struct streams_adapter final : streams_inside {
     explicit streams_adapter(World w) : world(std::move(w)) {}

@@ -8,6 +8,7 @@
 // Qt's macros are hidden until the end of this file.
 
 #include <perdure/config.hpp>
+#include <perdure/detail/new_shared.hpp>
 
 #include <boost/asio/execution_context.hpp>
 
@@ -71,7 +72,7 @@ public:
 
     explicit gate_service(asio::execution_context& context) : service(context) {}
 
-    std::shared_ptr<caller_gate> const gate = std::make_shared<caller_gate>();
+    std::shared_ptr<caller_gate> const gate = new_shared<caller_gate>();
 
 private:
     void shutdown() override {}

@@ -80,6 +80,10 @@ public:
     lane() = default;
     /// A lane on an executor for blocking work.
     explicit lane(asio::any_io_executor blocking) : blocking_(std::move(blocking)) {}
+    /// The same with a function that starts work on another thread. Converting a new type of
+    /// executor to any_io_executor costs the compiler 200 functions.
+    using launcher = void (*)(plain_function);
+    explicit lane(launcher launch) : launch_(launch) {}
     ~lane() { stop(); }
 
     bool runs_on(asio::any_io_executor const& e) const noexcept { return blocking_ == e; }
@@ -205,11 +209,13 @@ private:
 
     void wake(std::unique_lock<std::mutex>& lock)
     {
-        if (!blocking_ && !thread_.joinable())
+        if (!blocking_ && !launch_ && !thread_.joinable())
             start_thread();
         lock.unlock();
         if (blocking_)
             run_on(blocking_, borrowed_run{shared_from_this()});
+        else if (launch_)
+            launch_(borrowed_run{shared_from_this()});
         else
             wake_.notify_one();
     }
@@ -229,7 +235,7 @@ private:
     {
         // The program's signals are for the program's threads.
         quiet_thread const guard;
-        thread_ = std::thread([this] { run_thread(); });
+        thread_ = std::thread(plain_function([this] { run_thread(); }));
         name_thread(thread_, "perdure-flusher");
     }
 
@@ -329,6 +335,7 @@ private:
     static constexpr std::chrono::microseconds patience{100};
 
     asio::any_io_executor blocking_;
+    launcher launch_ = nullptr;
     std::mutex mutex_;
     std::atomic<bool> asked_{false}; // Since look_out() last looked; written under the lock.
     std::condition_variable wake_;   // of the own thread
@@ -384,7 +391,9 @@ public:
     /// May be null.
     file_remover* remover() const noexcept { return remover_.get(); }
 
-    std::shared_ptr<lane> make_lane(asio::any_io_executor blocking)
+    /// Takes an executor or a lane::launcher.
+    template <class Blocking = asio::any_io_executor>
+    std::shared_ptr<lane> make_lane(Blocking blocking)
     {
         auto made = new_shared<lane>(std::move(blocking));
         std::lock_guard lock(mutex_);

@@ -15,9 +15,22 @@ any_world make_system_world(asio::any_io_executor executor)
 }
 
 template <class World>
+any_world make_system_files(asio::any_io_executor executor)
+{
+    World const world(std::move(executor));
+    return {world.get_executor(), new_shared<untimed_adapter<World, true>>(world)};
+}
+
+template <class World>
 std::shared_ptr<streams_inside const> make_system_streams(asio::any_io_executor executor)
 {
     return erase_streams(World(std::move(executor)));
+}
+
+template <class World>
+std::shared_ptr<streams_inside const> make_system_names(asio::any_io_executor executor)
+{
+    return new_shared<names_adapter<World>>(World(std::move(executor)));
 }
 
 template <class World>

@@ -7,6 +7,7 @@
 #include <perdure/detail/hide_qt_macros.hpp>
 // Qt's macros are hidden until the end of this file.
 
+#include <perdure/detail/fifo.hpp>
 #include <perdure/error.hpp>
 #include <perdure/world/detail/any_streams.hpp>
 #include <perdure/world/detail/file_job.hpp>
@@ -25,7 +26,6 @@
 #include <string>
 #include <system_error>
 #include <utility>
-#include <vector>
 
 namespace perdure::detail {
 
@@ -34,7 +34,10 @@ namespace perdure::detail {
  * The system may take many seconds for a name, and cannot be stopped. So each name has a thread
  * meanwhile, and holds up no other. Concurrent requests for one name share a lookup, so there are
  * never more threads than names.
+ *
+ * It is a template so that only programs that look up names compile it.
  */
+template <class = void>
 class name_lookups final : public asio::execution_context::service {
 public:
     using key_type = name_lookups;
@@ -75,7 +78,7 @@ private:
     struct nothing {}; // Such a job needs no files.
     struct lookup {
         std::shared_ptr<lane> thread;
-        std::vector<std::unique_ptr<resolve_operation>> waiting;
+        fifo<std::unique_ptr<resolve_operation>> waiting;
     };
 
     static endpoints ask_system(name const& n, error_code& ec)
@@ -91,7 +94,7 @@ private:
         auto l = std::move(in_flight_.extract(n).mapped());
         lock.unlock();
         for (auto& o : l.waiting) {
-            o->result = found;
+            o->result = endpoints(found);
             auto const executor = o->executor;
             run_on(executor, [o = std::move(o), ec]() mutable { o.release()->complete(ec); });
         }
@@ -119,7 +122,7 @@ void look_up(World const& world, std::string const& host, std::string const& por
              std::unique_ptr<resolve_operation> o)
 {
     asio::any_io_executor const home = world.get_executor();
-    asio::use_service<name_lookups>(asio::query(home, asio::execution::context))
+    asio::use_service<name_lookups<>>(asio::query(home, asio::execution::context))
         .add(home, host, port, std::move(o));
 }
 

@@ -56,15 +56,16 @@ struct system_threads {
     template <class F>
     void execute(F f) const
     {
-        start(std::make_shared<plain_function>(std::move(f)));
+        start(std::move(f));
     }
     bool operator==(system_threads const&) const noexcept = default;
 
-private:
     // Work gets its own thread if the pool is full, because other jobs may block for hours. The same
     // holds during exit, when Asio may destroy its pool before the program's global objects.
-    static void start(std::shared_ptr<plain_function> f)
+    template <class = void> // Only programs with files compile it.
+    static void start(plain_function work)
     {
+        auto f = new_shared<plain_function>(std::move(work));
 #if defined(_WIN32)
         // With MinGW's pthreads, Asio cannot count the processors, and starts two threads.
         static unsigned const pool_size = 2;
@@ -77,7 +78,7 @@ private:
 
         if (++in_pool > pool_size || is_exiting) {
             try {
-                std::thread([f] { (*f)(); }).detach();
+                std::thread(plain_function([f] { (*f)(); })).detach();
                 --in_pool;
                 return;
             } catch (std::system_error const&) { // No thread can start, so it waits for the pool.
@@ -94,10 +95,10 @@ private:
     }
 };
 
-/// Without its files if `Files` is false: then they are not compiled.
+/// A World without its timers, and without its files if `Files` is false. Those are not compiled.
 template <class World, bool Files>
-struct world_adapter final : world_inside {
-    explicit world_adapter(World w) : world(std::move(w)) {}
+struct untimed_adapter : world_inside {
+    explicit untimed_adapter(World w) : world(std::move(w)) {}
     time_point now() const override
     {
         if constexpr (has_time<World>)
@@ -144,13 +145,7 @@ struct world_adapter final : world_inside {
                 },
                 std::move(done));
     }
-    std::unique_ptr<timer_inside> make_timer() const override
-    {
-        if constexpr (has_time<World>)
-            return std::unique_ptr<timer_inside>(new timer_adapter<World>(world));
-        else
-            return nullptr;
-    }
+    std::unique_ptr<timer_inside> make_timer() const override { return nullptr; }
     bool lets_threads_wait() const override { return blocks_threads<World>; }
     bool blocks_loop() const override
     {
@@ -161,15 +156,39 @@ struct world_adapter final : world_inside {
     }
     std::shared_ptr<world_inside const> apart() const override
     {
-        if constexpr (Files && blocks_threads<World> &&
-                      std::constructible_from<World, asio::any_io_executor, asio::any_io_executor>)
-            return new_shared<world_adapter>(
-                World(world.get_executor(), asio::any_io_executor(system_threads())));
-        else
+        return apart_as<untimed_adapter>();
+    }
+
+    template <class Adapter>
+    std::shared_ptr<world_inside const> apart_as() const
+    {
+        if constexpr (!Files || !blocks_threads<World> ||
+                      !std::constructible_from<World, asio::any_io_executor, asio::any_io_executor>)
             return nullptr;
+        else if constexpr (requires { with_launcher(world, nullptr); })
+            return new_shared<Adapter>(with_launcher(world, &system_threads::start<>));
+        else
+            return new_shared<Adapter>(
+                World(world.get_executor(), asio::any_io_executor(system_threads())));
     }
 
     World world;
+};
+
+template <class World, bool Files>
+struct world_adapter final : untimed_adapter<World, Files> {
+    using untimed_adapter<World, Files>::untimed_adapter;
+    std::unique_ptr<timer_inside> make_timer() const override
+    {
+        if constexpr (has_time<World>)
+            return std::unique_ptr<timer_inside>(new timer_adapter<World>(this->world));
+        else
+            return nullptr;
+    }
+    std::shared_ptr<world_inside const> apart() const override
+    {
+        return this->template apart_as<world_adapter>();
+    }
 };
 
 /// A World with files as an any_world. Without time its clock stands still, and it has no timers.
@@ -188,7 +207,7 @@ any_world erase_with_datagrams(World world)
     static_assert(has_time<World> && has_datagrams<World>,
                   "a World with time and datagrams is needed here");
     any_world const timed(world.get_executor(), new_shared<world_adapter<World, false>>(world));
-    return timed.with(std::make_shared<datagrams_adapter<World>>(std::move(world)));
+    return timed.with(new_shared<datagrams_adapter<World>>(std::move(world)));
 }
 
 } // namespace perdure::detail

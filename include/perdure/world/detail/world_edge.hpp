@@ -65,6 +65,19 @@ any_world erase_source(Source&& source)
         return erase(World(std::forward<Source>(source)));
 }
 
+template <class World>
+any_world make_system_files(asio::any_io_executor);
+
+/// As erase_source, for a driver that makes no timer. The real World's timers are not compiled.
+template <class World, class Source>
+any_world erase_source_without_timers(Source&& source)
+{
+    if constexpr (std::same_as<World, system_world> && real_source<Source>)
+        return make_system_files<World>(executor_of_source(std::forward<Source>(source)));
+    else
+        return erase(World(std::forward<Source>(source)));
+}
+
 /// The streams of the real World on an executor.
 template <class World>
 std::shared_ptr<streams_inside const> make_system_streams(asio::any_io_executor);
@@ -85,6 +98,19 @@ std::shared_ptr<streams_inside const> streams_of(Source&& source)
 {
     if constexpr (std::same_as<World, system_world> && real_source<Source>)
         return make_system_streams<World>(executor_of_source(source));
+    else
+        return erase_streams<World>(World(source));
+}
+
+template <class World>
+std::shared_ptr<streams_inside const> make_system_names(asio::any_io_executor);
+
+/// As streams_of, for a driver that only looks up names. It must not make a stream or an acceptor.
+template <class World, class Source>
+std::shared_ptr<streams_inside const> names_of(Source&& source)
+{
+    if constexpr (std::same_as<World, system_world> && real_source<Source>)
+        return make_system_names<World>(executor_of_source(source));
     else
         return erase_streams<World>(World(source));
 }

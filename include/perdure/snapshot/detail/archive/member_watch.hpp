@@ -9,6 +9,8 @@
 #include <perdure/snapshot/detail/archive/class_checks.hpp>
 #include <perdure/snapshot/detail/archive/member_kind.hpp>
 #if PERDURE_SNAPSHOT_BODIES
+#include <perdure/detail/id_map.hpp>
+#include <perdure/detail/new_shared.hpp>
 #include <perdure/snapshot/detail/archive/field_list.hpp>
 #include <perdure/world/detail/explained.hpp>
 
@@ -22,7 +24,6 @@
 #include <cstdint>
 #include <map>
 #include <memory>
-#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -44,8 +45,8 @@ class field_list;
  */
 class member_watch {
 public:
-    /// Where a `serialize` has found a value outside its object, and the value's offset in the archive.
-    using place = std::pair<std::uint64_t, void const volatile*>;
+    /// The offset in the archive, and the address, of a value that a `serialize` has found outside its object.
+    using place = std::pair<std::uint64_t, std::uintptr_t>;
     /// Calls `class_checks::serialize` with an archive that writes into the list.
     using field_lister = void (*)(class_checks const&, void const* object, unsigned version,
                                   class_versions const* readers, field_list&);
@@ -144,6 +145,7 @@ public:
     using field_key = std::pair<std::size_t, std::uint64_t>;
 
     struct known_class {
+        class_checks* checks = nullptr;
         std::uint64_t objects = 0;
         totals original, copy;
 
@@ -152,7 +154,7 @@ public:
         bool has_fields = false;
         class_versions readers;
         std::vector<std::size_t> old_offsets;
-        std::multiset<field_key> initial;
+        std::vector<field_key> initial;               ///< Sorted.
         std::multimap<field_key, std::string> filled; ///< With their names. The copy removes them.
     };
     struct open_object {
@@ -211,13 +213,17 @@ public:
                     known.old_offsets.push_back(f.offset);
             initial_object const second(o.checks->make(), o.checks->destroy);
             for (auto const& f : fields_of(o, second.get(), newest, known))
-                known.initial.emplace(f.offset, f.digest);
+                known.initial.emplace_back(f.offset, f.digest);
+            std::sort(known.initial.begin(), known.initial.end());
         }
-        auto initial = known.initial;
+        auto const& initial = known.initial;
+        std::vector<std::size_t> matched(initial.size() + 1); // At the first of equal keys.
         for (auto& f : fields_of(o, o.address, newest, known)) {
             field_key const key(f.offset, f.digest);
-            if (auto const same = initial.find(key); same != initial.end())
-                initial.erase(same);
+            auto const first = static_cast<std::size_t>(
+                std::lower_bound(initial.begin(), initial.end(), key) - initial.begin());
+            if (auto const i = first + matched[first]; i < initial.size() && initial[i] == key)
+                ++matched[first];
             else if (!is_copy)
                 known.filled.emplace(key, std::move(f.name));
             else if (auto const kept = known.filled.find(key); kept != known.filled.end())
@@ -246,7 +252,7 @@ public:
         return 0;
     }
 
-    std::map<class_checks*, known_class> classes;
+    id_map<std::uintptr_t, known_class> classes; ///< By the address of their checks.
     std::vector<open_object> open;
     std::vector<place> places;
     bool is_copy = false;
@@ -255,9 +261,10 @@ public:
 PERDURE_DECL bool member_watch::begin_object(object const& o, std::uint32_t depth)
 {
     if (!notes_)
-        notes_ = std::make_shared<notes>();
+        notes_ = new_shared<notes>();
     auto& n = *notes_;
-    auto& known = n.classes[o.checks];
+    auto& known = n.classes[reinterpret_cast<std::uintptr_t>(o.checks)];
+    known.checks = o.checks;
     ++known.objects;
     auto const is_among = [&](std::uint64_t first) {
         return !is_snapshot_ || n.is_copy || known.objects <= first;
@@ -292,7 +299,7 @@ PERDURE_DECL void member_watch::pass(passed_value const& value, std::uint64_t of
             if (auto const& m = o.list.members[i]; offset_in(m.address, value.place) < m.size)
                 notes::see(*o.checks, i);
     } else if (is_snapshot_ && !n.is_copy && n.places.size() != notes::places_max) {
-        n.places.emplace_back(offset, value.place);
+        n.places.emplace_back(offset, reinterpret_cast<std::uintptr_t>(value.place));
     }
     if (++o.calls == notes::calls_max && is_snapshot_ && !n.is_copy)
         end_object(depth);
@@ -311,10 +318,11 @@ PERDURE_DECL std::uint32_t member_watch::depth() const noexcept
 
 PERDURE_DECL bool member_watch::finds_doubts() const noexcept
 {
-    return std::ranges::any_of(notes_->classes, [](auto const& c) {
-        return !c.second.filled.empty() || (c.second.original.objects != 0 &&
-                                            c.first->unseen.load(std::memory_order_relaxed) != 0);
-    });
+    for (auto const& [address, known] : notes_->classes)
+        if (!known.filled.empty() || (known.original.objects != 0 &&
+                                      known.checks->unseen.load(std::memory_order_relaxed) != 0))
+            return true;
+    return false;
 }
 
 PERDURE_DECL void member_watch::begin_copy() noexcept
@@ -328,7 +336,8 @@ PERDURE_DECL void member_watch::refuse_losses() const
         throw boost::system::system_error(
             explained(why, text + ", or mark it with perdure::unsaved"));
     };
-    for (auto const& [checks, known] : notes_->classes) {
+    for (auto const& [address, known] : notes_->classes) {
+        auto* const checks = known.checks;
         auto const name = [type = checks->type] { return boost::core::demangle(type->name()); };
         if (!known.filled.empty())
             refuse(errc::unsupported_version,
@@ -347,7 +356,7 @@ PERDURE_DECL void member_watch::refuse_losses() const
 PERDURE_DECL std::vector<member_watch::place> member_watch::places() const
 {
     auto all = notes_ ? notes_->places : std::vector<place>();
-    std::ranges::sort(all, {}, &place::first);
+    std::sort(all.begin(), all.end());
     return all;
 }
 

@@ -92,15 +92,20 @@ public:
     /// The same names in another order. That does no harm while their values are equal.
     shape_change other_order() const
     {
-        if (!std::ranges::is_permutation(saved_, loaded_, {}, &member_shape::name,
-                                         &member_shape::name))
+        if (!std::is_permutation(saved_.begin(), saved_.end(), loaded_.begin(), loaded_.end(),
+                                 [](auto const& a, auto const& b) { return a.name == b.name; }))
             return {};
         std::vector<std::size_t> moved;
         for (std::size_t i = 0; i != loaded_.size(); ++i)
             if (loaded_[i].name != saved_[i].name && loaded_[i].name != 0)
                 moved.push_back(i);
         auto const& members = object_.members;
-        auto const any = [&moved](auto is_so) { return std::ranges::any_of(moved, is_so); };
+        auto const any = [&moved](auto is_so) {
+            for (auto const i : moved)
+                if (is_so(i))
+                    return true;
+            return false;
+        };
         if (moved.size() < 2 || any([&](std::size_t i) { return members[i].is_converted(); }))
             return {};
         return {member(moved[0]) + " and " + member(moved[1]) + " were saved in another order",

@@ -108,7 +108,7 @@ PERDURE_DECL trial_watch::trial_watch(byte_source& source, std::uintptr_t stack_
             return 0;
         },
         this);
-    std::ranges::sort(statics_);
+    std::sort(statics_.begin(), statics_.end());
 #endif
     context_of(source).trial = this;
 }
@@ -128,18 +128,17 @@ PERDURE_DECL void trial_watch::check(void const volatile* place, std::uint64_t o
 PERDURE_DECL bool trial_watch::is_static(void const volatile* place) const noexcept
 {
     auto const address = reinterpret_cast<std::uintptr_t>(place);
-    auto const next = std::ranges::upper_bound(statics_, std::pair(address, UINTPTR_MAX));
+    auto const next =
+        std::lower_bound(statics_.begin(), statics_.end(), std::pair(address, UINTPTR_MAX));
     return next != statics_.end() && next->second <= address;
 }
 
 PERDURE_DECL bool trial_watch::is_shared(void const volatile* place,
                                          std::uint64_t offset) const noexcept
 {
-    auto const same = std::ranges::equal_range(saved_, offset, {}, &member_watch::place::first);
-    if (std::ranges::find(same, place, &member_watch::place::second) == same.end())
-        return false;
     auto const address = reinterpret_cast<std::uintptr_t>(place);
-    return address < stack_address() || address > stack_base_;
+    return std::binary_search(saved_.begin(), saved_.end(), member_watch::place(offset, address)) &&
+           (address < stack_address() || address > stack_base_);
 }
 #endif
 

@@ -16,7 +16,6 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
-#include <map>
 #include <memory>
 #include <set>
 #include <utility>
@@ -78,7 +77,7 @@ class chunk_sharing {
 public:
     /// What a store holds: sizes of packs and ids of snapshots.
     struct contents {
-        std::map<std::uint64_t, std::uint64_t> packs;
+        id_map<std::uint64_t, std::uint64_t> packs;
         std::set<std::uint64_t> snapshots;
         std::uint64_t newest_aside = 0;
     };
@@ -100,7 +99,7 @@ public:
         BOOST_ASSERT(base_ && references_.contains(base_id_));
         auto usable = new_shared<shared_chunks>(*base_);
         // What is not there any more cannot be shared; what is mostly garbage should not be for long.
-        std::map<std::uint64_t, std::uint64_t> live;
+        id_map<std::uint64_t, std::uint64_t> live;
         std::erase_if(usable->chunks, [&](auto const& entry) {
             auto const& c = entry.second;
             auto const end = c.offset + snapshot_format::frame_size + c.stored_size;
@@ -183,7 +182,7 @@ private:
     /// Leaves room for a new pack, which takes the chunks of the dropped ones. It also drops each
     /// pack that is no larger than those together, so that a chunk is seldom written again.
     /// @param live  the bytes in use, by pack
-    static void drop_smallest(std::map<std::uint64_t, std::uint64_t>& live)
+    static void drop_smallest(id_map<std::uint64_t, std::uint64_t>& live)
     {
         for (std::uint64_t dropped = 0; !live.empty();) {
             auto const smallest = std::min_element(

@@ -10,7 +10,6 @@
 #include <algorithm>
 #include <charconv>
 #include <cstdint>
-#include <map>
 #include <set>
 #include <string>
 #include <string_view>
@@ -29,7 +28,7 @@ struct snapshot_listing {
     static constexpr std::uint64_t id_max = std::uint64_t{1} << 62;
 
     id_map<std::uint64_t, entry> ids;
-    std::map<std::uint64_t, std::uint64_t> packs; ///< With their sizes.
+    id_map<std::uint64_t, std::uint64_t> packs; ///< With their sizes.
     std::uint32_t aside = 0;
     std::uint64_t newest_aside = 0;
     std::uint64_t newest = 0; ///< The greatest id of any object.
