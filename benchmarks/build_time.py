@@ -100,16 +100,32 @@ def measure_beside_go(project: Path) -> dict[str, list[float]]:
     return samples
 
 
+def measure_components(compiler: str) -> dict[str, list[float]]:
+    sources = {"a plain Asio program: a coroutine, a timer and UDP": "tests/headers/plain_udp.cpp"}
+    sources |= {f"`{name}.cpp`": f"examples/1_tutorial/{name}.cpp" for name in ("detector", "snapshot", "wal")}
+    samples: dict[str, list[float]] = defaultdict(list)
+    for title, source in [*sources.items()] * EDITS:
+        samples[title].append(run(compiler, "-std=c++20", "-Iinclude", "-c", source, "-o", os.devnull))
+        print(f"{title}: {samples[title][-1]:.1f} s", file=sys.stderr)
+    return samples
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--compiler", default="g++")
-    parser.add_argument("--beside-go", action="store_true", help="only an edit of a group's program, beside one on hashicorp/raft")
+    choice = parser.add_mutually_exclusive_group()
+    choice.add_argument("--components", action="store_true", help="only compile the components' tutorials, from headers alone")
+    choice.add_argument("--beside-go", action="store_true", help="only an edit of a group's program, beside one on hashicorp/raft")
     given = parser.parse_args()
     run("bash", "-c", "source scripts/system.sh; refresh_package_lists; need_build_tools; install_needed")
-    with tempfile.TemporaryDirectory() as place:
-        samples = (measure_beside_go if given.beside_go else measure)(configure(Path(place), given.compiler))
+    if given.components:
+        samples = measure_components(given.compiler)
+    else:
+        with tempfile.TemporaryDirectory() as place:
+            samples = (measure_beside_go if given.beside_go else measure)(configure(Path(place), given.compiler))
     plain = statistics.median(next(iter(samples.values())))
-    print("| compiling and linking | runs | processor seconds, median | times the plain program |\n|---|---|---|---|")
+    work = "compiling" if given.components else "compiling and linking"
+    print(f"| {work} | runs | processor seconds, median | times the plain program |\n|---|---|---|---|")
     for title, seconds in samples.items():
         median = statistics.median(seconds)
         print(f"| {title} | {len(seconds)} | {median:.1f} | {median / plain:.1f} |")
