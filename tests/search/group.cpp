@@ -729,7 +729,6 @@ private:
             };
             if (!poll(is_noticed, recovery_time()))
                 fail("a wrong program is not noticed;", statuses());
-            pass(2s); // Until the verdict is on its disk, its own digests refuse the right program.
             if (random_.chance(0.5))
                 wipe(m);
             m.may_stop = false;
@@ -878,6 +877,7 @@ private:
         auto const dials =
             !faulty.is_open || fault_ == lasting_fault::cut_off || !neighbours_.empty();
         std::size_t allowed = dials ? 128'000 : 10'000;
+        pass(1ms); // The last calls are made.
         for (int rises = 0; heap_bytes() != 0; allowed *= 2) {
             // A vector that has grown since the fault began doubles within this time.
             auto const end = now() + (now() - fault_began_);
@@ -888,6 +888,9 @@ private:
                 last = resting_heap();
                 lowest = std::min(lowest, last);
             }
+            // A connection keeps the buffer of a long message until its next heartbeat.
+            while (last > lowest + allowed && now() < end + 1400ms)
+                last = std::max(lowest, std::min(last, resting_heap()));
             auto rise = last - lowest;
             note("  the heap has risen by ", rise);
             // A timer can begin a snapshot of each state, which holds a chunk while the disk stalls.
