@@ -13,6 +13,7 @@
 #include <boost/serialization/array_wrapper.hpp>
 #include <boost/serialization/traits.hpp>
 
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -83,7 +84,7 @@ struct pointing_account {
 /// A machine whose process is killed after each life.
 template <class Account = charging_account>
 struct bank_machine : simulated_group<> {
-    bank_machine()
+    explicit bank_machine(simulation::options const& o = {}) : simulated_group(1, o)
     {
         charging_account::fee = 0;
         machines.add("a", [this](simulation::world const& w) {
@@ -214,6 +215,43 @@ TEST_CASE("skips: only the first rebuild replays a long log", "[durable][sim]")
     REQUIRE(m.pay(-3 * count) == errc::apply_threw);
     CHECK(pointing_account::applied == (has_snapshots ? 1 : count + 1));
     CHECK(m.state->state().own.coins == count);
+}
+
+TEST_CASE("skips: bad requests that all differ leave most of the time to the others",
+          "[durable][sim]")
+{
+    simulation::options slow;
+    slow.disk.sync_min = 100ms; // So a good command takes as long as a rebuild.
+    long good = 0, bad = 0;
+    error_code ended;
+    bank_machine<> m(slow);
+    REQUIRE(!m.restart());
+    std::function<void(bool)> call = [&](bool is_bad) {
+        m.state->async_execute(is_bad ? -++bad : 1, [&, is_bad](error_code ec, receipt const&) {
+            if (ec == (is_bad ? errc::apply_threw : error_code()) && !ended)
+                return call(is_bad);
+            ended = ended ? ended : ec;
+        });
+        good += is_bad ? 0 : 1;
+    };
+    call(false);
+    call(true);
+    m.machines.run_for(100s);
+    CHECK(!ended);
+    CHECK(good > 750); // Of 1,000 without bad requests.
+    CHECK(bad > 30);
+    CHECK(bad < 120);
+
+    // An error that waits does not outlast a close.
+    ended = errc::closed;
+    std::vector<error_code> errors;
+    for (long i = 1; i <= 20; ++i)
+        m.state->async_execute(-1000 * i,
+                               [&](error_code ec, receipt const&) { errors.push_back(ec); });
+    m.machines.run_for(5s);
+    REQUIRE(errors.size() < 20);
+    REQUIRE(!m.error_of([&](auto done) { m.state->async_close(done); }));
+    CHECK(errors == std::vector<error_code>(20, errc::apply_threw));
 }
 
 TEST_CASE("replay: the hash of a result ignores orders, addresses and rounding",

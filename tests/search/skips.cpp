@@ -126,6 +126,8 @@ private:
             reached(text(e.kind));
             if (e.kind == perdure::durable_event_kind::stopped)
                 stopped(n, e.detail);
+            require(e.detail.find("came to another result") == std::string::npos,
+                    "members with equal programs report a difference");
         };
         auto const opened = [this, &n](error_code ec, auto const& report) {
             note("  ", n.host->name, " opens: ", report);

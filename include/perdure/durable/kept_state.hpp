@@ -152,7 +152,8 @@ public:
     }
 
     /// The state after the last command that was applied here. A group's member may lag, but is
-    /// never wrong. The state changes between handlers, never during one.
+    /// never wrong. The state changes between handlers, never during one. After an `apply` has thrown,
+    /// it may be half changed until its rebuild, for which async_query waits; see state_machine.
     State const& state() const noexcept
     {
         static_assert(!database_state<State>,

@@ -50,7 +50,8 @@ namespace perdure {
  *  basic_commands, basic_kept_state and group_member for its functions.
  *
  *  @par Commands       A command takes effect once, whatever happens to messages and leaders, as
- *                      long as this member runs. Handlers run in the order of the calls. These
+ *                      long as this member runs. Handlers run in the order of the calls, unless
+ *                      `apply` throws; see state_machine. These
  *                      errors mean no effect: unavailable: no majority could be reached in time, or
  *                      this member was removed; too_large; overloaded; unsupported_version: a
  *                      member has an older program. timed_out: it left this member and may have

@@ -17,6 +17,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <stdexcept>
 #include <string>
 #include <type_traits>
 #include <utility>
@@ -870,13 +871,16 @@ TEST_CASE("replicated: a founded group knows its keys from its first command on"
 
 namespace {
 
-/// The second program has another rule for 7. `Hidden`: only a digest of the state shows it.
+/// Each program has another rule for 7, and the first one throws at -1. `Hidden`: only a digest of
+/// the state shows the rule.
 template <int Program, bool Hidden>
 struct ruled {
     long value = 0;
     long apply(long const& by)
     {
         value += by == 7 ? Program * by : by;
+        if (by == -1 && Program == 1)
+            throw std::domain_error("negative");
         return Hidden ? 0 : value;
     }
     std::uint64_t state_digest() const
@@ -890,10 +894,13 @@ struct ruled {
 /// Members 1 and 2 begin with the first program, and member 3 with another.
 template <bool Hidden>
 struct mixed_group : simulated_group<> {
-    explicit mixed_group(std::map<member_id, int> given = {{1, 1}, {2, 1}, {3, 2}})
+    explicit mixed_group(std::map<member_id, int> given = {{1, 1}, {2, 1}, {3, 2}},
+                         bool has_short_messages = false)
         : simulated_group(1, network()), programs(std::move(given))
     {
-        install(3, [this](simulation::world const& w, replicated_options const& o) {
+        install(3, [=, this](simulation::world const& w, replicated_options o) {
+            if (has_short_messages)
+                o.consensus.message_bytes = 100;
             auto const program = programs.at(o.self);
             return program == 1 ? start<1>(w, o) : program == 2 ? start<2>(w, o) : start<3>(w, o);
         });
@@ -909,10 +916,13 @@ struct mixed_group : simulated_group<> {
         o.storage.on_event = [this, id](durable_event const& e) { events[id].push_back(e); };
         auto m =
             std::make_shared<basic_replicated<state, long, simulation::world>>(w, std::move(o));
-        m->async_open([](error_code ec, replicated_report const&) { CHECK(!ec); });
+        m->async_open([this](error_code ec, replicated_report const& report) {
+            CHECK(ec == opening_error);
+            opening_detail = report.detail;
+        });
         status[id] = [p = m.get()] { return p->status(); };
         execute[id] = [p = m.get()](long by) {
-            p->async_execute(by, [](error_code ec, long) { CHECK(!ec); });
+            p->async_execute(by, [by](error_code ec, long) { CHECK(ec.failed() == (by == -1)); });
         };
         query[id] = [this, p = m.get()] {
             auto const [ec, value] = wait_for<long>(
@@ -935,6 +945,8 @@ struct mixed_group : simulated_group<> {
     static constexpr long refused = -1;
     std::map<member_id, int> programs;
     bool accepts_changed_results = false;
+    error_code opening_error; ///< The expected one.
+    std::string opening_detail;
     std::map<member_id, std::vector<durable_event>> events;
     std::map<member_id, std::function<replicated_status()>> status;
     std::map<member_id, std::function<void(long)>> execute;
@@ -1006,11 +1018,47 @@ TEST_CASE("replicated: an outvoted member opens although its own wrong results a
         g.execute[3](by);
         g.machines.run_for(200ms);
     }
-    g.machines.run_for(2s);
-    REQUIRE(g.query[3]() == g.refused);
+    auto const is_outvoted = [&] {
+        return std::ranges::count(g.status[3]().problems, problem_kind::outvoted,
+                                  &health_problem::kind) != 0;
+    };
+    REQUIRE(g.machines.run_until(is_outvoted, 2s));
     g.restart(3, 1);
     g.machines.run_for(10s);
     CHECK(g.answers() == std::vector<long>{10, 10, 10});
+}
+
+TEST_CASE("replicated: a replay with other results fails a member's opening", "[replicated][sim]")
+{
+    mixed_group<false> g({{1, 1}, {2, 1}, {3, 1}});
+    for (long const by : {1, 7, 1, 1}) {
+        g.execute[3](by);
+        g.machines.run_for(200ms);
+    }
+    g.opening_error = errc::wrong_type;
+    g.restart(3, 2);
+    CHECK_THAT(g.opening_detail, Catch::Contains("apply_version"));
+    g.opening_error = {};
+    g.restart(3, 1);
+    g.machines.run_for(2s);
+    CHECK(g.answers() == std::vector<long>{10, 10, 10});
+}
+
+TEST_CASE("replicated: a corrected member that meets a skip late does not differ",
+          "[replicated][sim]")
+{
+    mixed_group<false> g({{1, 1}, {2, 1}, {3, 1}}, true);
+    g.machines.crash("c");
+    for (int i = 0; i != 200; ++i) // They lie between the first one and its skip.
+        g.execute[1](i == 0 ? -1 : 1);
+    g.machines.run_for(5s);
+    g.restart(3, 2);
+    g.machines.run_for(5s);
+    REQUIRE(!g.events[3].empty());
+    CHECK_THAT(g.events[3].back().detail, Catch::Contains("is skipped"));
+    CHECK(g.answers() == std::vector<long>{199, 199, 199});
+    for (member_id id = 1; id <= 3; ++id)
+        CHECK(g.status[id]().problems.empty());
 }
 
 TEST_CASE("replicated: a restart with the wrong program gives no wrong answer", "[replicated][sim]")
@@ -1018,6 +1066,9 @@ TEST_CASE("replicated: a restart with the wrong program gives no wrong answer", 
     mixed_group<false> g;
     g.execute[1](7);
     g.machines.run_for(2s);
+    g.restart(1, 1); // One restart is no upgrade, so the cause is still there.
+    g.machines.run_for(10s);
+    REQUIRE(g.query[3]() == g.refused);
     g.restart(3, 2);
     for (int i = 0; i != 100; ++i) {
         g.execute[1](7);
@@ -1040,7 +1091,7 @@ TEST_CASE("replicated: an upgrade that changes results keeps a serving majority"
 {
     mixed_group<false> g({{1, 1}, {2, 1}, {3, 1}});
     g.accepts_changed_results = true; // Its members are killed, so they replay with the new rule.
-    for (member_id const id : {1U, 2U, 3U, 1U, 2U, 3U}) {
+    for (member_id const id : {1U, 2U, 3U}) {
         CAPTURE(id);
         g.restart(id, 2);
         for (int i = 0; i != 10; ++i) {

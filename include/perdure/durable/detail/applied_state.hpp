@@ -99,6 +99,9 @@ public:
     bool will_skip(position at) const { return !skips_.empty() && skips_.contains(at); }
     /// Whether it has skipped that command, and has not passed its skip_record yet.
     bool has_skipped(position at) const { return sessions_.skipped().contains(at); }
+    /// Whether it is between a skipped command and its skip_record. A corrected program that has
+    /// not seen that record has other results here, until its rebuild. So they prove nothing.
+    bool is_before_skip() const noexcept { return !sessions_.skipped().empty(); }
     /// Whether the last record was a command that it has skipped.
     bool is_skipped() const noexcept { return is_skipped_; }
     /// Whether a skip could take back the command that has broken the state.
@@ -179,6 +182,7 @@ public:
         BOOST_ASSERT(whole() && at > reached_);
         reached_ = value_->changed_at = at;
         results_.restart(at);
+        sessions_.skipped().clear(); // Their skip records are lost.
         value_->raise_tokens(at);
         for (auto& [name, other] : value_->beside) {
             other->changed_at = at;
@@ -320,7 +324,7 @@ private:
         }
         if (!ec && !known)
             ec = errc::result_forgotten; // The result may reflect the command's own earlier effect.
-        if (!known)
+        if (!known || is_before_skip())
             results_.restart(reached_);
         if (!broken_)
             skip(reached_);

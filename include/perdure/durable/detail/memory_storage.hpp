@@ -129,6 +129,8 @@ private:
             error_code refused;
             state().apply_record(command, c.at, c.record, ec, reason, refused);
             if (refused) {
+                if (state().results().find_difference(c.at, c.record))
+                    parts().recovery.refuse(c.at, reason);
                 host.core->halt(ec = refused);
                 host.tell({durable_event_kind::stopped,
                            c.at,

@@ -62,6 +62,8 @@ public:
     std::uint64_t replayed_bytes() const noexcept { return replayed_bytes_; }
     std::uint64_t replayed_count() const noexcept { return replayed_count_; }
     std::chrono::nanoseconds replay_time() const noexcept { return replay_time_; }
+    /// Whether the log has digests that a replay may have to check.
+    bool has_digests() const noexcept { return has_digests_; }
     /// Whether a group continues this state.
     bool has_moved() const noexcept { return stored_.has_moved; }
     /// Whether the disk had no space for the manifest, and the log will not save it either.
@@ -415,6 +417,7 @@ private:
     void look_ahead(position at, std::span<std::byte const> record) override
     {
         has_late_skip_ = parts_.recovery.look_ahead(record) || has_late_skip_;
+        has_digests_ = has_digests_ || digest_in(record);
         parts_.state.results().check_up_to(parts_.checks_results() ? at : 0, parts_.author());
     }
 
@@ -480,6 +483,7 @@ private:
     std::size_t steps_begun_ = 0;
     std::size_t load_step_ = 0; ///< steps_begun_ while the snapshot is loaded.
     bool has_late_skip_ = false;
+    bool has_digests_ = false;
     position unapplied_from_ = 0;
     std::vector<std::pair<position, std::vector<std::byte>>> unapplied_;
 

@@ -123,18 +123,23 @@ public:
                       error_code& refused)
     {
         auto const ec = state_.replay(command, at, record, reason, refused);
-        if (refused) {
-            report.detail = "record " + std::to_string(at) + " of the log " + reason;
-            if (contains(options_.skip_commands, at))
-                report.detail += "; skip_commands named this position before it had this command, "
-                                 "so remove the file `skipped` to skip this one";
-            report.refused = at;
-        } else if (state_.is_skipped()) {
+        if (refused)
+            refuse(at, reason);
+        else if (state_.is_skipped())
             ++report.commands_skipped;
-        } else if (!skip_record_of(record)) {
+        else if (!skip_record_of(record))
             ++report.commands_replayed;
-        }
         return ec;
+    }
+
+    /// Reports the record at which the opening fails.
+    void refuse(position at, std::string const& why)
+    {
+        report.detail = "record " + std::to_string(at) + " of the log " + why;
+        if (contains(options_.skip_commands, at))
+            report.detail += "; skip_commands named this position before it had this command, "
+                             "so remove the file `skipped` to skip this one";
+        report.refused = at;
     }
 
 private:

@@ -184,6 +184,7 @@ public:
         if (auto const ec = core_.life().begin_closing())
             return refuse(who, ec);
         closers_.push_made(who);
+        skipper_.release_answers();
         saver_.on_closing();
         this->run();
     }
@@ -211,6 +212,7 @@ public:
         for (auto const& f : reads_.take_all())
             f(asio::error::operation_aborted);
         openers_.cancel_all();
+        skipper_.release_answers(true);
         callers_.abort_all();
         saver_.abandon();
         closers_.cancel_all();
@@ -231,7 +233,11 @@ public:
     {
         return core_.life().is(phase::initial) ? &parts_ : nullptr;
     }
-    void leave(named_types const& type) override { callers_.abort(type); }
+    void leave(named_types const& type) override
+    {
+        skipper_.release_answers();
+        callers_.abort(type);
+    }
 
     // -- commands, reads and snapshots
 
@@ -402,7 +408,10 @@ private:
         auto const& report = opening_.report();
         core_.on_opened(applied(), parts_.state.whole());
         parts_.storage->opened();
-        openers_.complete_all({}, report);
+        if (parts_.member && opening_.has_digests())
+            run_on(executor_, guard([this] { confirm_opening(); }));
+        else
+            openers_.complete_all({}, report);
         if (types().has_unused_slices && !types().snapshots_by_replay)
             tell({.kind = durable_event_kind::option_ignored,
                   .detail = "the state's slices() are never used, because it does not declare "
@@ -439,6 +448,23 @@ private:
             decided(batch);
     }
 
+    /// A member replays its log in its first step. Other results then fail its opening too.
+    void confirm_opening()
+    {
+        if (opening_.report().refused == 0 || !core_.life().is(phase::failed))
+            return openers_.complete_all({}, opening_.report());
+        log()->prepare_close();
+        [[maybe_unused]] auto const ec = core_.life().begin_closing();
+        this->run();
+    }
+    void answer_openers(error_code const& ec)
+    {
+        auto const& report = opening_.report();
+        bool const is_intact = ec == errc::no_good_snapshot && opening_.rejected_snapshot();
+        openers_.complete_all(
+            opening_error(ec, options().directory, report.log, report.detail, is_intact), report);
+    }
+
     void save_restored(std::vector<std::byte> log_metadata, callback const& done)
     {
         saver_.opened(opening_);
@@ -454,12 +480,8 @@ private:
     {
         parts_.state.clear();
         release([this, ec](error_code) {
-            auto const& report = opening_.report();
             core_.life().not_opened();
-            bool const is_intact = ec == errc::no_good_snapshot && opening_.rejected_snapshot();
-            openers_.complete_all(
-                opening_error(ec, options().directory, report.log, report.detail, is_intact),
-                report);
+            answer_openers(ec);
             tell_watchers();
             closers_.complete_all(errc::closed);
             tell_change(errc::closed);
@@ -474,6 +496,8 @@ private:
                 listener->closing();
         auto const closed = [this](error_code ec) {
             core_.life().closed();
+            if (!openers_.empty())
+                answer_openers(core_.life().failure());
             tell_watchers();
             closers_.complete_all(ec);
         };
@@ -692,24 +716,26 @@ private:
         core_.on_progress(applied(), parts_.state.whole());
         if (who && !request.command->key.text.empty()) // The table of keys may be full.
             parts_.refusals.count(request.command->outcome());
+        if (parts_.state.is_skipped() && (own || !c.record.empty()) && !has_ended())
+            return skipped(c.at, who, own, completed);
         if (who)
             completed.push_back(*who);
-        if (parts_.state.is_skipped() && (own || !c.record.empty()) && !has_ended())
-            return skipped(c.at, own, completed);
         if (!thrown)
             return;
         post(completed);
         threw(c.at, thrown);
     }
 
-    void skipped(position at, any_command* own, waiting_list& completed)
+    void skipped(position at, waiting_operation* who, any_command* own, waiting_list& completed)
     {
         saver_.on_skipped();
         auto const thrown = skipper_.take_thrown(at);
+        if (own && thrown)
+            own->conclude(code_of(thrown, errc::apply_threw));
+        if (who && !(thrown && skipper_.delay_answer(*who)))
+            completed.push_back(*who);
         if (!thrown)
             return;
-        if (own)
-            own->conclude(code_of(thrown, errc::apply_threw));
         post(completed);
         threw(at, thrown);
     }
@@ -739,6 +765,7 @@ private:
         case kind::read:
             return call_oldest(reads_, e.ec ? e.ec : log()->read_refusal());
         case kind::flushed:
+            skipper_.release_answers();
             return call_oldest(flushes_, e.ec);
         case kind::barrier:
             return call_oldest(barriers_, e.ec);

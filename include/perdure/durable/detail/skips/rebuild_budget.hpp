@@ -20,8 +20,11 @@ namespace perdure::detail {
 
 /* Keeps a repeated bad request from starving the other callers.
  *
- * Rebuilds may take a tenth of the time, after a first second. Beyond that, commands that equal one
- * that threw are refused before they reach the log. Other commands never are.
+ * Rebuilds may take a tenth of the time, after a first second. Beyond that, a command that threw
+ * gets its error only when the budget has recovered, which slows a caller whose requests all differ.
+ * Until then, commands that equal one that threw are refused before they reach the log.
+ *
+ * Other commands are never refused or delayed, because only `apply` can tell that they are bad.
  */
 class rebuild_budget {
 public:
@@ -35,7 +38,9 @@ public:
     /// This command has held the others back since then.
     void charge(std::uint32_t command, time_point since, time_point now)
     {
-        repaid_at_ = (std::max)(repaid_at_, since) + share * (now - since);
+        std::chrono::nanoseconds const cost = share * (now - since);
+        spent_until_ = (std::min)((std::max)(spent_until_, since - share * burst) + cost,
+                                  now + (std::max)(cost, debt_max));
         if (commands_.size() == commands_max)
             commands_.erase(commands_.begin());
         commands_.push_back(command);
@@ -44,7 +49,8 @@ public:
 
     /// Whether refuses() needs the time.
     bool is_spent() const noexcept { return is_spent_; }
-    void advance(time_point now) noexcept { is_spent_ = now + share * burst < repaid_at_; }
+    time_point spent_until() const noexcept { return spent_until_; }
+    void advance(time_point now) noexcept { is_spent_ = now < spent_until_; }
 
     bool refuses(std::span<std::byte const> record) const
     {
@@ -55,10 +61,12 @@ public:
 private:
     static constexpr int share = 10;
     static constexpr std::chrono::seconds burst{1};
+    /// A flood whose sender does not wait must not delay errors long after its end.
+    static constexpr std::chrono::nanoseconds debt_max = std::chrono::minutes(1);
     static constexpr std::size_t commands_max = 256;
 
     std::vector<std::uint32_t> commands_; ///< The last that threw.
-    time_point repaid_at_ = (time_point::min)();
+    time_point spent_until_ = (time_point::min)();
     bool is_spent_ = false;
 };
 

@@ -10,6 +10,7 @@
 #include <perdure/detail/new_shared.hpp>
 #include <perdure/detail/protocol_level.hpp>
 #include <perdure/detail/shortage.hpp>
+#include <perdure/durable/detail/skips/late_answers.hpp>
 #include <perdure/durable/detail/skips/skip_decision.hpp>
 #include <perdure/durable/detail/skips/state_rebuild.hpp>
 #include <perdure/durable/detail/state_core.hpp>
@@ -20,6 +21,7 @@
 
 #include <boost/asio/error.hpp>
 
+#include <algorithm>
 #include <chrono>
 #include <cstdint>
 #include <exception>
@@ -115,6 +117,24 @@ public:
     std::exception_ptr take_thrown(position at) noexcept
     {
         return at == held_ ? std::exchange(thrown_, nullptr) : nullptr;
+    }
+
+    /// Takes the caller of the command that has just been skipped, if rebuild_budget says so.
+    bool delay_answer(waiting_operation& who)
+    {
+        auto at = parts_.rebuilds.spent_until();
+        if (parts_.member)
+            at = (std::min)(at, after(since_, patience()));
+        if (at <= world_.now() || !core_.life().is(life_cycle::phase::open))
+            return false;
+        (late_ ? *late_ : late_.emplace(world_)).add(who, at);
+        return true;
+    }
+    /// See late_answers::release.
+    void release_answers(bool aborts = false)
+    {
+        if (late_)
+            late_->release(aborts);
     }
 
     /// Another member's snapshot will replace the state, so it needs no rebuild.
@@ -297,6 +317,7 @@ private:
     time_point since_{}, retry_at_{}, callers_time_out_at_{};
     std::chrono::nanoseconds last_pause_{};
     std::optional<alarm<World>> alarm_;
+    std::optional<late_answers<World>> late_;
 };
 
 } // namespace perdure::detail

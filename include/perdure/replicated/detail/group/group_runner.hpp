@@ -303,9 +303,8 @@ private:
                 files.remove(directory + '/' + name, ec); // If it stays, a restart costs a fetch.
                 files.sync_directory(directory, ec);
             },
-            this->on_loop([this](error_code ec) {
-                if (ec)
-                    core_.verdict().on_not_stored();
+            this->on_loop([this, is_removal = file.empty()](error_code ec) {
+                core_.verdict().on_stored(ec, is_removal);
             }));
     }
 
@@ -541,8 +540,9 @@ private:
     }
     void messages_end() override { run(); }
 
-    void peer_connected(member_id who, std::uint64_t /*boot*/) override
+    void peer_connected(member_id who, std::uint64_t boot) override
     {
+        core_.verdict().on_connected(who, boot);
         core_.on_connected(who, parts_.now());
         if (exchange_)
             exchange_->on_connected(who);

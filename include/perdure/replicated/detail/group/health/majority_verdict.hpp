@@ -21,6 +21,7 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <set>
 #include <span>
 #include <utility>
 #include <vector>
@@ -31,8 +32,9 @@ namespace perdure::detail {
  *
  *     serving -> outvoted -(restart)-> fetching -> on probation -> serving
  *
- * The cause is in the program or its machine, so a new state would soon be wrong again. That is why
- * only a restart begins the fetch. The probation gives a cause that has stayed the time to show.
+ * The cause is in a program or its machine, so a new state would soon be wrong again. That is why
+ * only a restart begins the fetch: of this member, or of a majority, as at the end of an upgrade.
+ * The probation gives a cause that has stayed the time to show.
  *
  * An upgrade may outvote one member after the other. So they report their verdicts, and refuse only
  * while they are a minority.
@@ -57,8 +59,21 @@ public:
         enter(stage::fetching);
         refuses_ = is_stored_ = true;
     }
-    /// The effect `verdict_file` has failed.
-    void on_not_stored() noexcept { is_stored_ = !is_outvoted(); }
+    /// The effect `verdict_file` has ended. @param is_removal  its bytes were empty
+    void on_stored(error_code const& ec, bool is_removal) noexcept
+    {
+        is_pending_ = is_pending_ && is_removal;
+        if (ec)
+            is_stored_ = !is_outvoted();
+    }
+    /// @param boot  see peer_listener::peer_connected
+    void on_connected(member_id id, std::uint64_t boot)
+    {
+        if (!replica_.members().find(id))
+            return;
+        if (auto const before = std::exchange(boots_[id], boot); before != 0 && before != boot)
+            restarted_.insert(id);
+    }
 
     void on_message(member_id from, std::span<std::byte const> body, time_point now)
     {
@@ -107,6 +122,9 @@ public:
     }
 
     bool is_outvoted() const noexcept { return stage_ != stage::serving; }
+    /// Whether the operator may learn of it. A restart before the file is written would check the
+    /// wrong results in the log, and refuse the right program.
+    bool is_shown() const noexcept { return is_outvoted() && !is_pending_; }
     /// A command up to which the results have differed.
     log_index at() const noexcept { return at_; }
     /// Whether this member refuses calls, and gives no snapshot.
@@ -147,6 +165,7 @@ private:
     {
         if (std::exchange(stage_, next) != next)
             report_soon();
+        restarted_.clear();
     }
 
     void judge(time_point now, bool is_installing)
@@ -156,8 +175,13 @@ private:
             at > fetched_at_ && stage_ != stage::outvoted && stage_ != stage::fetching) {
             group_ = group;
             at_ = at;
+            is_pending_ = is_pending_ || !is_stored_;
             enter(stage::outvoted);
         }
+        if (stage_ == stage::outvoted && is_majority(replica_.members(), [this](member_id id) {
+                return restarted_.contains(id);
+            }))
+            enter(stage::fetching);
         if (stage_ == stage::probation && (is_installing || probation_ends_ == (time_point::max)()))
             probation_ends_ = now + probation_time;
         // `perdure-inspect alone` makes this state that of a new group.
@@ -235,10 +259,13 @@ private:
     log_index at_ = 0;
     log_index fetched_at_ = 0;
     bool refuses_ = false, is_stored_ = false;
+    bool is_pending_ = false;               ///< The first attempt to write the file has not ended.
     member_report const* source_ = nullptr; ///< Only step() may follow it.
     std::size_t requests_ = 0;              ///< The sources take turns.
     time_point next_report_ = (time_point::min)(), probation_ends_{};
     id_map<member_id, other_member> others_;
+    id_map<member_id, std::uint64_t> boots_;
+    std::set<member_id> restarted_; ///< In this stage.
 };
 
 } // namespace perdure::detail

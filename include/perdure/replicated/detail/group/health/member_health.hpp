@@ -146,7 +146,7 @@ private:
                            .lasted = waited});
         else if (out.empty() && do_calls_time_out(now))
             out.push_back(timeout_problem(s));
-        if (core_.verdict().is_outvoted())
+        if (core_.verdict().is_shown())
             out.push_back(verdict_problem());
         if (auto const& o = replica.options(); is_unsafe_founder(o, replica.known_members()))
             out.push_back(make_problem(problem_kind::unsafe_founder,
