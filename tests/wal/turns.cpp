@@ -16,6 +16,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <functional>
 #include <optional>
 #include <stdexcept>
 #include <string>
@@ -79,8 +80,9 @@ TEST_CASE("wal: the loop gets to its other work while many appends complete", "[
     REQUIRE(s.open());
     int done = 0;
     int seen = -1;
+    auto const how = GENERATE(durability::disk, durability::memory);
     for (int i = 0; i != 2000; ++i)
-        s.log().async_append(record, [&](error_code ec, position p) {
+        s.log().async_append(record, how, [&](error_code ec, position p) {
             CHECK(!ec);
             CHECK(p == static_cast<position>(done + 1)); // In order.
             if (done++ == 0)
@@ -91,6 +93,30 @@ TEST_CASE("wal: the loop gets to its other work while many appends complete", "[
     CHECK(s.log().counters().groups == 1);
     CHECK(seen > 1); // Not one a turn.
     CHECK(seen <= 256);
+}
+
+TEST_CASE("wal: appends to memory gather for some turns, unless somebody awaits a write", "[wal][asio]")
+{
+    scripted_log<> s;
+    REQUIRE(s.open());
+    position awaited = 0, served_at = 0;
+    std::function<void(error_code, position)> again = [&](error_code ec, position p) {
+        CHECK(!ec);
+        CHECK(p - s.log().counters().records < 150);
+        if (p == 500)
+            s.log().async_append("awaited", durability::os, [&](error_code, position at) {
+                awaited = at;
+                served_at = s.log().next_position();
+            });
+        if (p < 1000)
+            s.log().async_append("x", durability::memory, again);
+    };
+    again({}, 0);
+    s.run();
+    CHECK(awaited == 501);
+    CHECK(served_at < 510);
+    CHECK(s.log().counters().records == 1000);
+    CHECK(s.log().counters().groups < 30);
 }
 
 TEST_CASE("wal: the handlers of many appends are posted in batches", "[wal][asio]")
@@ -152,8 +178,9 @@ TEST_CASE("wal: if a handler throws, the others are called when the loop runs on
     scripted_log<> s;
     REQUIRE(s.open());
     int done = 0;
+    auto const how = GENERATE(durability::disk, durability::memory);
     for (int i = 0; i != 500; ++i)
-        s.log().async_append(record, [&](error_code ec, position) {
+        s.log().async_append(record, how, [&](error_code ec, position) {
             CHECK(!ec);
             if (++done == 100 || done == 300)
                 throw std::runtime_error("a handler's own");

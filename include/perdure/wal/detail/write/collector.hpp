@@ -50,6 +50,7 @@ public:
         none,        ///< The writer lock's holder or the posted pump will see it.
         wake,        ///< Post the pump.
         wake_behind, ///< Post it behind the completions that are under way.
+        wake_later,  ///< Nobody awaits the records, so more may gather while completions run.
         lead,        ///< The calling thread has got the writer lock.
     };
     /// Who has to be told when the writer lock was given back.
@@ -83,8 +84,9 @@ public:
 
     // -- adding
 
-    /// Takes records as one indivisible append, or puts the completion into `at_once`.
-    duty append(record_list records, log_waiter&& waiter, completion_batch& at_once)
+    /// Takes records as one indivisible append, or puts the completion into `at_once`. If `waiter`
+    /// keeps its handler, the append is complete, and the caller must post that.
+    duty append(record_list records, log_waiter& waiter, completion_batch& at_once)
     {
         error_code ec;
         auto const next = append(records, waiter, at_once, ec);
@@ -132,8 +134,9 @@ public:
             group_.add_record(r);
         // A handler must not overtake those that have waited for room.
         if (waiter.how == durability::memory && (waiter.thread || !memory_only_)) {
-            in_memory_ = group_.last();
-            at_once.add(std::move(waiter), {}, group_.last());
+            in_memory_ = waiter.at = group_.last();
+            if (waiter.thread || waiter.executor)
+                at_once.add(std::move(waiter), {}, in_memory_);
         } else {
             enter(std::move(waiter));
         }
@@ -187,11 +190,11 @@ public:
 
     // -- the writer lock
 
-    /// The pump runs. Whether it has got the writer lock.
-    bool begin_pump()
+    /// The pump runs, as `why` has asked. Whether it has got the writer lock.
+    bool begin_pump(duty why)
     {
         std::lock_guard lock(mutex_);
-        posted_ = false;
+        (why == duty::wake_later ? is_deferred_ : posted_) = false;
         return !std::exchange(held_, true);
     }
 
@@ -500,7 +503,7 @@ private:
         return std::min<std::size_t>(waiting_max_, 16u << 20) + 8192;
     }
 
-    static constexpr std::size_t admit_bytes = 32 * 1024, much = 1 << 20;
+    static constexpr std::size_t admit_bytes = 32 * 1024, little = 64 * 1024, much = 1 << 20;
 
     // A group takes what may wait, but one append always.
     bool fits(std::size_t size) const noexcept { return !paused() && has_room(size); }
@@ -584,8 +587,11 @@ private:
     // goes on beside the completions.
     duty post_pump()
     {
-        if (std::exchange(posted_, true))
+        if (posted_)
             return duty::none;
+        if (!sync_ && waiters_.empty() && blocked_.empty() && !group_.empty() && group_.size() < little)
+            return std::exchange(is_deferred_, true) ? duty::none : duty::wake_later;
+        posted_ = true;
         return sync_ || last_sync_ ? duty::wake_behind : duty::wake;
     }
 
@@ -630,6 +636,7 @@ private:
     bool is_offered_ = false; // The last offer is open.
     bool held_ = false;   // Somebody has the writer lock.
     bool posted_ = false; // The pump was posted, and has not run yet.
+    bool is_deferred_ = false; // The same with wake_later, which must not delay a waiter.
 };
 
 } // namespace perdure::detail

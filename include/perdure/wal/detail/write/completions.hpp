@@ -46,6 +46,14 @@ public:
     }
 
     bool is_done() const noexcept { return next_ == last_; }
+    /// Precondition: the run has not begun, and has its whole piece.
+    void add(log_waiter&& w)
+    {
+        waiters_->push_back(std::move(w));
+        ++last_;
+    }
+    std::size_t size() const noexcept { return last_ - next_; }
+    std::shared_ptr<waiter_list::piece> take_piece() noexcept { return std::move(waiters_); }
     /// Of the handlers; empty if it is the log's.
     asio::any_io_executor const& executor() const noexcept
     {
@@ -56,13 +64,15 @@ public:
     /// Calls the handlers. If one throws, the others can still be called.
     void operator()()
     {
+        bool const are_many = size() >= 8;
         while (next_ != last_) {
             auto& w = (*waiters_)[next_++];
             BOOST_ASSERT(!w.thread);
             if (w.handler) // Else it was completed before, or was a thread's.
                 w.handler(ec_, w.at);
         }
-        merge_freed();
+        if (are_many)
+            merge_freed();
     }
 
 private:
@@ -92,6 +102,25 @@ public:
     void push(completion_run run) { push(item{std::move(run), {}}); }
     /// Calls `f` behind what was pushed before.
     void push(plain_function f) { push(item{{{}, 0, 0, {}}, std::move(f)}); }
+    /// The same, but a busy queue may first take up to 64 turns for later items.
+    void defer(plain_function f) { push(item{{{}, 0, 0, {}}, std::move(f), false, 64}); }
+
+    /// Completes a handler of the log's executor without an error. Neighbours share a turn, and a
+    /// steady load allocates nothing.
+    void push(log_waiter&& w)
+    {
+        BOOST_ASSERT(w.handler && !w.executor);
+        std::unique_lock lock(mutex_);
+        if (abandoned_)
+            return;
+        if (items_.empty() || !items_.back().is_open ||
+            items_.back().run.size() == waiter_list::piece_size) {
+            auto piece = spare_ ? std::move(spare_) : std::make_shared<waiter_list::piece>();
+            items_.push_back({{std::move(piece), 0, 0, {}}, {}, true});
+        }
+        items_.back().run.add(std::move(w));
+        post_turn(lock);
+    }
 
     /// The execution context shuts down: the handlers are given away, to be destroyed, and those that
     /// come later are destroyed at once.
@@ -106,6 +135,8 @@ private:
     struct item {
         completion_run run;
         plain_function function; ///< In place of a run.
+        bool is_open = false;    ///< The run owns its piece, and more waiters may join it.
+        int yields = 0;          ///< How often it still lets the later items go first.
     };
     struct turn {
         std::shared_ptr<completion_queue> queue;
@@ -114,14 +145,19 @@ private:
 
     void push(item i)
     {
-        {
-            std::lock_guard lock(mutex_);
-            if (abandoned_)
-                return; // Destroys it, without the lock.
-            items_.push_back(std::move(i));
-            if (std::exchange(posted_, true))
-                return;
-        }
+        std::unique_lock lock(mutex_);
+        if (abandoned_)
+            return; // Destroys it, without the lock.
+        if (!posted_)
+            i.yields = 0;
+        items_.push_back(std::move(i));
+        post_turn(lock);
+    }
+    void post_turn(std::unique_lock<std::mutex>& lock)
+    {
+        if (std::exchange(posted_, true))
+            return;
+        lock.unlock();
         run_on(executor_, turn{this->shared_from_this()});
     }
 
@@ -131,6 +167,11 @@ private:
         BOOST_ASSERT(posted_);
         if (items_.empty())
             return;
+        if (items_.size() > 1 && items_.front().yields != 0) {
+            --items_.front().yields;
+            items_.push_back(std::move(items_.front()));
+            items_.pop_front();
+        }
         // If a handler throws, the others are called in the next turn.
         struct going_on {
             completion_queue& queue;
@@ -149,6 +190,10 @@ private:
     {
         {
             std::lock_guard lock(mutex_);
+            if (std::exchange(now.is_open, false) && now.run.is_done()) {
+                spare_ = now.run.take_piece();
+                spare_->clear();
+            }
             if (!now.run.is_done() && !abandoned_)
                 items_.push_front(std::move(now));
             posted_ = !items_.empty();
@@ -161,6 +206,7 @@ private:
     asio::any_io_executor executor_;
     std::mutex mutex_;
     fifo<item> items_;
+    std::shared_ptr<waiter_list::piece> spare_; // Null or empty.
     bool posted_ = false; // A turn is posted or under way.
     bool abandoned_ = false;
 };

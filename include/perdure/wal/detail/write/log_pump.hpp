@@ -94,9 +94,11 @@ public:
     void act(duty d)
     {
         if (d == duty::wake)
-            run_on(executor_, writing());
+            run_on(executor_, writing(d));
         else if (d == duty::wake_behind)
-            completions_.push(writing());
+            completions_.push(writing(d));
+        else if (d == duty::wake_later)
+            completions_.defer(writing(d));
     }
     void want_seal() { act(collector_.want_seal()); }
 
@@ -142,15 +144,15 @@ public:
     void detach() { offered_.reset(); }
 
 private:
-    auto writing()
+    auto writing(duty why)
     {
-        return [this, alive = source_.keep_alive()] { write(); };
+        return [this, why, alive = source_.keep_alive()] { write(why); };
     }
 
     // On the executor, whenever there may be something to do.
-    void write()
+    void write(duty why)
     {
-        if (!collector_.begin_pump())
+        if (!collector_.begin_pump(why))
             return; // The holder of the writer lock comes back here.
         if ((files_on_loop_ ? write_group_here() : write_group()) || source_.begin_task())
             return;

@@ -8,6 +8,7 @@
 #include <perdure/detail/invariant.hpp>
 #include <perdure/detail/new_shared.hpp>
 #include <perdure/wal/detail/recover/opening_error.hpp>
+#include <perdure/wal/detail/write/log_callers.hpp>
 #include <perdure/wal/detail/write/log_core.hpp>
 #include <perdure/wal/detail/write/log_engine.hpp>
 #include <perdure/wal/detail/write/log_files.hpp>
@@ -16,7 +17,6 @@
 #include <perdure/wal/detail/write/log_timers.hpp>
 #include <perdure/world/attachment.hpp>
 #include <perdure/world/concepts.hpp>
-#include <perdure/world/detail/caller_gate.hpp>
 #include <perdure/world/waiter_queue.hpp>
 
 #include <algorithm>
@@ -38,7 +38,7 @@ namespace perdure::detail {
 
 /* A log on a World: log_core decides, and this class acts.
  *
- *     appends --> log_collector --> log_pump --> take_group() --> group_job --> job_ended()
+ *     log_callers --> log_collector --> log_pump --> take_group() --> group_job --> job_ended()
  *
  * It alone has the log's lock, and never holds it for input or output. A private function that
  * needs the lock takes it as its first argument. Rare calls are not virtual, so only programs that
@@ -172,20 +172,20 @@ public:
     }
     void append(record_list records, log_waiter& waiter)
     {
-        wait_on_loop(waiter, appending(records));
+        callers_.wait_on_loop(waiter, appending(records));
     }
     position append_blocking(record_list records, durability how, error_code& ec)
     {
-        return wait_here(how, 0, ec, appending(records));
+        return callers_.wait_here(how, 0, ec, appending(records));
     }
-    void wait_durable(log_waiter& waiter) { wait_on_loop(waiter, until_durable()); }
+    void wait_durable(log_waiter& waiter) { callers_.wait_on_loop(waiter, until_durable()); }
     void wait_durable_blocking(position at, error_code& ec)
     {
         // Records stay durable after the loop's end.
         if (auto const known = locked()->answer(at, collector_.next()))
             ec = *known;
         else
-            wait_here(durability::disk, at, ec, until_durable());
+            callers_.wait_here(durability::disk, at, ec, until_durable());
     }
 
     // -- a full disk
@@ -372,59 +372,15 @@ public:
 private:
     // -- waiting
 
-    // Starts a handler's wait with `start(waiter, at_once)`.
-    template <class Start>
-    void wait_on_loop(log_waiter& w, Start start)
-    {
-        // Erasing a handler takes over its slot, and passes signals on to its own slot.
-        if (auto slot = w.handler.cancellation_slot(); slot.is_connected()) {
-            w.id = collector_.new_id();
-            slot.assign([weak = this->weak_from_this(), id = w.id](asio::cancellation_type type) {
-                if (auto const self = weak.lock(); self && type != asio::cancellation_type::none) {
-                    completion_batch aborted(*self->completions_);
-                    self->collector_.cancel(id, aborted);
-                    aborted.post();
-                }
-            });
-        }
-        completion_batch at_once(*completions_);
-        if (auto const next = start(std::move(w), at_once); next != duty::none)
-            if (gate_visit const visit{pump_posts_})
-                pump_.act(next);
-        at_once.post();
-    }
-
-    // The same for this thread, until the wait is over.
-    template <class Start>
-    position wait_here(durability how, position at, error_code& ec, Start start)
-    {
-        gate_visit const visit(*blocking_calls_);
-        if (!visit) {
-            ec = asio::error::operation_aborted;
-            return 0;
-        }
-        thread_waiter self;
-        completion_batch at_once(*completions_);
-        auto const next = start(log_waiter{at, how, 0, {}, {}, &self}, at_once);
-        at_once.post();
-        pump_.act(next);
-        if (next == duty::lead)
-            pump_.lead();
-        while (self.wait() == thread_waiter::word::lead)
-            pump_.lead();
-        ec = self.ec();
-        return self.at();
-    }
-
     auto appending(record_list records)
     {
-        return [this, records](log_waiter&& w, completion_batch& at_once) {
-            return collector_.append(records, std::move(w), at_once);
+        return [this, records](log_waiter& w, completion_batch& at_once) {
+            return collector_.append(records, w, at_once);
         };
     }
     auto until_durable()
     {
-        return [this](log_waiter&& w, completion_batch& at_once) {
+        return [this](log_waiter& w, completion_batch& at_once) {
             guard const lock(mutex_);
             auto const at = w.at;
             auto const ec = core_.answer(at, collector_.next());
@@ -619,7 +575,7 @@ private:
     void detach() noexcept override
     {
         auto const keep = this->weak_from_this().lock();
-        pump_posts_.close();
+        callers_.detach();
         pump_.detach();
         fifo<plain_waiter> abandoned[3]; // Destroyed without the lock.
         {
@@ -764,7 +720,7 @@ private:
         if (!core_.writes())
             return std::nullopt;
         BOOST_ASSERT(core_.space().is_waiting() && !core_.is_working());
-        if (blocking_calls_->is_closed()) // A join waits for those calls.
+        if (callers_.is_joined()) // A join waits for those calls.
             core_.space().stop_waiting();
         return plan(lock);
     }
@@ -1163,11 +1119,7 @@ private:
     log_collector collector_{options_.waiting_bytes_max, options_.record_bytes_max,
                              options_.checksum};
     log_pump<World> pump_{*this, world_, executor_, collector_, *completions_};
-    // Other threads post to the loop, which Asio forbids during its shutdown. loop_thread::join closes
-    // the first gate while the loop still runs, because a blocking call may wait for a cut.
-    std::shared_ptr<caller_gate> const blocking_calls_ =
-        asio::use_service<gate_service>(asio::query(executor_, asio::execution::context)).gate;
-    caller_gate pump_posts_;
+    log_callers<World> callers_{*this, executor_, collector_, pump_, *completions_};
     std::atomic<bool> is_stopped_ = false;
 
     // Under the lock.
