@@ -12,8 +12,11 @@
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/use_awaitable.hpp>
 
+#include <algorithm>
 #include <filesystem>
+#include <fstream>
 #include <memory>
+#include <sstream>
 #include <string>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -157,6 +160,48 @@ TEST_CASE("wal: a coroutine appends through many segments, trims, and reads the 
     for (auto const& e : std::filesystem::directory_iterator(d.path))
         files += e.path().extension() == ".seg";
     CHECK(files < 6);
+}
+
+TEST_CASE("wal: a plain copy of a busy log opens, but a lost or damaged last write is refused", "[wal][asio]")
+{
+    namespace fs = std::filesystem;
+    directory original, other;
+    auto const segment = wal_format::segment_name(1);
+    asio::io_context io; // It never runs, so the log writes no idle seal.
+    {
+        wal log(io, options_in(original));
+        log.open();
+        log.append("first");
+        log.append("second");
+    }
+    std::ostringstream read;
+    read << std::ifstream(original.path / segment).rdbuf();
+    auto bytes = read.str();
+    auto const second = bytes.find("second");
+    std::string const end = GENERATE(as<std::string>(), "blank", "torn", "damaged");
+    if (end == "damaged")
+        bytes[second] = 'S';
+    else // The segment was copied before or during that write, and the lock file after it.
+        std::fill_n(&bytes[end == "torn" ? second + 3 : second - wal_format::frame_bytes], 200, '\0');
+
+    bool const is_copy = GENERATE(true, false);
+    fs::create_directory(other.path);
+    std::ofstream(other.path / segment) << bytes;
+    if (is_copy)
+        fs::copy(original.path / wal_format::lock_name, other.path);
+    else
+        fs::rename(original.path / wal_format::lock_name, other.path / wal_format::lock_name);
+
+    wal log(io, options_in(other));
+    error_code ec;
+    auto const report = log.open(ec);
+    CAPTURE(end, is_copy, report);
+    if (is_copy && end != "damaged") {
+        REQUIRE(!ec);
+        CHECK(contents(log) == std::vector<std::string>{"first"});
+    } else {
+        CHECK(ec == errc::acknowledged_data_lost);
+    }
 }
 
 TEST_CASE("wal: a second opener is refused and told who has it", "[wal][asio]")

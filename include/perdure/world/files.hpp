@@ -76,6 +76,8 @@ struct directory_entry {
  *                                system knows without reading; the highest number if it does not know
  *      f.has_hard_links()        optional: whether the file has more than one name
  *      f.is_unlinked()           optional: whether the file has lost its last name
+ *      f.identity()              optional: a number that a rename keeps and a copy does not; 0 if unknown
+ *      f.stop_read_ahead()       optional: asks the system to fetch only the bytes that `f` reads
  *      f.truncate(n, ec)         cuts or grows it to `n` bytes
  *      f.lock(ec)                takes the exclusive advisory lock, without waiting; errc::locked
  *                                if another open file has it; released by close or the end of

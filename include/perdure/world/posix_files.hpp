@@ -179,6 +179,17 @@ public:
     {
         return std::same_as<Calls, posix_calls> && detail::is_unlinked(descriptor_);
     }
+    /// Likewise.
+    std::uint64_t identity() const
+    {
+        return std::same_as<Calls, posix_calls> ? detail::file_identity(descriptor_) : 0;
+    }
+    /// Likewise.
+    void stop_read_ahead()
+    {
+        if constexpr (std::same_as<Calls, posix_calls>)
+            detail::stop_read_ahead(descriptor_);
+    }
 
     void allocate(std::uint64_t offset, std::uint64_t n, error_code& ec)
     {

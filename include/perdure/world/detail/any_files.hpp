@@ -42,6 +42,8 @@ struct file_inside {
     virtual std::uint64_t data_end(std::uint64_t offset) = 0;
     virtual bool has_hard_links() const = 0;
     virtual bool is_unlinked() const = 0;
+    virtual std::uint64_t identity() const = 0;
+    virtual void stop_read_ahead() = 0;
     virtual void truncate(std::uint64_t size, error_code&) = 0;
     virtual void lock(error_code&) = 0;
     virtual void close(error_code&) = 0;
@@ -117,6 +119,18 @@ struct file_adapter final : file_inside {
             return file.is_unlinked();
         else
             return false;
+    }
+    std::uint64_t identity() const override
+    {
+        if constexpr (requires { file.identity(); })
+            return file.identity();
+        else
+            return 0;
+    }
+    void stop_read_ahead() override
+    {
+        if constexpr (requires { file.stop_read_ahead(); })
+            file.stop_read_ahead();
     }
     void truncate(std::uint64_t n, error_code& ec) override { file.truncate(n, ec); }
     void lock(error_code& ec) override { file.lock(ec); }
@@ -246,6 +260,12 @@ public:
         }
         bool has_hard_links() const { return inside_ && inside_->has_hard_links(); }
         bool is_unlinked() const { return inside_ && inside_->is_unlinked(); }
+        std::uint64_t identity() const { return inside_ ? inside_->identity() : 0; }
+        void stop_read_ahead()
+        {
+            if (inside_)
+                inside_->stop_read_ahead();
+        }
         void truncate(std::uint64_t size, error_code& ec)
         {
             if (opened(ec))

@@ -93,6 +93,25 @@ inline bool is_unlinked(int descriptor) noexcept
     struct stat file {};
     return ::fstat(descriptor, &file) == 0 && file.st_nlink == 0;
 }
+inline std::uint64_t file_identity(int descriptor) noexcept
+{
+#if defined(__GLIBC__) && defined(STATX_BTIME) && defined(AT_STATX_DONT_SYNC)
+    // A file that is restored often gets the inode of the one that it replaces.
+    struct statx found {};
+    if (::statx(descriptor, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_INO | STATX_BTIME,
+                &found) == 0)
+        return found.stx_ino ^ (static_cast<std::uint64_t>(found.stx_btime.tv_sec) << 32) ^
+               found.stx_btime.tv_nsec;
+#endif
+    struct stat file {};
+    return ::fstat(descriptor, &file) == 0 ? file.st_ino : 0;
+}
+inline void stop_read_ahead([[maybe_unused]] int descriptor) noexcept
+{
+#if defined(POSIX_FADV_RANDOM)
+    ::posix_fadvise(descriptor, 0, 0, POSIX_FADV_RANDOM);
+#endif
+}
 inline std::string const& slashes(std::string const& path) noexcept
 {
     return path;

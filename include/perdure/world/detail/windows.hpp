@@ -162,6 +162,11 @@ inline bool is_unlinked(int) noexcept
 {
     return false;
 }
+inline std::uint64_t file_identity(int) noexcept
+{
+    return 0;
+}
+inline void stop_read_ahead(int) noexcept {}
 
 // Windows' steady clock continues while the machine sleeps.
 inline std::chrono::nanoseconds time_with_suspend() noexcept

@@ -19,6 +19,8 @@ struct end_note {
     std::uint64_t sequence =
         0; ///< The segment in use, whose link was durable. 0: there is no note.
     position durable = 0;
+    /// The note was copied from a busy log, so it may be newer than the copy of its segment.
+    bool is_copied = false;
 
     /// The position that a log must reach if `head` is its newest segment.
     position durable_with(std::uint64_t head) const noexcept

@@ -51,6 +51,7 @@ public:
         std::string const name(wal_format::lock_name);
         if (!ec)
             own_lock_file(fs, file_, directory, name, name + ".new", ec);
+        identity_ = identity();
     }
 
     /// The same for somebody who only reads: without a lock file, or where a reader cannot lock it, nobody is kept out.
@@ -94,7 +95,8 @@ public:
             }
         if (auto const end = entry_at(end_offset / entry_bytes);
             end && notes.log && end->second <= wal_format::position_limit)
-            notes.end = {end->first, end->second};
+            notes.end = {end->first, end->second,
+                         is_another_file(load_little<std::uint64_t>(&bytes[end_offset + file_at]))};
         return notes;
     }
 
@@ -123,14 +125,14 @@ public:
             next_front_ ^= 1;
     }
 
-    /// A failure loses only the proof, so it is ignored.
-    void write_end(end_note const& end, bool syncs)
+    /// A failure loses only the proof, so it is ignored. The note of an idle log binds its copies too.
+    void write_end(end_note const& end, bool is_idle)
     {
         std::array<std::byte, entry_bytes> bytes{};
-        encode({end.sequence, end.durable}, bytes.data());
+        encode({end.sequence, end.durable}, bytes.data(), is_idle ? 0 : identity_);
         error_code ec;
         file_.write_at(end_offset, bytes, ec);
-        if (!ec && syncs)
+        if (!ec && is_idle)
             file_.sync(sync_mode::data, ec);
     }
 
@@ -139,7 +141,8 @@ public:
         std::array<std::byte, 512> bytes{};
         span_writer w(bytes);
         w.sized_text(owner);
-        encode({end.sequence, end.durable}, &bytes[end_offset - owner_offset]);
+        encode({end.sequence, end.durable}, &bytes[end_offset - owner_offset],
+               end.is_copied ? ~identity() : 0);
         file_.write_at(owner_offset, bytes, ec);
     }
 
@@ -160,6 +163,8 @@ private:
     static constexpr std::size_t owner_offset = 512;
     /// In the owner's sector, so that a version that does not update the note erases it.
     static constexpr std::size_t end_offset = 960;
+    /// In the end note: the identity of the file that it was written to, or 0 for any file.
+    static constexpr std::size_t file_at = 24;
     static constexpr std::string_view magic = "PERDLCK\n";
 
     // Other hosts see only the file's lock.
@@ -173,6 +178,15 @@ private:
             directory_ = directory_lock::take(fs, directory, directory_use::log, ec);
     }
 
+    std::uint64_t identity() const
+    {
+        if constexpr (requires { file_.identity(); })
+            return file_.identity();
+        else
+            return 0;
+    }
+    bool is_another_file(std::uint64_t noted) const { return noted != 0 && noted != identity(); }
+
     static std::optional<entry> decode(std::span<std::byte const, entry_bytes> bytes)
     {
         if (as_text(bytes.first(8)) != magic || load_little<std::uint32_t>(&bytes[checked_bytes]) !=
@@ -180,13 +194,14 @@ private:
             return std::nullopt;
         return entry{load_little<std::uint64_t>(&bytes[8]), load_little<std::uint64_t>(&bytes[16])};
     }
-    static void encode(entry const& e, std::byte* to)
+    static void encode(entry const& e, std::byte* to, std::uint64_t file = 0)
     {
         std::span const checked(to, checked_bytes);
         span_writer w(checked);
         w.bytes(as_bytes(magic));
         w.u64(e.first);
         w.u64(e.second);
+        w.u64(file);
         store_little(to + checked_bytes, crc32c(checked));
     }
 
@@ -199,6 +214,7 @@ private:
 
     directory_lock::held directory_;
     typename Files::file file_;
+    std::uint64_t identity_ = 0; // Set by take(), so that a note costs one system call.
     std::size_t next_front_ = 0;
 };
 

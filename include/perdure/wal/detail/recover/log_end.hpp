@@ -111,7 +111,9 @@ public:
         if (noted_.sequence > file.sequence && damage.proof == recovery_proof::none &&
             found.durable <= s.end.last)
             damage = loss_of(noted_.sequence);
-        if (noted_.sequence == file.sequence && damage.proof == recovery_proof::none)
+        // A copy may lack the last writes, or a part of one, but copying damages none.
+        if (noted_.sequence == file.sequence && damage.proof == recovery_proof::none &&
+            (!noted_.is_copied || examine(damage) != tail_damage::none))
             found.claim(noted_.durable, file.sequence);
         if (found.durable > s.end.last) {
             damage.proof = recovery_proof::later_seal;
