@@ -5,12 +5,14 @@
  *
  *   delivery   from the end of a synced append to the consumer, a record every 250 ms. Floor: a second
  *              small write after a raw sync, for which inotify wakes another process.
- *   idle       the consumer's share of a core. Floor: that other process.
+ *              Then the idle consumer's share of a core. Floor: that other process.
  *   rate       the writer's, by turns alone and with a consumer that commits each batch.
- *   memory     async_append with durability::memory, one at a time. Floor: a post.
- *   last       reading the last records of a segment with LZ4 and AES. Floor: read() and a checksum.
+ *   bare       its floor: a raw writer beside a raw reader that syncs its place.
+ *   blocks     a raw write and sync into new blocks, beside one that overwrites.
+ *   memory     async_append with durability::memory, one at a time and 64 in flight. Floor: a post.
+ *   last       reading the last records of a segment with LZ4 and AES. Beside it: the whole file's checksum.
  *
- *     benchmark_consumer [--smoke] [--directory DIR]
+ *     benchmark_consumer [--smoke] [--only NAME] [--directory DIR]
  */
 
 #include "wal/log.hpp"
@@ -139,9 +141,9 @@ void measure_delivery(plan const& p)
         io.restart();
         io.run_for(std::chrono::duration_cast<steady::duration>(p.seconds(seconds) * 1s));
     };
-    pause(1.5);
+    pause(1.1);
     samples our_times, floor_times;
-    for (int turn = 0; turn != p.turns(200); ++turn) {
+    for (int turn = 0; turn != p.turns(80); ++turn) {
         log.append(record);
         our_times.add(ours.await());
         pause(0.125);
@@ -158,15 +160,32 @@ void measure_delivery(plan const& p)
                    text("%.3f ms", our_times.quantile(q)),
                    text("floor %.3f ms", floor_times.quantile(q)));
 
-    pause(3);
+    pause(2);
     auto const begin = steady::now();
     std::array const before{ours.processor_seconds(), floor.processor_seconds()};
-    pause(10);
+    pause(4);
     auto const percent = 100 / seconds_since(begin);
     print_line("an idle consumer's share of a core",
                text("%.3f %%", percent * (ours.processor_seconds() - before[0])),
                text("floor %.3f %%", percent * (floor.processor_seconds() - before[1])));
     ::close(note);
+}
+
+/// Prints the rate of `with` beside that of `alone`. Each runs for `seconds` in a turn.
+void compare_rates(plan const& p, std::string const& measure, double seconds,
+                   std::function<double(double)> const& with,
+                   std::function<double(double)> const& alone)
+{
+    samples with_rates, alone_rates, ratios;
+    for (int turn = 0; turn != p.turns(7); ++turn) {
+        auto const a = alone(p.seconds(seconds));
+        auto const w = with(p.seconds(seconds));
+        alone_rates.add(a);
+        with_rates.add(w);
+        ratios.add(w / a);
+    }
+    print_line(measure, text("%.1f k/s", with_rates.median() / 1e3),
+               text("alone %.1f k/s", alone_rates.median() / 1e3), text("%.2fx", ratios.median()));
 }
 
 void measure_rate(plan const& p)
@@ -179,16 +198,83 @@ void measure_rate(plan const& p)
     followed.open();
     alone.open();
     clients with(io, followed), without(io, alone);
-    for (int const n : {1, 256}) {
-        samples ours, theirs;
-        for (int turn = 0; turn != p.turns(11); ++turn) {
-            theirs.add(without.by_callback(n, durability::disk, p.seconds(0.15)));
-            ours.add(with.by_callback(n, durability::disk, p.seconds(0.15)));
+    for (int const n : {1, 256})
+        compare_rates(
+            p, "the writer's rate with a consumer, " + std::to_string(n) + " in flight", 0.4,
+            [&](double seconds) { return with.by_callback(n, durability::disk, seconds); },
+            [&](double seconds) { return without.by_callback(n, durability::disk, seconds); });
+}
+
+/// A bare writer notes its end after each sync. A bare reader reads up to there, syncs its place, and pauses.
+void measure_bare_rate(plan const& p, int records, std::chrono::milliseconds pause)
+{
+    auto const directory = p.make("bare");
+    raw_file raw(directory);
+    auto const create = [&](char const* name) {
+        return ::open((directory + name).c_str(), O_RDWR | O_CREAT, 0600);
+    };
+    int const note = create("/note"), unread_note = create("/unread");
+    reader const bare([&](auto const& report) {
+        int const events = ::inotify_init(), log = ::open(raw.path().c_str(), O_RDONLY);
+        int const place = create("/place");
+        ::inotify_add_watch(events, (directory + "/note").c_str(), IN_MODIFY);
+        std::vector<std::byte> bytes(4 << 20);
+        std::size_t at = 0, end = 0;
+        for (report(); ::read(events, bytes.data(), 256) > 0; at = end) {
+            auto const next = steady::now() + pause;
+            if (::pread(note, &end, sizeof end, 0) < 0)
+                fail("pread");
+            auto const n = std::min(end - std::min(at, end), bytes.size());
+            if (::pread(log, bytes.data(), n, static_cast<off_t>(at)) < 0)
+                fail("pread");
+            auto const sum = perdure::crc32c(std::span(bytes).first(n));
+            if (::pwrite(place, &sum, sizeof sum, 0) < 0 || ::fdatasync(place) != 0)
+                fail("a bare commit");
+            std::this_thread::sleep_until(next);
         }
-        print_line("the writer's rate with a consumer, " + std::to_string(n) + " in flight",
-                   text("%.1f k/s", ours.median() / 1e3),
-                   text("alone %.1f k/s", theirs.median() / 1e3),
-                   text("%.2fx", ours.median() / theirs.median()));
+    });
+    bare.await();
+    std::vector const group(136 * static_cast<std::size_t>(records) + 96, std::byte{'x'});
+    auto const writer = [&](int to) {
+        return [&, to](double seconds) {
+            return records * rate_of_threads(1, seconds, [&] {
+                       raw.append(group.data(), group.size(), true);
+                       if (auto const end = raw.end(); ::pwrite(to, &end, sizeof end, 0) < 0)
+                           fail("pwrite");
+                   });
+        };
+    };
+    compare_rates(p,
+                  text("floor: batches of %.0f, a reader that pauses for %.0f ms", records,
+                       static_cast<double>(pause.count())),
+                  0.1, writer(note), writer(unread_note));
+    ::close(note);
+    ::close(unread_note);
+}
+
+void measure_bare_rates(plan const& p)
+{
+    measure_bare_rate(p, 1, 0ms);
+    for (int const records : {1, 256})
+        measure_bare_rate(p, records, 10ms);
+}
+
+/// A log that reuses its files, as okaywal does, overwrites blocks. One that keeps its records cannot.
+void measure_new_blocks(plan const& p)
+{
+    raw_file fresh(p.make("fresh")), reused(p.make("reused"));
+    for (int const records : {256, 1024}) {
+        auto const bytes = 136 * static_cast<std::size_t>(records);
+        samples first, again;
+        for (int turn = 0; turn != p.turns(21); ++turn) {
+            first.add(1e6 * fresh.cycle(bytes, 8));
+            reused.rewind();
+            again.add(1e6 * reused.cycle(bytes, 8));
+        }
+        print_line(text("floor: a raw write and sync of %.0f records", records),
+                   text("new blocks %.0f us", first.median()),
+                   text("overwritten %.0f us", again.median()),
+                   text("%.2fx", first.median() / again.median()));
     }
 }
 
@@ -198,8 +284,9 @@ void measure_memory(plan const& p)
     perdure::wal log(io, options_in(p.make("log")));
     log.open();
     clients one(io, log);
-    samples ours, floor;
+    samples ours, many, floor;
     for (int turn = 0; turn != p.turns(7); ++turn) {
+        many.add(1e6 / one.by_callback(64, durability::memory, p.seconds(0.05)));
         ours.add(1e6 / one.by_callback(1, durability::memory, p.seconds(0.05)));
         long done = 0;
         bool is_over = false;
@@ -212,6 +299,7 @@ void measure_memory(plan const& p)
     }
     print_line("async_append with memory, one at a time", text("%.2f us", ours.median()),
                text("floor %.2f us", floor.median()));
+    print_line("the same with 64 in flight", text("%.2f us", many.median()));
 }
 
 void measure_last_records(plan const& p)
@@ -253,8 +341,8 @@ void measure_last_records(plan const& p)
         if (seen != 10 || sum == 0 || !file)
             fail("the last records");
     }
-    print_line("the last records of a segment with LZ4 and AES", text("%.1f ms", ours.median()),
-               text("floor %.1f ms", floor.median()));
+    print_line("the last records of a segment with LZ4 and AES", text("%.2f ms", ours.median()),
+               text("the whole file %.1f ms", floor.median()));
 }
 
 } // namespace
@@ -262,14 +350,18 @@ void measure_last_records(plan const& p)
 int main(int argc, char** argv)
 {
     plan p;
+    std::string_view only;
     p.directory = "benchmark_consumer.XXXXXX";
     for (int i = 1; i < argc; ++i) {
         if (std::string_view const a = argv[i]; a == "--smoke") {
             p.smoke = true;
+        } else if (a == "--only" && i + 1 < argc) {
+            only = argv[++i];
         } else if (a == "--directory" && i + 1 < argc) {
             p.directory = std::string(argv[++i]) + "/benchmark_consumer.XXXXXX";
         } else {
-            std::fputs("usage: benchmark_consumer [--smoke] [--directory DIR]\n", stderr);
+            std::fputs("usage: benchmark_consumer [--smoke] [--only NAME] [--directory DIR]\n",
+                       stderr);
             return 2;
         }
     }
@@ -277,8 +369,11 @@ int main(int argc, char** argv)
         fail("mkdtemp");
     std::printf("| measure | perdure | compared with | ratio |\n|---|---|---|---|\n");
     std::fflush(stdout);
-    for (auto* const measure :
-         {measure_delivery, measure_rate, measure_memory, measure_last_records})
-        measure(p);
+    for (auto const& [name, measure] :
+         {std::pair("delivery", &measure_delivery), std::pair("rate", &measure_rate),
+          std::pair("bare", &measure_bare_rates), std::pair("blocks", &measure_new_blocks),
+          std::pair("memory", &measure_memory), std::pair("last", &measure_last_records)})
+        if (only.empty() || only == name)
+            measure(p);
     std::filesystem::remove_all(p.directory);
 }

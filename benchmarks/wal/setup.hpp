@@ -117,6 +117,11 @@ public:
             fail("fdatasync");
     }
 
+    std::string const& path() const { return path_; }
+    std::size_t end() const { return at_; }
+    /// The next appends overwrite the earlier ones.
+    void rewind() { at_ = 0; }
+
     /// Seconds of one append and sync of `n` bytes: the median of `count`.
     double cycle(std::size_t n, int count, double sync_at_least = 0)
     {

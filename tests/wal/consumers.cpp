@@ -46,12 +46,18 @@ struct outbox {
         options.on_event = [this](perdure::wal_event const& e) { events += to_string(e); };
     }
 
-    error_code finish(auto start)
+    /// If the operation waits, up to `patience` passes.
+    error_code finish(auto start, std::chrono::milliseconds patience = {})
     {
         auto const result = std::make_shared<error_code>(errc::timed_out);
         start([result](error_code ec, auto&&...) { *result = ec; });
         io.restart();
         io.poll();
+        if (*result == errc::timed_out && patience != 0ms) {
+            world.advance(patience);
+            io.restart();
+            io.poll();
+        }
         return *result;
     }
     void stop()
@@ -97,7 +103,8 @@ struct outbox {
     }
     error_code next()
     {
-        return finish([&](auto done) { reader->async_next(done); });
+        // The records of a busy log gather for that long.
+        return finish([&](auto done) { reader->async_next(done); }, 10ms);
     }
     /// Reads up to `last`, and returns the place after it.
     reader_place read(position last)

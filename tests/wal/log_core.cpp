@@ -1,7 +1,7 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-// What a log decides, by tables: without a disk, a loop or a clock.
+// The decisions of a log, by tables: without a disk, a loop or a clock.
 
 #include "support/catch.hpp"
 #include <perdure/wal/detail/write/log_core.hpp>
@@ -82,7 +82,7 @@ struct fixture {
         flight.sync = sync;
         return core.plan(start, 0);
     }
-    /// What a disk says that does as it is told.
+    /// The result of a disk that does all that is planned.
     static detail::write_result done(detail::group_plan& p)
     {
         detail::write_result r;
@@ -544,7 +544,7 @@ TEST_CASE("wal: a log looks for stalls while it writes, and seals when it rests"
     o.idle_seal_after = 100ms;
     fixture f(o);
     f.open();
-    CHECK(f.core.next_deadline() == start + 100ms); // What an opening wrote is proven as well.
+    CHECK(f.core.next_deadline() == start + 100ms); // An opening's writes are proven as well.
     CHECK(!f.core.timeout(start + 99ms));
     CHECK(f.core.timeout(start + 100ms));
 

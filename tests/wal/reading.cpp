@@ -167,3 +167,48 @@ TEST_CASE("reading: a reader that has met damage reads those bytes again", "[wal
     CHECK(records_of(log_reader(log.chain, 1)) == "onetwothree");
     CHECK(records_of(backward_reader(log.chain, 3, 1)) == "threetwoone");
 }
+
+TEST_CASE("reading: a seek skips the earlier groups of a large segment", "[wal][core]")
+{
+    auto disk = std::make_shared<memory_files::disk>();
+    memory_files files(disk);
+    auto options = test_log::defaults();
+    options.segment_bytes = 5 << 20;
+    test_log log(files, options);
+    log.open();
+    while (log.next() <= 200) {
+        auto const text = [&](position n) { return std::to_string(n) + std::string(22'000, '.'); };
+        log.append({text(log.next()), text(log.next() + 1)}, false);
+        log.append({}, false);
+    }
+    REQUIRE(log.chain.size() == 1);
+    auto& bytes = disk->files.at("log/" + wal_format::segment_name(1))->content;
+    detail::directory_source<memory_files> source(files, std::string("log"));
+    auto const read_from = [&](position from) {
+        log_reader reader(log.chain, from);
+        error_code ec;
+        for (reader.seek(source); reader.advance(source, ec); reader.seek(source))
+            reader.visit([&](position p, std::span<std::byte const> b) {
+                CHECK(p == from++);
+                CHECK(std::stoull(std::string(as_text(b))) == p);
+            });
+        CHECK((ec || from == 201));
+        return ec;
+    };
+    CHECK(!read_from(100));
+
+    bytes.at(20'000) ^= std::byte{1}; // Only a reader that begins at the start meets this.
+    CHECK(read_from(100) == errc::acknowledged_data_lost);
+    for (position const from : {180u, 181u, 199u, 200u, 201u})
+        CHECK(!read_from(from));
+
+    SECTION("damage in the wanted groups is found")
+    {
+        bytes.at(log.chain[0].used_bytes - 1000) ^= std::byte{1};
+    }
+    SECTION("a file of another history is refused")
+    {
+        ++log.chain[0].digest;
+    }
+    CHECK(read_from(199) == errc::acknowledged_data_lost);
+}

@@ -255,6 +255,46 @@ TEST_CASE("tailer: an idle log costs only a look", "[wal][sim]")
     CHECK(!t.error);
 }
 
+TEST_CASE("tailer: only the records of a busy log gather", "[wal][sim]")
+{
+    tailed_log t;
+    t.options.segment_bytes = 4 << 20;
+    t.open();
+    t.tail();
+    int reads = 0;
+    // Returns how many of the writes were not delivered by the next read, without a wait.
+    auto const write = [&](int count, std::chrono::microseconds interval, bool waits) {
+        int late = 0;
+        for (int i = 0, asked = reads; i != count; ++i) {
+            t.reader.advance(interval);
+            t.append(1);
+            if (asked == reads) {
+                ++asked;
+                t.tailer->async_next([&](error_code ec) { reads += !ec; });
+                t.run();
+            }
+            late += asked != reads;
+            if (asked != reads && (waits || i + 1 == count)) {
+                t.reader.advance(10ms);
+                t.run();
+            }
+        }
+        CHECK(t.tailer->next_position() == t.log->next_position());
+        return late;
+    };
+    CHECK(write(100, 2ms, false) == 0);
+    CHECK(write(60, 250us, false) == 0);
+    CHECK(write(1, 50ms, false) == 0);
+    CHECK(write(200, 250us, true) == 3); // Each pause is useless, so a new streak must begin.
+
+    write(1, 50ms, false);
+    reads = 0;
+    write(64 + 400, 250us, false);
+    CHECK(reads >= 64 + 9);
+    CHECK(reads <= 64 + 12);
+    CHECK(write(3, 50ms, false) == 0);
+}
+
 TEST_CASE("tailer: names the positions that were trimmed, or never written", "[wal][sim]")
 {
     tailed_log t;

@@ -12,6 +12,7 @@
 #include <perdure/wal/basic_wal.hpp>
 #include <perdure/wal/detail/read/log_operation.hpp>
 #include <perdure/wal/detail/read/log_tail.hpp>
+#include <perdure/wal/detail/read/read_pace.hpp>
 #include <perdure/wal/detail/recover/second_directory.hpp>
 #include <perdure/wal/reader_place.hpp>
 #include <perdure/world/detail/file_watch.hpp>
@@ -44,6 +45,7 @@ struct log_tailer_options {
     std::optional<position> from{};
     /// The pause between two looks at a log that has nothing new. From 1 ms to an hour. Where the
     /// system wakes the reader (a system_world on a local file system of Linux), it grows to a second.
+    /// Records of a log with over 1 000 writes a second gather for this long, but at most for 10 ms.
     std::chrono::milliseconds poll_interval{10};
     /// The codec and the keys, if the writer compresses or encrypts.
     log_packing packing{};
@@ -184,15 +186,17 @@ public:
 private:
     friend class basic_log_consumer<World>;
 
-    struct core {
+    struct core : std::enable_shared_from_this<core> {
         detail::any_world world;
         detail::any_world::timer timer{world};
         detail::file_watch<World> watch{world.get_executor()};
         detail::log_tail tail;
         std::chrono::milliseconds poll_interval;
+        detail::read_pace pace{poll_interval};
         bool may_read = true;    // Only file jobs use it, once a consumer's constructor has ended.
         bool is_watched = false; // The system reports every note of the writer.
         time_point next_thorough_look = (time_point::min)();
+        bool has_read = false;
         bool busy = false;
         bool stopped = false;
 
@@ -230,6 +234,10 @@ private:
         {
             stopped = true;
             timer.cancel();
+            if (has_read && watch.stop())
+                world.file_job([me = this->shared_from_this()](detail::any_files&,
+                                                               error_code&) { me->watch.close(); },
+                               [](error_code) {});
         }
     };
 
@@ -247,9 +255,16 @@ private:
             if (ec)
                 return this->finish(ec);
             auto& c = *me;
-            bool const is_thorough = c.world.now() >= c.next_thorough_look;
+            auto const now = c.world.now();
+            if (c.pace.is_gathering() && now < c.pace.next_read()) {
+                c.timer.expires_at(c.pace.next_read());
+                return c.timer.async_wait(std::move(*this));
+            }
+            c.has_read = true;
+            c.tail.set_large_reads(c.pace.is_gathering());
+            bool const is_thorough = now >= c.next_thorough_look;
             if (is_thorough)
-                c.next_thorough_look = detail::after(c.world.now(), std::chrono::seconds(1));
+                c.next_thorough_look = detail::after(now, std::chrono::seconds(1));
             // This step owns the core, and outlives the job.
             auto job = [&c, is_thorough](detail::any_files& files, error_code& read_ec) {
                 return c.read(files, is_thorough, read_ec);
@@ -262,6 +277,8 @@ private:
             ec = found ? this->unless_stopped(ec) : this->unless_cancelled(ec);
             if (ec) // The next wait must find the same fault.
                 me->next_thorough_look = (time_point::min)();
+            else if (found)
+                me->pace.found(me->tail.groups(), me->tail.is_at_end(), me->world.now());
             if (ec || found)
                 return this->finish(ec);
             auto& c = *me;

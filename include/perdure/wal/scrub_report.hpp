@@ -17,12 +17,12 @@ namespace perdure {
 struct scrub_damage {
     std::string segment;                  ///< The file's name.
     std::uint64_t offset = 0;             ///< Of the first group that cannot be believed.
-    wal_damage reason = wal_damage::none; ///< What is wrong there.
-    position_range suspect; ///< What it holds from there on; some of it may be intact.
+    wal_damage reason = wal_damage::none; ///< The kind of the damage.
+    position_range suspect;               ///< Its positions from there on; some may be intact.
     friend bool operator==(scrub_damage const&, scrub_damage const&) = default;
 };
 
-/// What a pass over a log came to.
+/// The result of a pass over a log.
 struct scrub_report {
     std::uint64_t segments = 0;        ///< Verified, damaged ones included.
     std::uint64_t bytes = 0;           ///< Read.

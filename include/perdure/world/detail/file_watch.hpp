@@ -33,7 +33,7 @@ namespace perdure::detail {
 
 /* Wakes a reader when a file is written, if the World can do that. Otherwise the reader polls.
  *
- * renew() and drain() belong in a file job, and the others on the executor while no such job runs.
+ * renew(), drain() and close() belong in a file job, and the others on the executor while no such job runs.
  * It is a template, so only programs that watch a file compile it.
  */
 template <class World>
@@ -48,6 +48,10 @@ public:
     /// Calls `f()` after a write since drain(), unless cancel() comes first.
     void wait(auto) {}
     void cancel() {}
+    /// Ends the waits for good. Returns whether a file job should call close().
+    bool stop() { return false; }
+    /// Linux takes milliseconds for it. Otherwise the destructor does it.
+    void close() {}
 };
 
 #if defined(__linux__)
@@ -62,8 +66,7 @@ public:
     ~file_watch()
     {
         waiter_.reset();
-        if (events_ >= 0)
-            ::close(events_);
+        close();
     }
 
     bool renew(std::string const& path)
@@ -100,6 +103,16 @@ public:
         if (auto* const w = waiter_ ? waiter_->get() : nullptr)
             w->cancel(ignored);
     }
+    bool stop()
+    {
+        waiter_.reset();
+        return context_.get() != nullptr;
+    }
+    void close()
+    {
+        if (events_ >= 0)
+            ::close(std::exchange(events_, -1));
+    }
 
 private:
     // It depends on World, so that Asio's classes are instantiated only with this one.
@@ -127,6 +140,7 @@ private:
     }
 
     asio::any_io_executor executor_;
+    attached<bool> context_{executor_, true}; // Empty once no file job can run.
     int events_ = -1;
     std::optional<attached<borrowed>> waiter_;
 };

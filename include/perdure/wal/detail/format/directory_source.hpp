@@ -42,6 +42,10 @@ public:
         forget_shortage();
     }
 
+    /// Another process writes this segment and the later ones. Reading ahead in them would fill the
+    /// cache with large pages of zeros, which slow that writer's syncs.
+    void follow(std::uint64_t sequence) noexcept { followed_ = sequence; }
+
     void list(error_code& ec)
     {
         segments_.clear();
@@ -101,6 +105,9 @@ private:
         if (!file_.is_open() || open_ != sequence) {
             file_ = files_->open(segment_path(directory_, sequence), open_mode::read, ec);
             open_ = sequence;
+            if constexpr (requires { file_.stop_read_ahead(); })
+                if (followed_ != 0 && sequence >= followed_ && file_.is_open())
+                    file_.stop_read_ahead();
         }
         return file_.is_open();
     }
@@ -112,6 +119,7 @@ private:
     bool has_loss_note_ = false;
     typename Files::file file_;
     std::uint64_t open_ = 0;
+    std::uint64_t followed_ = 0;
     std::string failed_in_;
     error_code shortage_;
 };

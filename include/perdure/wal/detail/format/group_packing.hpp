@@ -79,7 +79,7 @@ public:
 
     bool empty() const noexcept { return packing_.empty(); }
 
-    /// What packing may add to a group, if it does not shrink.
+    /// The most bytes that packing adds to a group, if it does not shrink.
     static constexpr std::size_t overhead_max = 128;
 
     /** Packs the group's records, unless packing makes no sense. Precondition: there is nothing else
@@ -243,7 +243,7 @@ public:
         return !group.unpacked.empty();
     }
 
-    /// What was unpacked so far is not needed any more.
+    /// Discards the records that were unpacked so far.
     void forget() noexcept
     {
         // Each block keeps its largest size, so a few large groups would enlarge them all in time.

@@ -17,6 +17,7 @@
 #include <cstdint>
 #include <limits>
 #include <span>
+#include <utility>
 
 namespace perdure::detail {
 
@@ -38,6 +39,8 @@ enum class tail_records : std::uint8_t { durable, written };
  */
 class head_scan {
 public:
+    static constexpr std::size_t usual_piece = std::size_t{256} * 1024;
+
     head_scan(wal_format::segment_header const& header, wal_format::link const& link,
               tail_records records)
         : header_(header),
@@ -56,7 +59,7 @@ public:
     /// Whether the last scan has met a footer that names another segment.
     bool has_successor() const noexcept { return has_successor_; }
 
-    /** Reads on, until there is nothing more, or a good piece from `wanted` on is proven.
+    /** Reads on, until there is nothing more, or `piece_bytes` more are proven, and `wanted` too.
      *
      *  If nothing was written, this is one small read. Bad bytes that stay are read again only with
      *  `is_thorough`, because a crash may have left megabytes of them.
@@ -65,9 +68,10 @@ public:
      */
     template <segment_source Source>
     void scan(Source& source, position wanted, end_note const& note, bool is_thorough,
-              error_code& ec)
+              error_code& ec, std::size_t piece_bytes = usual_piece)
     {
-        is_at_end_ = true;
+        // A reader that keeps up finds few bytes, and one with a backlog needs large reads.
+        auto const window_bytes = std::exchange(is_at_end_, true) ? piece_bytes / 32 : piece_bytes;
         has_successor_ = false;
         bool const has_more = has_news(source, ec);
         if (ec)
@@ -110,9 +114,6 @@ public:
     }
 
 private:
-    static constexpr std::size_t piece_bytes = std::size_t{256} * 1024;
-    static constexpr std::size_t window_bytes = std::size_t{32} * 1024;
-
     // Reads the last seal and the frame header after it.
     template <class Source>
     bool has_news(Source& source, error_code& ec)

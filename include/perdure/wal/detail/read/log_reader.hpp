@@ -6,8 +6,10 @@
 
 #include <perdure/wal/detail/format/chain.hpp>
 #include <perdure/wal/detail/format/group_packing.hpp>
+#include <perdure/wal/detail/format/last_seal.hpp>
 #include <perdure/wal/detail/format/segment_survey.hpp>
 
+#include <array>
 #include <memory>
 #include <optional>
 #include <utility>
@@ -35,6 +37,34 @@ public:
         while (at_ != chain_.size() && chain_[at_].positions.last < from_)
             ++at_;
     }
+
+    /// Call it before advance(). If only the end of a large segment is wanted, this walks back to it
+    /// from seal to seal, and the earlier groups are never read. advance() reports any error.
+    template <segment_source Source>
+    void seek(Source& source)
+    {
+        if (scanner_ || at_ == chain_.size())
+            return;
+        auto const& s = chain_[at_];
+        // Each step back is a system call, which costs as much as reading eight tiny groups.
+        if (s.used_bytes < 8 * chunk ||
+            s.positions.last - from_ >= (s.positions.last - s.link.last) / 8)
+            return;
+        std::array<std::byte, seal_frame_bytes> bytes{};
+        for (auto end = s.used_bytes; !scanner_ && end > wal_format::page_bytes + bytes.size();) {
+            error_code ec;
+            auto const n = source.read(s.header.sequence, end - bytes.size(), bytes, ec);
+            auto const seal = seal_in(bytes, s.header);
+            if (ec || n != bytes.size() || !seal || (end == s.used_bytes && seal->digest != s.digest))
+                return;
+            if (auto const frame = wal_format::decode_frame(bytes.data()); frame && frame->at < from_)
+                scanner_.emplace(s.header, end, frame->at, seal->digest);
+            end -= std::min<std::uint64_t>(end, bytes.size() + seal->group_bytes);
+        }
+        buffered_ = 0;
+    }
+    /// Sets the most bytes that advance() reads, unless a group is longer.
+    void set_window(std::size_t bytes) noexcept { window_ = bytes; }
 
     /** Reads and verifies more. False at the end, or with an error.
      *
@@ -198,7 +228,7 @@ private:
                 std::memmove(data_.get(), data_.get() + skip, kept);
         }
         auto const need = static_cast<std::size_t>(std::min<std::uint64_t>(
-            wanted_ > chunk / 2 ? 2 * wanted_ : chunk, segment.used_bytes - scanner_->offset()));
+            wanted_ > window_ / 2 ? 2 * wanted_ : window_, segment.used_bytes - scanner_->offset()));
         if (need > capacity_) {
             auto bigger = std::make_unique_for_overwrite<std::byte[]>(need);
             if (kept != 0)
@@ -229,6 +259,7 @@ private:
     std::optional<segment_scanner> scanner_;
     std::vector<group_view> groups_;
     std::unique_ptr<std::byte[]> data_;
+    std::size_t window_ = chunk;
     std::size_t capacity_ = 0;
     std::size_t buffered_ = 0;
     std::size_t wanted_ = 0;

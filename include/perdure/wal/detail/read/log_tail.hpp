@@ -141,6 +141,16 @@ public:
         return {other.first_ - 1, other.place().log};
     }
 
+    /// The number of groups that advance() has read.
+    std::size_t groups() const noexcept { return has_records_ ? reader_.groups().size() : 0; }
+    /// Whether advance() has read all that was proven when it last looked.
+    bool is_at_end() const noexcept
+    {
+        return head_ && head_->is_at_end() && next_position() > head_->proven().last;
+    }
+    /// Lets advance() read eight times as much. A slow consumer would commit too seldom with that.
+    void set_large_reads(bool on) noexcept { piece_bytes_ = (on ? 8 : 1) * head_scan::usual_piece; }
+
     std::string const& directory() const noexcept { return directory_; }
     log_packing const& packing() const noexcept { return packing_; }
     position next_position() const noexcept { return reader_.next_position(); }
@@ -194,6 +204,7 @@ private:
         // The writer notes its facts afterwards, so the note is read first.
         auto const notes = log_lock<Files>::peek(files, directory_);
         directory_source<Files> source(files, directory_);
+        source.follow(notes.end.sequence);
         is_outdated_ = is_outdated_ || !head_ || head_->has_successor() ||
                        notes.end.sequence != noted_ || (notes.log && notes.log != log_);
         noted_ = notes.end.sequence;
@@ -211,7 +222,7 @@ private:
             return;
         if (!ec)
             head_->scan(source, next_position(), notes.log == log_ ? notes.end : end_note(),
-                        is_thorough, ec);
+                        is_thorough, ec, piece_bytes_);
         if (!ec)
             follow_scan(source, ec);
         if (!ec && !pass(source, ec) && !ec && head_->is_at_end())
@@ -338,6 +349,7 @@ private:
     bool pass(Source& source, error_code& ec)
     {
         first_new_ = next_position();
+        reader_.set_window(2 * piece_bytes_);
         while (!has_records_ && earlier_damage::advance(reader_, source, ec))
             has_records_ = reader_.has_records();
         if (!has_records_)
@@ -361,7 +373,8 @@ private:
     {
         auto const head = head_->header().sequence;
         if (notes.log == log_ &&
-            (notes.end.sequence > head || notes.end.durable_with(head) > head_->last()))
+            (notes.end.sequence > head ||
+             (!notes.end.is_copied && notes.end.durable_with(head) > head_->last())))
             return errc::acknowledged_data_lost;
         return next_position() > head_->last() + 1 ? errc::position_out_of_range : error_code();
     }
@@ -407,6 +420,7 @@ private:
     bool needs_scan_ = true;  // The reader has not got the chain of the last survey yet.
 
     log_reader reader_{{}, 1};
+    std::size_t piece_bytes_ = head_scan::usual_piece;
     bool has_start_ = false;
     bool has_records_ = false;
     position first_new_ = 1;

@@ -15,7 +15,7 @@
 
 namespace perdure::detail {
 
-/// What the headers and links of a log say about a place.
+/// The result of comparing a place with a log's headers and links.
 struct place_match {
     /// wrong_log: it is of another log or history. log_truncated: the log has lost it.
     error_code error{};

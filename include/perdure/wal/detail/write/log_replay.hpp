@@ -82,6 +82,7 @@ private:
     bool read_piece(any_files& files, std::string const& directory, error_code& ec)
     {
         directory_source source(files, directory);
+        reader_.seek(source);
         if (reader_.advance(source, ec))
             return true;
         unproven_.judge(reader_, ec);

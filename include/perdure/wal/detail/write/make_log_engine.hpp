@@ -69,6 +69,7 @@ position log_calls<World>::replay(position from, record_visitor& visitor, error_
     log_reader reader(log.chain(), from, log.options().packing);
     auto files = log.world().blocking_files();
     directory_source source(files, log.directory());
+    reader.seek(source);
     while (reader.advance(source, ec))
         reader.visit([&](position p, std::span<std::byte const> r) { visitor.visit(p, r); });
     unproven.judge(reader, ec);

@@ -34,7 +34,7 @@ struct shortage_facts {
     bool may_count = false;     ///< The group may be whole on the disk.
 };
 
-/// What a log does about a shortage, in the order of preference.
+/// A log's answers to a shortage, in the order of preference.
 enum class space_answer : std::uint8_t {
     retry,      ///< Write the group again, perhaps into the segment in use.
     shrink,     ///< The same, with a next segment of space_core::smaller_size().
