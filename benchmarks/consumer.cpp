@@ -34,7 +34,6 @@ namespace {
 using namespace benchmark;
 using namespace std::chrono_literals;
 using perdure::durability;
-using perdure::error_code;
 
 /// Another process, which sends the time of each of its deliveries. Start it before any thread.
 class reader {
