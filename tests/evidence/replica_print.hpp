@@ -134,8 +134,8 @@ private:
             message::fields(io, v);
             io(v.entries, v.batch.decoded());
         } else if constexpr (std::is_same_v<T, member_report>) {
-            auto const& [a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q, s, t, u] = v;
-            io(a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q, s, t, u);
+            auto const& [a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q, s, t, u, w] = v;
+            io(a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q, s, t, u, w);
         } else if constexpr (std::is_same_v<T, follower_progress>) {
             auto const& [a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q] = v;
             io(a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p, q);

@@ -30,12 +30,14 @@ using namespace search;
  *
  *  Callers keep equal links full.
  *  4. The leader stays, no call fails, and the commands use nearly all of the leader's link.
+ *     The leader also stays if one follower hears nothing of it for seconds, as TCP may cause.
  *
  *  On a fast network with a steady load, single members get a rate and a delay, at once or gradually.
  *  5. While a majority is well connected, its commands are quick again within 10 s, and it leads.
  *
- *  A busy leader freezes, on a fast network or beside a slow member.
- *  6. It is replaced within 1.5 election timeouts, if a majority has good links without it.
+ *  A leader freezes under a new or steady load, on a fast network or beside a slow member.
+ *  6. It is replaced within 1.5 election timeouts, if a majority has good links without it. It
+ *     freezes between two batches, because a freeze just after it announces a burst takes longer.
  */
 class slow_links {
 public:
@@ -206,6 +208,8 @@ private:
                            : *where == 'm' ? (leader_ + i) % members_.size()
                                            : members_.size(),
                            1, size, end);
+        if (random.chance(0.3))
+            return starve_follower(random, end);
         while (simulator_.now() < end)
             pass();
         await_commands(); // All callers' commands may end at once, so no fixed time can count them.
@@ -228,12 +232,31 @@ private:
         require_quick_commands("a group does not recover from full links");
     }
 
+    void starve_follower(random_stream& random, duration end)
+    {
+        auto const& leader = hosts_[leader_ - 1].name;
+        auto const& starved = hosts_[leader_ % members_.size()].name;
+        simulator_.run_for(100ms * static_cast<int>(1 + random.below(100)));
+        note(simulator_.now(), ' ', starved, " hears nothing of the leader");
+        reached("starved follower");
+        simulator_.block(leader, starved);
+        simulator_.run_for(one_of<duration>(random, {2s, 4s, 8s}));
+        simulator_.unblock(leader, starved);
+        while (simulator_.now() < end)
+            pass();
+        await_commands();
+        require(elections_ == 0, "a starved follower changes the leader; ", elections_, " times");
+        simulator_.run_for(40s); // That follower needs the entries again.
+        require_quick_commands("a group does not recover from a starved follower");
+    }
+
     void frozen_leader(random_stream& random)
     {
         auto const size = one_of<std::uint64_t>(random, {10, 256, 10'000});
         auto const caller = (leader_ + random.below(members_.size() - 1)) % members_.size();
         note(simulator_.now(), " 8 callers in ", hosts_[caller].name, " send ", size, " bytes");
-        auto const freezes_at = simulator_.now() + 600ms + 1ms * static_cast<int>(random.below(75));
+        auto const freezes_at = simulator_.now() + one_of<duration>(random, {1ms, 75ms, 600ms}) +
+                                1ms * static_cast<int>(random.below(75));
         while (simulator_.now() < freezes_at) {
             begin_commands(caller, 8, size);
             simulator_.run_for(10ms);

@@ -243,6 +243,20 @@ TEST_CASE("transit: only the response to a later heartbeat proves a delivery", "
     CHECK(!t.carries(12, attempt));
 }
 
+TEST_CASE("transit: forwarded commands may delay the response to an earlier heartbeat",
+          "[replicated][core]")
+{
+    detail::transit t;
+    message m{.kind = message_kind::accept};
+    m.batch.bytes = 20'000;
+    t.on_heartbeat({});
+    t.on_received(m, {});
+    CHECK(t.swells_burst(m));
+    t.on_queued(m, 1);
+    CHECK(t.waits_behind_burst(false));
+    CHECK(!t.waits_behind_burst(true));
+}
+
 TEST_CASE("link measurement: only links that are clearly faster for seconds succeed",
           "[replicated][core]")
 {
@@ -486,6 +500,21 @@ TEST_CASE("slow links: a follower that hears nothing of a burst keeps the leader
     g.machines.heal();
     g.traffic_until(100'000);
     CHECK(!g.has_lost_leader);
+}
+
+TEST_CASE("slow links: a minority that a full link starves keeps the leader", "[replicated][sim]")
+{
+    uneven_group g(5);
+    for (member_id id = 1; id <= 5; ++id)
+        g.limit(id, 250'000);
+    g.load(g.at(1), 400'000, 5s);
+    g.machines.run_for(GENERATE(1s, 4s));
+    member_id const starved = GENERATE(1U, 2U, 3U);
+    CAPTURE(starved);
+    for (member_id i = 0; i != starved; ++i)
+        g.machines.block(g.name(1), g.name(2 + i));
+    g.machines.run_for(15s);
+    CHECK((g.leaders.size() == 1) == (starved < 3));
 }
 
 TEST_CASE("slow links: a member catches up from one source", "[replicated][sim]")
@@ -735,12 +764,12 @@ TEST_CASE("slow links: a slow member that no quorum needs delays no failover", "
     CHECK(g.failover() < 470);
 }
 
-TEST_CASE("slow links: a steady load on good links delays no failover", "[replicated][sim]")
+TEST_CASE("slow links: a new or steady load on good links delays no failover", "[replicated][sim]")
 {
     uneven_group g;
     for (member_id const caller : {2U, GENERATE(1U, 3U)})
         g.load(g.at(caller), 10'000, 4ms);
-    g.machines.run_for(1s + GENERATE(0ms, 25ms, 50ms));
+    g.machines.run_for(GENERATE(15ms, 43ms, 71ms, 1000ms, 1025ms, 1050ms));
     CHECK(g.failover() < 470);
 }
 

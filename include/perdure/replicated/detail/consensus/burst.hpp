@@ -9,7 +9,8 @@
 // A burst overflows the queue of a slow link. TCP then delivers nothing for one or two of its own
 // timeouts, of 200 ms and 400 ms, and no earlier round trip gives a warning. The entries for
 // one follower may also keep another from hearing anything. So a leader announces each burst to its
-// followers, ahead of all those entries.
+// followers, ahead of all those entries. They send a heartbeat at once, so on a fast link their
+// patience ends after one round trip.
 
 namespace perdure::detail {
 

@@ -58,6 +58,12 @@ public:
     duration longest_timeout() const { return (std::max)(shortest_, measured_.longest()); }
     /// Whether its round trips need more than the configured timeout.
     bool is_slow(member_id id) const { return measured_.is_slow(id, configured_); }
+    /// Whether news of that leader is late, or its link has no measurement that rules this out.
+    bool is_strained(member_id leader) const
+    {
+        return election_timeout(leader) > shortest_ || is_slow(leader) ||
+               (any() && measured_.round_trip(leader) == duration(0));
+    }
     link_watch& watch() noexcept { return watch_; }
     link_watch const& watch() const noexcept { return watch_; }
     adaptive_timeout const& measured() const noexcept { return measured_; }
@@ -76,6 +82,8 @@ public:
         takes_filler_.push_back(id);
         filler_bytes_max_ = bytes_max;
     }
+    /// Whether that peer has announced a release with filler, bursts and `keeps_leader`.
+    bool knows_bursts(member_id id) const { return std::ranges::count(takes_filler_, id) != 0; }
     /// Peers that get no heartbeats can prove no delivery.
     void on_members_changed(pulse const& heartbeats)
     {
@@ -104,6 +112,16 @@ public:
         auto const t = all_.find(from);
         return t != all_.end() && t->second.is_arriving();
     }
+
+    void on_burst(member_id from, pulse const& heartbeats)
+    {
+        if (auto* const t = find(from); t && heartbeats.find(from)) {
+            round_after_burst_ = heartbeats.round() + 1;
+            t->on_burst(round_after_burst_);
+        }
+    }
+    /// Whether a burst was announced since the last heartbeats.
+    bool wants_round(pulse const& p) const { return p.round() < round_after_burst_; }
 
     /// @param leader  the newest that this member knows
     void on_response(member_id from, heartbeat_response const& r, ballot leader, time_point now)
@@ -145,7 +163,7 @@ public:
                     leader_traffic = bytes;
                 if (auto const wait = t->take_wait())
                     measured_.on_waiting(r.id, *wait);
-                if (t->waits_behind_burst())
+                if (t->waits_behind_burst(r.id == s.leader.member && knows_bursts(r.id)))
                     measured_.raise_to(r.id, burst_patience * configured_, configured_);
                 t->on_heartbeat(now);
             }
@@ -263,6 +281,7 @@ private:
     double leader_rate_ = 0; ///< The bytes a second between the leader and this member.
     std::vector<member_id> takes_filler_;
     std::size_t filler_bytes_max_ = 0;
+    std::uint64_t round_after_burst_ = 0;
     std::optional<time_point> measured_at_;
     id_map<member_id, transit> all_;
 };

@@ -65,6 +65,12 @@ struct member_view {
         auto const* const r = heartbeats.find(known.member);
         return r && (!r->reachable || connections.watch().rejects(known)) ? known : ballot();
     }
+    bool is_strained() const { return connections.is_strained(election_timer.leader().member); }
+    /// Whether this member still waits for a leader whose link is strained.
+    bool keeps_leader(time_point now) const
+    {
+        return is_strained() && election_timer.led(now) && !unreachable_leader();
+    }
 
     /// The election timeout, or that of the link to this member if it is longer.
     std::chrono::nanoseconds timeout_of(member_id id) const
@@ -95,16 +101,19 @@ struct member_view {
             return r.chosen > applied.index && is_active(r, now);
         });
     }
-    /// Whether enough of these voters are active, both to elect a leader and to commit. Only
-    /// responses to heartbeats from `since` on count.
-    bool reaches_quorum(configuration const& members, time_point now,
-                        time_point since = (time_point::min)()) const
+    /// Whether enough of these voters are active, both to elect a leader and to commit.
+    bool reaches_quorum(configuration const& members, time_point now) const
+    {
+        return reaches_quorum(members, now, [](member_report const&) { return true; });
+    }
+    /// The same, among those whose reports agree.
+    bool reaches_quorum(configuration const& members, time_point now, auto const& agrees) const
     {
         return is_quorum(members, [&](member_id id) {
             auto const* const r = heartbeats.find(id);
             return id == options.self
                        ? is_voter_in(members)
-                       : r && pulse::counts(*r, members) && is_active(*r, now) && r->asked >= since;
+                       : r && pulse::counts(*r, members) && is_active(*r, now) && agrees(*r);
         });
     }
     /// For a leader: the last time when a quorum had certainly promised no higher ballot.

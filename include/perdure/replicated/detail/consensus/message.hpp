@@ -76,7 +76,8 @@ struct message {
     /// receiver have committed different entries at `first`. ask: the sender's log has a damaged
     /// tail, so it takes no part yet.
     bool flag = false;
-    bool leased = false;              ///< answer: the sender leads, and holds a read lease.
+    /// answer: with `flag`, the sender holds a read lease. Without, it still waits for its leader.
+    bool leased = false;
     std::vector<log_entry> entries{}; ///< Of prepare, promise, sync, accept, learned and submit.
     /// Private to perdure's own driver, whose accepts have their entries here. Otherwise empty.
     detail::entry_batch batch{};

@@ -62,6 +62,8 @@ struct heartbeat_response {
     /// The sender leads, and has committed every entry that earlier leaders may have committed.
     bool is_settled_leader = false;
     bool holds_lease = false; ///< The sender leads, and holds a read lease.
+    /// The sender still has a leader: itself, or one whose strained link has a longer timeout.
+    bool keeps_leader = false;
     /// The commit index on the sender's disk.
     log_index stored_commit = 0;
     /// While the sender has no group: a group that sends it heartbeats, or 0.
@@ -80,7 +82,8 @@ struct heartbeat_response {
                 .since_quorum_contact = std::chrono::nanoseconds(m.silence),
                 .unreachable_leader = m.accepted,
                 .is_settled_leader = m.flag,
-                .holds_lease = m.leased,
+                .holds_lease = m.flag && m.leased,
+                .keeps_leader = m.flag || m.leased,
                 .stored_commit = is_complete(m) ? m.first - 1 : 0,
                 .contacted_by_group = m.snapshot,
                 .disk_delay = std::chrono::nanoseconds(m.lease < 0 ? ~m.lease : m.lease),
@@ -94,7 +97,7 @@ struct heartbeat_response {
         m.silence = since_quorum_contact.count();
         m.accepted = unreachable_leader;
         m.flag = is_settled_leader;
-        m.leased = holds_lease;
+        m.leased = is_settled_leader ? holds_lease : keeps_leader;
         m.first = stored_commit + 1;
         m.snapshot = contacted_by_group;
         m.lease = is_stalled ? ~disk_delay.count() : disk_delay.count();

@@ -46,6 +46,7 @@ struct member_report {
     bool leads = false;
     /// It led, and held a read lease.
     bool leased = false;
+    bool keeps_leader = false; ///< See heartbeat_response.
 
     /// Whether connections to it succeed, as far as is known.
     bool reachable = true;
@@ -118,6 +119,7 @@ public:
         r->chosen = m.chosen;
         r->leads = response.is_settled_leader;
         r->leased = response.holds_lease;
+        r->keeps_leader = response.keeps_leader;
         misses(m.from, response.unreachable_leader, m.length);
         r->stored = response.stored_commit;
         r->called_by = response.contacted_by_group;

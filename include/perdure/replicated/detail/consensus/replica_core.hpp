@@ -304,11 +304,7 @@ public:
         auto* const t = s_.connections.find(sent.to);
         return t && t->swells_burst(sent.message);
     }
-    void on_burst(member_id from)
-    {
-        if (auto* const t = s_.connections.find(from); t && s_.heartbeats.find(from))
-            t->on_burst(s_.heartbeats.round() + 1);
-    }
+    void on_burst(member_id from) { s_.connections.on_burst(from, s_.heartbeats); }
     void allow_filler(member_id id, std::size_t bytes_max)
     {
         s_.connections.allow_filler(id, bytes_max);
@@ -318,7 +314,11 @@ public:
     {
         return s_.connections.watch().measurement().take_fillers();
     }
-    bool is_heartbeat_due(time_point now) const { return now >= heartbeat_timer_.next_heartbeat(); }
+    bool is_heartbeat_due(time_point now) const
+    {
+        return now >= heartbeat_timer_.next_heartbeat() ||
+               s_.connections.wants_round(s_.heartbeats);
+    }
     member_connections const& connections() const { return s_.connections; }
 
     // -- memory
@@ -399,7 +399,8 @@ public:
         s_.retention.drop_stored(s_.me(), s_.log, s_.outbox.stored_entries(), s_.last_heartbeat);
         // A member is silent until its disk has stored a new start, or the founding of the group.
         if (!s_.outbox.silent()) {
-            if (is_heartbeat_due(now) && heartbeat_timer_.send_regular_heartbeats(s_, now))
+            if (now >= heartbeat_timer_.next_heartbeat() &&
+                heartbeat_timer_.send_regular_heartbeats(s_, now))
                 tick(now);
             elections_.campaign_if_due(s_, now);
             if (s_.role.preparing() && s_.outbox.stored_promise() >= s_.role.attempt())
@@ -416,7 +417,7 @@ public:
             if (s_.role.leading())
                 replication::append_and_replicate(s_, now);
             membership_.leave_if_removed(s_, now);
-            if (s_.reads.wants_round())
+            if (s_.reads.wants_round() || s_.connections.wants_round(s_.heartbeats))
                 replica_heartbeats::broadcast_heartbeat(s_, now);
         }
         disk.reads.clear();

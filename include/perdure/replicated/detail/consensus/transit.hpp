@@ -108,9 +108,7 @@ public:
     {
         prompt_intervals_ = asked_at_ ? 0 : prompt_intervals_ + 1;
         carried_ -= carried_ / 32;
-        // A long message counts only at its end, so the intervals before that must be prompt too.
-        if (auto const bytes = std::exchange(delivered_, 0); prompt_intervals_ >= 4)
-            carried_ = (std::max)(carried_, bytes);
+        delivered_ = 0;
         if (!asked_at_) {
             asked_at_ = now;
             sent_before_asking_ = sent_bytes_;
@@ -119,10 +117,10 @@ public:
     void on_response(std::uint64_t round, bool is_prompt = true)
     {
         asked_at_.reset();
-        if (round_after_burst_ <= round)
-            round_after_burst_.reset();
         if (!is_prompt)
             prompt_intervals_ = 0;
+        else if (round_after_burst_ <= round)
+            round_after_burst_.reset();
         delivered_ += std::exchange(received_, 0);
         auto s = sent_.begin();
         for (; s != sent_.end() && s->proving_round && *s->proving_round <= round; ++s) {
@@ -130,6 +128,9 @@ public:
             delivered_ += s->bytes;
         }
         sent_.erase(sent_.begin(), s);
+        // A long message counts only at its end, so the intervals before that must be prompt too.
+        if (prompt_intervals_ >= 4)
+            carried_ = (std::max)(carried_, delivered_);
         announced_ = (std::min)(announced_, sent_bytes_);
         if (sent_.empty())
             sent_ = std::vector<sent>(); // A process may have many idle groups.
@@ -152,10 +153,13 @@ public:
     }
     /// Whether a heartbeat has no response yet, while a burst is on its way in either direction.
     /// Entries that left after that heartbeat cannot have caused the silence.
-    bool waits_behind_burst() const
+    /// @param announces  the member announces its bursts, so its complete messages suggest none
+    bool waits_behind_burst(bool announces) const
     {
+        auto const bytes =
+            announces && !is_arriving() ? sent_before_asking_ : load(sent_before_asking_);
         auto const least = is_arriving() ? 1 : announced_ != 0 ? load_bytes_min : burst_bytes;
-        return asked_at_ && (round_after_burst_ || is_unusual(load(sent_before_asking_), least));
+        return asked_at_ && (round_after_burst_ || is_unusual(bytes, least));
     }
 
 private:
@@ -197,7 +201,7 @@ private:
     std::size_t carried_ = 0;            ///< The most in a recent interval without delay.
     std::uint64_t prompt_intervals_ = 0; ///< In a row.
     std::size_t announced_ = 0; ///< The part of `sent_bytes_` that swells_burst() has seen.
-    /// While an announced burst may be on its way here: the first heartbeat round after it.
+    /// The first heartbeat round after an announced burst, until a response to it is prompt.
     std::optional<std::uint64_t> round_after_burst_;
     std::uint64_t written_ = 0;
     std::uint64_t traffic_in_ = 0, traffic_out_ = 0; ///< Since take_traffic().

@@ -38,7 +38,8 @@ public:
 
     /// Pre-vote: a member campaigns only after a quorum has responded, and named no live leader. A
     /// member that was cut off reaches a quorum before it knows the leader, so only responses from
-    /// the deadline on count.
+    /// the deadline on count. On a full link TCP may starve one follower for seconds, and the others'
+    /// news is old. So the quorum of such a member must have given the leader up too.
     void campaign_if_due(replica_state& s, time_point now)
     {
         // Another ballot would only wait behind the last promise.
@@ -49,7 +50,10 @@ public:
             return;
         if (s.is_excluded()) // It would campaign for ever, because it gets no further entries.
             return;
-        if (s.me().reaches_quorum(s.applied.members, now, deadline))
+        auto const agrees = [&](member_report const& r) {
+            return r.asked >= deadline && !(r.keeps_leader && s.me().is_strained());
+        };
+        if (s.me().reaches_quorum(s.applied.members, now, agrees))
             campaign(s, now, {});
         else if (s.last_heartbeat < deadline)
             replica_heartbeats::broadcast_heartbeat(s, now);

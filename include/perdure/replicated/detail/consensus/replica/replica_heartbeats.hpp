@@ -86,6 +86,8 @@ public:
                                     .unreachable_leader = s.me().unreachable_leader(),
                                     .is_settled_leader = own.leads,
                                     .holds_lease = own.leased,
+                                    .keeps_leader = s.connections.knows_bursts(m.from) &&
+                                                    s.me().keeps_leader(now),
                                     .stored_commit = s.outbox.stored_chosen(),
                                     .contacted_by_group = s.contacted_by_group(now),
                                     .disk_delay = s.disk.delay(),
