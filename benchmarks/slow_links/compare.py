@@ -11,6 +11,7 @@ import itertools
 import os
 import pathlib
 import sys
+import threading
 import time
 import traceback
 from collections.abc import Callable
@@ -31,6 +32,7 @@ SYSTEMS: dict[str, Callable[[pathlib.Path, int], Group]] = {
     "0.7.0": functools.partial(releases.Release, version="0.7.0"),
     "mixed": functools.partial(releases.Release, version="0.7.0", hosts=[2])}
 RELEASE_OF = {"0.6.0": "0.6.0", "0.7.0": "0.7.0", "mixed": "0.7.0"}
+STARTING = threading.Lock()
 
 
 class Table(NamedTuple):
@@ -54,7 +56,8 @@ TABLES = [Table(situations.small, ["Mbit/s", "callers"], RATES_AND_CALLERS),
           Table(situations.lasting, ["Mbit/s"], [(10,)], systems=("perdure",)),
           Table(situations.equal, ["members", "Mbit/s", "round trip in ms", "kB", "callers in"], EQUAL_LINKS, 12, ("perdure", "0.6.0")),
           Table(situations.bad_leader, ["link", "change in s"], list(itertools.product(["thin", "late"], [0, 20])), 4, ("perdure",)),
-          Table(situations.busy_failover, ["slow member"], [("none",), ("observer",), ("voter",)], systems=("perdure", "mixed")),
+          Table(situations.busy_failover, ["slow member", "load in ms"], [("none", 50), ("none", 2000), ("observer", 2000), ("voter", 2000)],
+                systems=("perdure", "mixed")),
           Table(situations.kills, ["kills"], [(20,)], systems=("perdure", "0.7.0")),
           Table(situations.pause, ["ms"], [(400,)], systems=("perdure",)),
           Table(situations.distance, ["round trip in ms"], [(100,), (300,), (500,)], concurrent=6),
@@ -74,6 +77,8 @@ def measure(programs: pathlib.Path, callers: str, table: Table, row: Row, system
 
 
 def try_measure(work: Callable[[], Figures], keep: bool) -> Figures:
+    with STARTING:  # Groups that start together overload the processors.
+        time.sleep(1.5)
     try:
         return in_own_process(work, keep)
     except AssertionError:

@@ -170,7 +170,8 @@ def health_of(group: Group) -> str:
 
 def bad_leader(group: Group, host: int, link: str, seconds: int) -> Figures:
     """Commands of 100 kB arrive at 2 MB/s. Only the leader's link falls from 100 to 10 Mbit/s, or its round trip rises to 200 ms. The
-    change takes the given time. Calls are slow if they take 300 ms, and the time counts from the first slow one to the end of the last."""
+    change takes the given time. Calls are slow if they take 300 ms, and the time counts from the first slow one until 10 s pass without
+    any. A later one has another cause."""
     bad, meter = group.leader(), Meter(group)
     with group.putting(host, Load(callers=250, size=100_000, interval=0.05)):
         time.sleep(3)
@@ -186,14 +187,17 @@ def bad_leader(group: Group, host: int, link: str, seconds: int) -> Figures:
         time.sleep(5)
         leads, health = group.status(group.others(bad)[0]).leader == bad, health_of(group)
     slow = [call for call in meter.calls() if call.ended - call.began > 0.3 or call.outcome != "ok"]
-    slow_for = max(call.ended for call in slow) - min(call.began for call in slow) if slow else 0
-    return {"calls are slow for": f"{slow_for:.1f} s", "failed calls": meter.failed(), "elections": str(meter.elections()),
+    first = last = min((call.began for call in slow), default=0.0)
+    for call in sorted(slow, key=lambda call: call.began):
+        if call.began < last + 10:
+            last = max(last, call.ended)
+    return {"calls are slow for": f"{last - first:.1f} s", "failed calls": meter.failed(), "elections": str(meter.elections()),
             "it still leads": "**yes**" if leads else "no", "median call before": before, "afterwards": afterwards.latency(), "health": health}
 
 
-def busy_failover(group: Group, _host: int, slow: str) -> Figures:
-    """The leader freezes seven times, while a follower has 64 commands of 256 bytes in flight. An observer, or one of five voters, has
-    a link of 1 Mbit/s. The time is the longest in which no call ends."""
+def busy_failover(group: Group, _host: int, slow: str, milliseconds: int) -> Figures:
+    """The leader freezes seven times, while a follower has 64 commands of 256 bytes in flight. That load has lasted for the given time.
+    An observer, or one of five voters, has a link of 1 Mbit/s. The result is the longest time in which no call ends."""
     assert isinstance(group, Service)
     for new in {"none": [], "observer": [4], "voter": [4, 5]}[slow]:
         group.members.append(new)
@@ -206,7 +210,7 @@ def busy_failover(group: Group, _host: int, slow: str) -> Figures:
         caller = next(member for member in (1, 2, 3) if member != leader)
         meter = Meter(group)
         with group.putting(caller, Load(callers=64, size=256)):
-            time.sleep(2)
+            time.sleep(milliseconds / 1000)
             group.processes[leader].send_signal(signal.SIGSTOP)
             group.expect_progress(caller)
             group.processes[leader].send_signal(signal.SIGCONT)
