@@ -1,377 +1,246 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-/* What it costs to save a state to a verified file and to load it.
+/* The time to save and load states of several shapes, and the memory of a load.
  *
- *   map:     2 million entries of an unordered_map<string, string> with keys of 20 and values of 64
- *            bytes. Peers: Boost's and cereal's binary archives, with a sync and without checksums.
- *            Floor: a bare loop over the same map into a 1 MiB buffer, written and synced; for
- *            loading, a read of the file and a bare loop that inserts.
- *   vector:  1 GiB of std::vector<std::uint64_t>. Floor: the same bytes written and synced.
- *   memory:  the peak of a process that loads the map, to that of one that only builds it.
+ *     benchmark_snapshot [--smoke] [--turns N] [--shapes LIST] [--only LIST]
  *
- * Every other figure is a wall-clock time in a process of its own, before which what is to be written to disk
- * is on disk. The measures take turns, and every second turn goes backwards: a disk that was just written
- * to may be slower or faster for whoever comes next. The medians of all turns are printed.
+ * "perdure" is a snapshot_store without its trial load, and "with trial" has the default options. The
+ * others have no checksums, but they also sync and rename their files. Loads read the page cache.
+ * benchmarks/headline/build.sh builds the peers in Rust.
  *
- *     benchmark_snapshot [--smoke] [--small-map]
+ * Page faults hide much of each difference. So the heap is warm: it keeps the memory that was freed.
+ * The arrays also run with a fresh heap, as in a process that has just started.
  *
- * --small-map only saves and loads a map, of 500 000 entries.
+ * The contenders take turns. Each figure is the least of its turns, because on a virtual machine the
+ * cost of a page fault varies threefold.
  */
 
+#include "snapshot/shapes.hpp"
 #include "support/measure.hpp"
-#include "support/summary.hpp"
-#include <perdure/snapshot/file.hpp>
-#include <perdure/snapshot/store.hpp>
-
-#include <boost/archive/binary_iarchive.hpp>
-#include <boost/archive/binary_oarchive.hpp>
-#include <boost/asio/io_context.hpp>
-#include <boost/serialization/string.hpp>
-#include <boost/serialization/unordered_map.hpp>
-#include <cereal/archives/binary.hpp>
-#include <cereal/types/string.hpp>
-#include <cereal/types/unordered_map.hpp>
 
 #include <algorithm>
-#include <chrono>
-#include <cstdio>
-#include <cstdlib>
-#include <fcntl.h>
+#include <array>
 #include <filesystem>
-#include <fstream>
-#include <functional>
-#include <initializer_list>
-#include <string>
+#include <limits>
+#include <string_view>
 #include <sys/resource.h>
 #include <sys/wait.h>
 #include <unistd.h>
-#include <unordered_map>
-#include <vector>
+#if defined(__GLIBC__)
+#include <malloc.h>
+#endif
 
 namespace {
 
-using map = std::unordered_map<std::string, std::string>;
-using steady = std::chrono::steady_clock;
+// -- the states; snapshot/rust/src/lib.rs makes the same
 
-[[noreturn]] void fail(char const* what)
+/// SplitMix64.
+std::uint64_t bits(std::uint64_t i)
 {
-    std::perror(what);
-    std::exit(1);
+    std::uint64_t z = (i + 1) * 0x9e3779b97f4a7c15;
+    z = (z ^ z >> 30) * 0xbf58476d1ce4e5b9;
+    z = (z ^ z >> 27) * 0x94d049bb133111eb;
+    return z ^ z >> 31;
 }
 
-void write_all(int fd, std::byte const* p, std::size_t n)
+template <class Point = shape::point>
+Point point_of(std::uint64_t r)
 {
-    while (n != 0) {
-        auto const written = ::write(fd, p, n);
-        if (written <= 0)
-            fail("write");
-        p += written;
-        n -= static_cast<std::size_t>(written);
-    }
+    return {static_cast<std::int32_t>(r), static_cast<std::int32_t>(r >> 60),
+            static_cast<double>(r % 100'000) / 7, static_cast<double>(r % 77'777) / 3};
 }
 
-int create(std::string const& path)
+template <bool IsShared>
+void add(std::vector<shape::basic_point<IsShared>>& all, std::uint64_t r)
 {
-    int const fd = ::open(path.c_str(), O_RDWR | O_CREAT | O_TRUNC, 0666);
-    if (fd < 0)
-        fail(path.c_str());
-    return fd;
+    all.push_back(point_of<shape::basic_point<IsShared>>(r));
+}
+void add(shape::doubles& all, std::uint64_t r)
+{
+    all.push_back(static_cast<double>(r) / 3);
+}
+void add(shape::strings& all, std::uint64_t r)
+{
+    auto const n = std::to_string(r % 100'000'000);
+    all[r] = {"user " + n, n + "@mail.example.org", static_cast<std::int64_t>(r % 9999)};
+}
+void add(shape::flat_map& all, std::uint64_t r)
+{
+    all[r] = point_of(r);
+}
+void add(shape::nested& all, std::uint64_t r)
+{
+    auto& order = all.emplace_back();
+    order.items.assign(r % 8, 7);
+    if ((r & 8) != 0)
+        order.discount = 0.1;
+    if (r % 3 == 1)
+        order.place = "street " + std::to_string(r);
+    else if (r % 3 == 2)
+        order.place = point_of(r);
+    order.route.assign((r >> 8) % 4, point_of(r));
+}
+void add(shape::pointers& all, std::uint64_t r)
+{
+    all.push_back(all.size() % 2 == 0 ? std::make_shared<shape::shared_point>(point_of<shape::shared_point>(r))
+                                      : all[r % all.size()]);
 }
 
-void sync_and_close(int fd)
+template <class T>
+shape::state make(std::uint64_t count)
 {
-    if (::fdatasync(fd) != 0 || ::close(fd) != 0)
-        fail("fdatasync");
+    T all;
+    for (std::uint64_t i = 0; i != count; ++i)
+        add(all, bits(i));
+    return all;
 }
 
-/// Puts a new file in the place of the old one, as ours does: a disk may write faster over what a file had
-/// than to where nothing was.
-int replace(std::string const& path, std::function<void(std::string const&)> const& write)
+bool is_copy(shape::state const& a, shape::state const& b)
 {
-    write(path + ".new");
-    if (::rename((path + ".new").c_str(), path.c_str()) != 0)
-        fail("rename");
-    return 0;
+    auto const* const pointers = std::get_if<shape::pointers>(&a);
+    if (pointers == nullptr)
+        return a == b;
+    return std::ranges::equal(*pointers, std::get<shape::pointers>(b), [](auto const& x, auto const& y) {
+        return *x == *y && x.use_count() == y.use_count();
+    });
 }
 
-map make_map(std::size_t n)
+struct workload {
+    char const* name;
+    shape::state (*make)(std::uint64_t);
+    std::uint64_t count;
+    bool is_also_fresh = false;
+};
+constexpr std::array workloads{workload{"structs", make<shape::structs>, 5'000'000, true},
+                               workload{"doubles", make<shape::doubles>, 10'000'000, true},
+                               workload{"shareable", make<shape::shareable>, 5'000'000},
+                               workload{"strings", make<shape::strings>, 500'000},
+                               workload{"flat map", make<shape::flat_map>, 2'000'000},
+                               workload{"nested", make<shape::nested>, 500'000},
+                               workload{"pointers", make<shape::pointers>, 1'000'000}};
+
+// -- measuring
+
+/// Sets the kind of heap. The previous contender must leave no work for the allocator or the disk.
+void settle([[maybe_unused]] bool is_warm, bool syncs)
 {
-    map m;
-    m.reserve(n);
-    for (std::size_t i = 0; i != n; ++i) {
-        std::string key = std::to_string(i * 7919);
-        key.insert(0, 20 - key.size(), 'k');
-        m.emplace(std::move(key), std::string(64, static_cast<char>('a' + i % 26)));
-    }
-    return m;
+    if (syncs)
+        ::sync();
+#if defined(__GLIBC__)
+    ::mallopt(M_MMAP_MAX, is_warm ? 0 : 65536);
+    ::mallopt(M_TRIM_THRESHOLD, is_warm ? std::numeric_limits<int>::max() : 128 << 10);
+    if (!is_warm)
+        ::malloc_trim(0);
+#endif
+    std::vector<char> const large(1 << 16);
+    benchmark::keep(large.data());
 }
 
-void save_bare(std::string const& path, map const& m)
-{
-    int const fd = create(path);
-    std::vector<std::byte> buffer(1 << 20);
-    std::size_t used = 0;
-    auto const put = [&](void const* p, std::size_t n) {
-        if (used + n > buffer.size()) {
-            write_all(fd, buffer.data(), used);
-            used = 0;
-        }
-        std::memcpy(buffer.data() + used, p, n);
-        used += n;
-    };
-    auto const put_text = [&](std::string const& s) {
-        std::uint64_t const n = s.size();
-        put(&n, sizeof n);
-        put(s.data(), s.size());
-    };
-    for (auto const& [key, value] : m) {
-        put_text(key);
-        put_text(value);
-    }
-    write_all(fd, buffer.data(), used);
-    sync_and_close(fd);
-}
+struct least_time {
+    double elapsed = std::numeric_limits<double>::max(), processor = elapsed;
 
-map load_bare(std::string const& path, std::size_t n)
-{
-    std::ifstream in(path, std::ios::binary | std::ios::ate);
-    std::vector<char> bytes(static_cast<std::size_t>(in.tellg()));
-    in.seekg(0);
-    in.read(bytes.data(), static_cast<std::streamsize>(bytes.size()));
-    map m;
-    m.reserve(n);
-    char const* p = bytes.data();
-    auto const get_text = [&p] {
-        std::uint64_t size = 0;
-        std::memcpy(&size, p, sizeof size);
-        std::string s(p + sizeof size, static_cast<std::size_t>(size));
-        p += sizeof size + size;
-        return s;
-    };
-    while (p != bytes.data() + bytes.size()) {
-        auto key = get_text();
-        m.try_emplace(std::move(key), get_text());
-    }
-    return m;
-}
-
-template <class Archive>
-void save_peer(std::string const& path, map const& m)
-{
+    void measure(auto const& work)
     {
-        std::vector<char> buffer(1 << 20);
-        std::ofstream out;
-        out.rdbuf()->pubsetbuf(buffer.data(), std::ssize(buffer));
-        out.open(path, std::ios::binary | std::ios::trunc);
-        Archive ar(out);
-        ar << m;
+        auto const wall = milliseconds(CLOCK_MONOTONIC), used = milliseconds(CLOCK_PROCESS_CPUTIME_ID);
+        work();
+        elapsed = std::min(elapsed, milliseconds(CLOCK_MONOTONIC) - wall);
+        processor = std::min(processor, milliseconds(CLOCK_PROCESS_CPUTIME_ID) - used);
     }
-    int const fd = ::open(path.c_str(), O_RDWR);
-    sync_and_close(fd);
+};
+
+void print_rows(char const* shape_name, shape::state const& value, contenders const& all, bool is_warm,
+                std::size_t turns)
+{
+    struct times {
+        least_time save, load;
+        double encoding = std::numeric_limits<double>::max();
+    };
+    std::vector<times> least(all.size());
+    for (std::size_t step = 0; step != turns * all.size(); ++step) {
+        auto const i = (step + step / all.size()) % all.size(); // Each turn has another first one.
+        auto& c = *all[i];
+        settle(is_warm, turns > 1);
+        least[i].save.measure([&] { c.save(); });
+        least[i].encoding = std::min(least[i].encoding, c.encoding());
+        settle(is_warm, turns > 1);
+        least[i].load.measure([&] { c.load(); });
+        require(step >= all.size() || !c.loaded || is_copy(value, *c.loaded), "the loaded state is the saved one");
+        c.forget();
+    }
+    for (std::size_t i = 0; i != all.size(); ++i) {
+        auto const& t = least[i];
+        std::printf("| %s | %s | %s | %.1f | %.1f | %.1f | %.1f | ", shape_name, is_warm ? "warm" : "fresh",
+                    all[i]->name.c_str(), t.save.elapsed, t.save.processor, t.load.elapsed, t.load.processor);
+        t.encoding != 0 ? std::printf("%.1f |\n", t.encoding) : std::printf("- |\n");
+    }
+    std::fflush(stdout);
 }
 
-template <class Archive>
-map load_peer(std::string const& path, std::size_t n)
+/// The peak of a new process that calls `work`, in MiB.
+long peak_of(auto const& work)
 {
-    map m;
-    m.reserve(n); // cereal would not.
-    std::vector<char> buffer(1 << 20);
-    std::ifstream in;
-    in.rdbuf()->pubsetbuf(buffer.data(), std::ssize(buffer));
-    in.open(path, std::ios::binary);
-    Archive ar(in);
-    ar >> m;
-    return m;
-}
-
-/// Seconds that `work` takes in a process of its own, behind `prepare`. `usage` gets that process's resources.
-template <class Prepare, class Work>
-double in_own_process(Prepare prepare, Work work, rusage* usage = nullptr)
-{
-    ::sync();
-    int pipe_ends[2];
-    if (::pipe(pipe_ends) != 0)
-        fail("pipe");
     pid_t const child = ::fork();
     if (child == 0) {
-        auto state = prepare();
-        auto const begin = steady::now();
-        auto const result = work(state);
-        double const seconds = std::chrono::duration<double>(steady::now() - begin).count();
-        benchmark::keep(&result);
-        if (::write(pipe_ends[1], &seconds, sizeof seconds) != sizeof seconds)
-            std::_Exit(1);
-        std::_Exit(0); // Without destroying the map.
+        work();
+        std::_Exit(0);
     }
-    ::close(pipe_ends[1]);
-    double seconds = 0;
-    bool const got = ::read(pipe_ends[0], &seconds, sizeof seconds) == sizeof seconds;
-    ::close(pipe_ends[0]);
-    int status = 0;
-    ::wait4(child, &status, 0, usage);
-    if (!got || status != 0) {
-        std::fprintf(stderr, "a measured process failed\n");
-        std::exit(1);
-    }
-    return seconds;
+    int status = 1;
+    rusage usage{};
+    require(::wait4(child, &status, 0, &usage) == child && status == 0, "a measured process");
+    return usage.ru_maxrss >> 10;
 }
 
-/// Ways to do the same, in turns.
-class measure {
-public:
-    measure(std::initializer_list<std::function<double()>> ways) : ways_(ways), seconds_(ways.size()) {}
-
-    void take_turn(int turn)
-    {
-        auto const n = ways_.size();
-        for (std::size_t i = 0; i != n; ++i) {
-            auto const way = turn % 2 == 0 ? i : n - 1 - i;
-            seconds_[way].push_back(ways_[way]());
-        }
-    }
-    /// The median of one way.
-    double operator[](std::size_t way)
-    {
-        auto& v = seconds_[way];
-        std::sort(v.begin(), v.end());
-        return v[v.size() / 2];
-    }
-
-private:
-    std::vector<std::function<double()>> ways_;
-    std::vector<std::vector<double>> seconds_;
-};
+/// It forks, so it must run before any thread starts.
+void print_memory(std::uint64_t count, std::string const& directory)
+{
+    auto const use_store = [&](shape::state const& value, void (contender::*step)()) {
+        contenders all;
+        add_perdure(all, value, directory);
+        (*all.front().*step)();
+    };
+    peak_of([&] { use_store(make<shape::strings>(count), &contender::save); });
+    std::printf("A process that builds the map of strings peaks at %ld MiB, and one that loads it at %ld MiB.\n\n",
+                peak_of([&] { make<shape::strings>(count); }),
+                peak_of([&] { use_store(shape::strings(), &contender::load); }));
+}
 
 } // namespace
 
 int main(int argc, char** argv)
 {
-    auto const settings = benchmark::settings::from(argc, argv);
-    bool const small_map = std::count(argv + 1, argv + argc, std::string("--small-map")) != 0;
-    std::size_t const entries = settings.smoke ? 1000 : small_map ? 500'000 : 2'000'000;
-    std::size_t const numbers = settings.smoke ? 10'000 : std::size_t{1} << 27;
-    int const turns = settings.smoke ? 1 : 7;
+    bool const is_smoke = benchmark::settings::from(argc, argv).smoke;
+    auto const option = [&](std::string_view name) {
+        auto* const at = std::find(argv + 1, argv + argc, name);
+        return std::string(argv + argc - at > 1 ? at[1] : "");
+    };
+    auto const lacks = [](std::string const& list, std::string const& name) {
+        return !list.empty() && list.find(name) == std::string::npos;
+    };
+    std::size_t const turns = is_smoke ? 1 : option("--turns").empty() ? 7 : std::stoul(option("--turns"));
+    std::uint64_t const divisor = is_smoke ? 1000 : 1;
 
     std::string directory = "benchmark_snapshot.XXXXXX";
-    if (!::mkdtemp(directory.data()))
-        fail("mkdtemp");
-    std::string const ours = directory + "/ours";
-    std::string const boosts = directory + "/boost";
-    std::string const cereals = directory + "/cereal";
-    std::string const bare = directory + "/bare";
-
-    auto const the_map = [&] { return make_map(entries); };
-    auto const the_numbers = [&] { return std::vector<std::uint64_t>(numbers, 42); };
-    using vector = std::vector<std::uint64_t>;
-    auto const nothing = [] { return 0; };
-    auto const checked = [&](map m) {
-        if (m.size() != entries)
-            std::_Exit(1);
-        return m;
-    };
-    measure saving{
-        [&] { return in_own_process(the_map, [&](map& m) { return perdure::save(ours, m), 0; }); },
-        [&] {
-            return in_own_process(the_map, [&](map& m) {
-                return replace(boosts, [&](std::string const& path) {
-                    save_peer<boost::archive::binary_oarchive>(path, m);
-                });
-            });
-        },
-        [&] {
-            return in_own_process(the_map, [&](map& m) {
-                return replace(bare, [&](std::string const& path) { save_bare(path, m); });
-            });
-        },
-        [&] {
-            return in_own_process(the_map, [&](map& m) {
-                return replace(cereals, [&](std::string const& path) {
-                    save_peer<cereal::BinaryOutputArchive>(path, m);
-                });
-            });
-        }};
-    measure loading{
-        [&] { return in_own_process(nothing, [&](int) { return checked(perdure::load<map>(ours)); }); },
-        [&] {
-            return in_own_process(nothing, [&](int) {
-                return checked(load_peer<boost::archive::binary_iarchive>(boosts, entries));
-            });
-        },
-        [&] { return in_own_process(nothing, [&](int) { return checked(load_bare(bare, entries)); }); },
-        [&] {
-            return in_own_process(nothing, [&](int) {
-                return checked(load_peer<cereal::BinaryInputArchive>(cereals, entries));
-            });
-        }};
-    measure saving_numbers{
-        [&] {
-            return in_own_process(the_numbers, [&](vector& v) { return perdure::save(ours, v), 0; });
-        },
-        [&] {
-            return in_own_process(the_numbers, [&](vector& v) {
-                return replace(bare, [&](std::string const& path) {
-                    int const fd = create(path);
-                    write_all(fd, reinterpret_cast<std::byte const*>(v.data()), 8 * v.size());
-                    sync_and_close(fd);
-                });
-            });
-        }};
-    measure loading_numbers{[&] {
-        return in_own_process(nothing, [&](int) { return perdure::load<vector>(ours).size(); });
-    }};
-    for (int turn = 0; turn != turns; ++turn) {
-        saving.take_turn(turn);
-        loading.take_turn(turn);
-    }
-    auto const print_map = [&](std::string const& verb, measure& m) {
-        auto const title = verb + " a map of " + std::to_string(entries) + " entries";
-        benchmark::print_row(title, m[0], "s", m[1], "Boost binary archive", m[2]);
-        benchmark::print_row(title, m[0], "s", m[3], "cereal", m[2]);
-    };
-    benchmark::print_header();
-    print_map("save", saving);
-    print_map("load", loading);
-    if (small_map) {
+    require(::mkdtemp(directory.data()) != nullptr, "making a directory");
+    if (option("--shapes").empty())
+        print_memory(500'000 / divisor, directory);
+    std::printf("| shape | heap | contender | save, ms | its processor time | load, ms | its processor time | encoding, ms |\n"
+                "|---|---|---|---|---|---|---|---|\n");
+    for (auto const& w : workloads) {
+        if (lacks(option("--shapes"), w.name))
+            continue;
         std::filesystem::remove_all(directory);
-        return 0;
+        std::filesystem::create_directory(directory);
+        settle(false, false);
+        auto const value = w.make(w.count / divisor);
+        contenders all;
+        add_perdure(all, value, directory);
+        add_peers(all, value, directory);
+        add_rust(all, w.name, w.count / divisor, directory);
+        std::erase_if(all, [&](auto const& c) { return lacks(option("--only"), c->name); });
+        if (w.is_also_fresh)
+            print_rows(w.name, value, all, false, turns);
+        print_rows(w.name, value, all, true, turns);
     }
-    auto const peak_of = [&](std::function<void()> const& work) {
-        rusage usage{};
-        in_own_process(nothing, [&](int) { return work(), 0; }, &usage);
-        return static_cast<double>(usage.ru_maxrss);
-    };
-    auto const peak_with_store = [&](std::function<void(perdure::snapshot_store&)> const& work) {
-        return peak_of([&] {
-            boost::asio::io_context io;
-            perdure::snapshot_store store(io, directory + "/store");
-            work(store);
-            io.run();
-        });
-    };
-    peak_with_store([&](auto& store) { store.async_save(the_map(), [](auto const&...) {}); });
-    double const built = peak_of(the_map);
-    double const from_file = peak_of([&] { checked(perdure::load<map>(ours)); });
-    double const from_store = peak_with_store(
-        [&](perdure::snapshot_store& store) { checked(store.load_newest<map>().value.value()); });
-    for (int turn = 0; turn != 2 * turns; ++turn) // The disk's own pace changes; large files show it most.
-        saving_numbers.take_turn(turn);
-    for (int turn = 0; turn != turns; ++turn)
-        loading_numbers.take_turn(turn);
     std::filesystem::remove_all(directory);
-
-    std::string const bytes_text = std::to_string(8 * numbers) + " bytes";
-    benchmark::print_row("save a vector of " + bytes_text, saving_numbers[0], "s", 0, "",
-                         saving_numbers[1]);
-    benchmark::print_row("load a vector of " + bytes_text, loading_numbers[0], "s");
-    benchmark::summary totals;
-    totals.add("save a map: Boost / perdure", saving[1] / saving[0], "times");
-    totals.add("load a map: Boost / perdure", loading[1] / loading[0], "times");
-    totals.add("save a map: perdure / bare loop", saving[0] / saving[2], "times");
-    totals.add("load a map: perdure / bare loop", loading[0] / loading[2], "times");
-    totals.add("save a vector: raw write and sync / perdure", saving_numbers[1] / saving_numbers[0], "times");
-    totals.add("memory: load a map from a file / build it", from_file / built, "times");
-    totals.add("memory: load a map from a store / build it", from_store / built, "times");
-    if (!settings.smoke)
-        totals.print();
 }

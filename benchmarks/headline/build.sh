@@ -46,6 +46,7 @@ for program; do
         memberlist) build_go membership/memberlist memberlist_node ;;
         ring_go) build_go ring/go ring_go ;;
         ring_rust) build_rust ring/rust ring_rust ;;
+        snapshot_rust) build_rust snapshot/rust libsnapshot_rust.so ;;
         wal_rust) build_rust wal/rust libwal_rust.so ;;
         dragonboat | hashicorp) build_go "replicated/peers/$program" "${program}_member" ;;
         *) targets+=("$program") ;;

@@ -8,12 +8,15 @@
 
 #include "fuzz/fuzz.hpp"
 #include "snapshot/golden.hpp"
+#include "snapshot/run_types.hpp"
 #include <perdure/snapshot/codec.hpp>
 
 #include <boost/serialization/map.hpp>
 #include <boost/serialization/shared_ptr.hpp>
 #include <boost/serialization/vector.hpp>
+#include <boost/unordered/unordered_flat_map.hpp>
 
+#include <list>
 #include <map>
 #include <memory>
 #include <string>
@@ -63,6 +66,32 @@ void try_type(std::span<std::span<std::byte const> const> pieces)
     fuzz::require(second.release() == saved, "saving what was saved gives the same bytes");
 }
 
+/// The archive in which `pieces` are a T; empty if they are none.
+template <class T>
+std::vector<std::byte> saved_again(std::span<std::span<std::byte const> const> pieces)
+{
+    T value{};
+    try {
+        segmented_source source(pieces);
+        portable_codec().decode(source, value);
+    } catch (std::exception const&) {
+        return {};
+    }
+    memory_sink sink;
+    portable_codec().encode(value, sink);
+    return sink.release();
+}
+
+void try_flat_map(std::span<std::span<std::byte const> const> pieces)
+{
+    using map = boost::unordered_flat_map<std::string, run_types::padded>;
+    if constexpr (detail::bare_table<map, portable_iarchive>) { // Boost's own code believes any count.
+        auto const saved = saved_again<map>(pieces);
+        std::span<std::byte const> const whole = saved;
+        fuzz::require(saved_again<map>({&whole, 1}).size() == saved.size(), "a flat map loads again");
+    }
+}
+
 } // namespace
 
 PERDURE_FUZZER(std::uint8_t const* data, std::size_t size)
@@ -90,6 +119,12 @@ PERDURE_FUZZER(std::uint8_t const* data, std::size_t size)
         return try_type<std::vector<bool>>(pieces), 0;
     case 5:
         return try_type<std::vector<std::optional<std::variant<int, std::string>>>>(pieces), 0;
+    case 7:
+        try_flat_map(pieces);
+        fuzz::require(saved_again<run_types::runs<std::vector>>(pieces) ==
+                          saved_again<run_types::runs<std::list>>(pieces),
+                      "runs load and save as single elements do");
+        return 0;
     default:
         return try_type<std::string>(pieces), 0;
     }

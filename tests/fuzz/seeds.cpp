@@ -6,6 +6,7 @@
 #include "replicated/consensus/records.hpp"
 #include "replicated/group/group_examples.hpp"
 #include "snapshot/golden.hpp"
+#include "snapshot/run_types.hpp"
 #include "support/memory_files.hpp"
 #include "wal/plain_log.hpp"
 #include <perdure/bytes/hash.hpp>
@@ -17,12 +18,14 @@
 
 #include <boost/serialization/map.hpp>
 #include <boost/serialization/vector.hpp>
+#include <boost/unordered/unordered_flat_map.hpp>
 
 #include <array>
 #include <filesystem>
 #include <fstream>
 #include <iostream>
 #include <memory>
+#include <random>
 
 using namespace perdure;
 using test::encode_log_record;
@@ -122,7 +125,7 @@ void snapshot_seeds()
 {
     std::map<std::string, std::vector<std::uint64_t>> const state{{"a", {1, 2, 3}}, {"b", {}}};
     auto const raw = encoded(state);
-    for (unsigned n : {0u, 1u, 2u}) {
+    for (unsigned n : {0u, 1u, 2u, 7u}) {
         snapshot_header h;
         h.id = 7;
         h.position = 9;
@@ -147,7 +150,7 @@ void snapshot_seeds()
         }
         auto const end = snapshot_format::encode_end(chunks, header, h.id, file.size());
         file.insert(file.end(), end.begin(), end.end());
-        for (unsigned choices : {0u, 1u}) {
+        for (unsigned choices : {0u, 1u, 3u}) {
             auto input = file;
             input.insert(input.begin(), static_cast<std::byte>(choices));
             write("snapshot_file", "seed-" + std::to_string(n) + std::to_string(choices), input);
@@ -168,6 +171,8 @@ void archive_seeds()
     put(3, encoded(std::vector<std::shared_ptr<golden_types::point>>{p, nullptr, p}));
     put(4, encoded(std::vector<bool>{true, false, true}));
     put(6, encoded(std::string("text")));
+    put(7, encoded(run_types::sample<std::vector>(std::mt19937_64(1), 8)));
+    put(7 | 9 << 3, encoded(boost::unordered_flat_map<std::string, run_types::padded>{{"a", {}}, {"b", {}}}));
     put(1, std::vector<std::byte>(16));
     put(5, std::vector<std::byte>(16));
 }

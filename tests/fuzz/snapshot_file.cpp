@@ -3,12 +3,14 @@
 
 // Reading a snapshot file and decoding its state, whatever the bytes.
 //
-// Input: one byte of choices, then the file.
+// Input: one byte of choices, then the file. Bit 0 mends its checksums, bit 1 reads it on a second thread,
+// and the others give the size of a batch.
 
 #include "fuzz/fuzz.hpp"
 #include "fuzz/mend.hpp"
 #include "support/memory_object.hpp"
 #include <perdure/snapshot/codec.hpp>
+#include <perdure/snapshot/detail/store/partition_source.hpp>
 #include <perdure/snapshot/detail/store/reader.hpp>
 
 #include <boost/serialization/map.hpp>
@@ -22,6 +24,37 @@
 using namespace perdure;
 using perdure::detail::read_snapshot;
 
+namespace {
+
+/// Reads the file as a load does. Returns whether it is intact; then `streamed` has its first partition.
+bool stream(memory_object& object, std::uint64_t size, unsigned choices, std::vector<std::byte>& streamed)
+{
+    error_code ec;
+    auto const frame = detail::read_frame(object, size, ec);
+    detail::no_packs packs;
+    detail::chunk_reader chunks(object, frame, {}, packs);
+    if (!ec)
+        chunks.authenticate(ec);
+    for (std::uint32_t p = 0; !ec && p != frame.footer.partitions; ++p) {
+        if (frame.first_chunk[p] == frame.chunks.size() && p > 1)
+            continue;
+        detail::partition_source source(chunks, frame, p);
+        if ((choices & 2) != 0)
+            source.read_ahead(choices >> 2);
+        try {
+            while (p == 0 && source.rest() != 0) {
+                auto const piece = source.next();
+                streamed.insert(streamed.end(), piece.begin(), piece.end());
+            }
+        } catch (boost::system::system_error const&) {
+        }
+        ec = source.verify_rest();
+    }
+    return !ec;
+}
+
+} // namespace
+
 PERDURE_FUZZER(std::uint8_t const* data, std::size_t size)
 {
     if (size < 1)
@@ -34,8 +67,13 @@ PERDURE_FUZZER(std::uint8_t const* data, std::size_t size)
     memory_object object(file);
     error_code ec;
     auto const content = read_snapshot(object, std::span<compressor const>{}, ec);
+    std::vector<std::byte> streamed, first;
+    fuzz::require(stream(object, file.size(), choices, streamed) == !ec, "a load finds the same damage");
     if (ec)
         return 0;
+    for (auto const piece : content.bytes())
+        first.insert(first.end(), piece.begin(), piece.end());
+    fuzz::require(streamed == first, "a load gets the same bytes");
     std::uint64_t raw = 0;
     for (std::uint32_t p = 0; p != content.partitions(); ++p)
         for (auto const piece : content.bytes(p))

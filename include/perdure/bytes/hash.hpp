@@ -8,15 +8,17 @@
 // release.
 //
 // This is the only header that includes xxHash. Its functions are compiled into the including unit
-// (nothing to link) and in scalar mode, so that units compiled for different vector instructions
-// define the same functions; for keys of up to 240 bytes xxHash has no vector code anyway.
+// (nothing to link), and only with the instructions that every processor of the architecture has. So
+// units compiled for different vector instructions define the same functions.
 // XXH3 is used as it has been frozen since xxHash 0.8.0.
 
 #if !defined(XXH_INLINE_ALL) && !defined(XXH_PRIVATE_API)
 #define XXH_INLINE_ALL
 #define PERDURE_UNDEFINE_XXH_INLINE_ALL
 #endif
-#ifndef XXH_VECTOR
+#if !defined(XXH_VECTOR) && defined(__x86_64__) && defined(__SSE2__)
+#define XXH_VECTOR 1 // XXH_SSE2
+#elif !defined(XXH_VECTOR)
 #define XXH_VECTOR 0 // XXH_SCALAR
 #endif
 #include <xxhash.h>

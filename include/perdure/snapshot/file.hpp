@@ -5,6 +5,7 @@
 #define PERDURE_SNAPSHOT_FILE_HPP
 
 #include <perdure/snapshot/codec.hpp>
+#include <perdure/snapshot/detail/store/partition_source.hpp>
 #include <perdure/snapshot/detail/store/reader.hpp>
 #include <perdure/snapshot/detail/store/replaced_file.hpp>
 #include <perdure/snapshot/detail/store/unreadable.hpp>
@@ -146,7 +147,7 @@ void save(std::string const& path, T const& value, snapshot_options const& optio
                          : ""));
 }
 
-/** Loads a value that save wrote. Everything is verified before the type sees a byte, so the file is read twice, a chunk at a time.
+/** Loads a value that save wrote. Each chunk is verified before the type sees it, for a large file by a second thread.
  *
  *  @par Errors  condition::corruption: the file is not what was saved. errc::wrong_type: of another type or codec.
  *               errc::wrong_log: of another log. errc::wrong_key: `options.keys` lacks its key.
@@ -171,7 +172,7 @@ template <class T, class Codec = portable_codec, world_file_operations Files = p
     detail::no_packs packs;
     detail::chunk_reader chunks(file, frame, known, packs, options.keys.get());
     if (!ec)
-        chunks.lacks_keys() ? chunks.verify_without_keys(ec) : chunks.verify(ec);
+        chunks.lacks_keys() ? chunks.verify_without_keys(ec) : chunks.authenticate(ec);
     if (ec)
         return T();
     auto const explain = [&](std::string const& reason) {
@@ -185,15 +186,22 @@ template <class T, class Codec = portable_codec, world_file_operations Files = p
     else if (!codec.reads(h.codec_version))
         ec = errc::unsupported_version;
     if (ec) {
-        explain(frame.footer.partitions != 1 ? detail::partitions_reason : detail::header_reason(options, h));
+        error_code damage;
+        chunks.verify(damage);
+        if (damage)
+            ec = damage;
+        else
+            explain(frame.footer.partitions != 1 ? detail::partitions_reason : detail::header_reason(options, h));
         return T();
     }
     detail::partition_source source(chunks, frame, 0);
+    if constexpr (std::is_same_v<Files, posix_files<>>) // Others may be simulated.
+        source.read_ahead();
     // With a single return, compilers do not move the value, so pointers to its members stay valid.
     auto const decoded = [&]() -> T {
         T fresh{};
         codec.decode(source, fresh);
-        if (source.read_error()) // The type has caught it.
+        if (source.verify_rest()) // The type has caught the error, or has not read that far.
             throw boost::system::system_error(source.read_error());
         return fresh;
     };
@@ -201,7 +209,7 @@ template <class T, class Codec = portable_codec, world_file_operations Files = p
         return decoded();
     } catch (...) {
         detail::translate_decode([] { throw; }, ec);
-        if (source.read_error())
+        if (source.verify_rest())
             ec = source.read_error();
         else
             explain(detail::with_place(detail::thrown_reason(), source.where()));

@@ -7,6 +7,8 @@
 #include <perdure/snapshot/archive_io.hpp>
 #include <perdure/snapshot/detail/archive/archive_reader.hpp>
 #include <perdure/snapshot/detail/archive/archive_types.hpp>
+#include <perdure/snapshot/detail/archive/boost_tables.hpp>
+#include <perdure/snapshot/detail/archive/bulk_types.hpp>
 #include <perdure/snapshot/detail/archive/has_serialize.hpp>
 #include <perdure/snapshot/detail/archive/held_versions.hpp>
 #include <perdure/snapshot/detail/archive/serializer_map.hpp>
@@ -209,8 +211,24 @@ private:
         if constexpr (detail::wire_bulk<T>)
             get_bytes(reinterpret_cast<std::byte*>(p), n * sizeof(T), detail::number_type_of<T>);
         else
-            for (; n != 0; --n)
-                get(*p++);
+            get_elements<T>(n, [&p](std::size_t count) { return std::exchange(p, p + count); });
+    }
+
+    // `next(count)` returns the place of the next elements. It is asked for several only if they are copied.
+    template <class T, class Next>
+    void get_elements(std::size_t n, Next next)
+    {
+        for (; n != 0; --n) {
+            if constexpr (detail::is_stored_as_is<T>) {
+                auto const run = (std::min)(n - 1, at_hand() / sizeof(T));
+                get_bytes(reinterpret_cast<std::byte*>(next(run)), run * sizeof(T));
+                n -= run;
+            } else if constexpr (std::is_same_v<decltype(get(*next(1))), detail::user_object>) {
+                if (n > 2 && versions_.is_settled<T>())
+                    return get_objects<T>(n, next);
+            }
+            get(*next(1));
+        }
     }
 
     template <class T>
@@ -254,8 +272,15 @@ private:
         if constexpr (detail::wire_number<T>) {
             // Also where they are not copied as they lie: the same bytes give the same error on every machine.
             std::size_t const n = get_count(detail::wire_width<T>());
-            v.resize(n);
-            get_array(v.data(), n);
+            // In steps, so that the zeros of a resize are still in the cache when they are overwritten.
+            std::size_t const step = detail::wire_bulk<T> ? 16384 / sizeof(T) : n;
+            v.reserve(n);
+            v.resize((std::min)(n, step));
+            get_array(v.data(), v.size());
+            for (std::size_t done = v.size(); done != n; done = v.size()) {
+                v.resize((std::min)(n, done + step));
+                get_more_bytes(reinterpret_cast<std::byte*>(v.data() + done), (v.size() - done) * sizeof(T));
+            }
         } else {
             std::size_t const n = get_count();
             auto const start = remaining();
@@ -263,11 +288,18 @@ private:
             // A string takes at least its count, and a vector that grows needs its memory twice.
             using least = std::conditional_t<std::is_class_v<T>, std::uint64_t, T>;
             v.reserve(detail::may_be_named<T> ? n : reservable<least>(n));
-            for (std::size_t i = 0; i < n; ++i) {
-                if constexpr (std::is_default_constructible_v<T>)
-                    get(v.emplace_back());
-                else
+            if constexpr (!std::is_default_constructible_v<T>) {
+                for (std::size_t i = 0; i < n; ++i)
                     with_element<T>([&](T&& e) -> T& { return v.emplace_back(std::move(e)); });
+            } else if constexpr (detail::is_stored_as_is<T>) {
+                get_elements<T>(n, [&v](std::size_t count) {
+                    v.resize(v.size() + count);
+                    return v.data() + v.size() - count;
+                });
+            } else if constexpr (std::is_trivially_copyable_v<T>) {
+                get_elements<T>(n, detail::inlined_append<std::vector<T, A>>{v});
+            } else {
+                get_elements<T>(n, [&v](std::size_t) { return std::addressof(v.emplace_back()); });
             }
             skip_padding(start, n);
         }
@@ -376,8 +408,8 @@ private:
                                                 "comparator has lost its state; give the comparator a serialize");
             return at;
         };
-        if constexpr (detail::hashed<S>)
-            v.reserve(reservable<typename S::value_type>(n));
+        if constexpr (detail::hashed<S>) // That reserves only the buckets.
+            v.reserve(reservable<std::uint64_t>(n));
         for (std::size_t i = 0; i < n; ++i) {
             if constexpr (!detail::map_shape<S>) {
                 with_element<key>([&](key&& k) -> key const& {
@@ -603,10 +635,10 @@ private:
 
     template <class T>
         requires(detail::other_class<T> && !detail::only_bytes<T>)
-    void get(T& v)
+    detail::user_object get(T& v)
     {
         using object = std::remove_const_t<T>;
-        static_assert(detail::has_own_bytes<T> ||
+        static_assert(detail::has_own_bytes<T> || detail::bare_table<T, portable_iarchive> ||
                           detail::has_serialize<portable_iarchive, object>(),
                       "the type cannot be serialized: give it a member serialize(archive, version), "
                       "or a function of that name, as Boost.Serialization wants it, "
@@ -621,14 +653,40 @@ private:
         deeper const guard(*this);
         auto const* const outer = std::exchange(within_, &typeid(object));
         unsigned const version = get_class_version<object>(std::addressof(v));
-        remember(const_cast<object&>(v));
+        get_members(const_cast<object&>(v), version);
+        within_ = outer;
+        return {};
+    }
+
+    // As `get` for each object. Precondition: the class is settled.
+    template <class T, class Next>
+    void get_objects(std::size_t n, Next next)
+    {
+        using object = std::remove_const_t<T>;
+        deeper const guard(*this);
+        auto const* const outer = std::exchange(within_, &typeid(object));
+        unsigned const version = get_class_version<object>();
+        for (; n != 0; --n) {
+            T* const v = next(1);
+            if (static_cast<void const*>(v) == constructing_)
+                constructing_ = nullptr;
+            get_members(const_cast<object&>(*v), version);
+        }
+        within_ = outer;
+    }
+
+    template <class T>
+    BOOST_FORCEINLINE void get_members(T& v, unsigned version)
+    {
+        remember(v);
         if constexpr (detail::has_own_bytes<T>)
             get_own_bytes(v, version);
+        else if constexpr (detail::bare_table<T, portable_iarchive>)
+            detail::serialize_table(*this, v);
         else
-            boost::serialization::serialize_adl(*this, const_cast<object&>(v), version);
+            boost::serialization::serialize_adl(*this, v, version);
         if (depth_ <= watched_depth_) [[unlikely]]
             end_watched_object();
-        within_ = outer;
     }
 
     template <class T>
@@ -679,6 +737,8 @@ private:
         static_assert(detail::pointee<object>,
                       "a pointer is loaded as the object that it points to: void, functions and C "
                       "strings are none (use std::string)");
+        if constexpr (!std::is_polymorphic_v<object>)
+            static_cast<void>(&detail::pointers_to<portable_iarchive, serializer_for<object>>::noted);
         auto const kind = get_number<std::uint8_t>();
         if (kind == 3) { // It was read by value.
             auto const [serializer, version] = get_class(own_serializer<object>());
@@ -754,7 +814,6 @@ private:
         if constexpr (std::is_abstract_v<T>) {
             return nullptr;
         } else {
-            static_cast<void>(&detail::pointers_to<portable_iarchive, serializer_for<T>>::noted);
             return &boost::serialization::singleton<serializer_for<T>>::get_const_instance();
         }
     }

@@ -6,6 +6,8 @@
 
 #include <perdure/snapshot/archive_io.hpp>
 #include <perdure/snapshot/detail/archive/archive_types.hpp>
+#include <perdure/snapshot/detail/archive/boost_tables.hpp>
+#include <perdure/snapshot/detail/archive/bulk_types.hpp>
 #include <perdure/snapshot/detail/archive/class_checks.hpp>
 #include <perdure/snapshot/detail/archive/has_serialize.hpp>
 #include <perdure/snapshot/detail/archive/member_kind.hpp>
@@ -224,22 +226,25 @@ private:
     void put_number(T v)
     {
         auto const wire = detail::to_wire(v);
-        if (static_cast<std::size_t>(end_ - next_) >= sizeof wire) [[likely]] {
-            std::memcpy(next_, &wire, sizeof wire);
-            next_ += sizeof wire;
+        if (auto* const at = next_; room() >= sizeof wire) [[likely]] {
+            detail::store_wire(at, wire);
+            next_ = at + sizeof wire;
         } else {
             put_number_slowly(detail::to_little(wire), detail::number_type_of<T>);
         }
     }
 
+    // It is 0 while a shape_watch wants to see the bytes.
+    std::size_t room() const noexcept { return static_cast<std::size_t>(end_ - next_); }
+
     void put_count(std::size_t n) { put_number(static_cast<std::uint64_t>(n)); }
 
     void put_bytes(std::byte const* p, std::size_t n, detail::number_type type = {})
     {
-        if (static_cast<std::size_t>(end_ - next_) >= n) [[likely]] {
+        if (auto* const at = next_; room() >= n) [[likely]] {
             if (n != 0)
-                std::memcpy(next_, p, n);
-            next_ += n;
+                std::memcpy(at, p, n);
+            next_ = at + n;
         } else {
             put_bytes_slowly(p, n, type);
         }
@@ -255,11 +260,24 @@ private:
     template <class T>
     void put_array(T const* p, std::size_t n)
     {
-        if constexpr (detail::wire_bulk<T>)
+        if constexpr (detail::wire_bulk<T>) {
             put_bytes(reinterpret_cast<std::byte const*>(p), n * sizeof(T), detail::number_type_of<T>);
-        else
-            for (; n != 0; --n)
-                put(*p++);
+        } else {
+            for (T const* const last = p + n; p != last; ++p) {
+                if constexpr (detail::is_stored_as_is<T>) {
+                    auto const run = (std::min)(static_cast<std::size_t>(last - p) - 1, room() / sizeof(T));
+                    put_bytes(reinterpret_cast<std::byte const*>(p), run * sizeof(T));
+                    p += run;
+                } else if constexpr (detail::is_shared_ptr<T>) {
+                    if (last - p > 16)
+                        announce_pointer(p[16].get());
+                } else if constexpr (std::is_same_v<decltype(put(*p)), detail::user_object>) {
+                    if (last - p > 2 && versions_.is_settled<T>())
+                        return put_objects(p, last);
+                }
+                put(*p);
+            }
+        }
     }
 
     // Fills up to one byte per element, so that a reader may refuse a count above the bytes that remain.
@@ -297,9 +315,12 @@ private:
     void put(std::vector<T, A> const& v)
     {
         remember(v);
-        if constexpr (detail::wire_bulk<T>) {
+        if constexpr (std::is_default_constructible_v<T> || !std::is_class_v<T>) {
             put_count(v.size());
+            std::uint64_t const start = position();
             put_array(v.data(), v.size());
+            if constexpr (!detail::wire_number<T>)
+                pad_elements(start, v.size());
         } else {
             put_elements(v, v.size());
         }
@@ -490,8 +511,10 @@ private:
             void const* const key = detail::class_table::key<T>();
             auto* known = versions_.find(key, typeid(T));
             if (!known) {
-                auto const version = version_for_readers(
-                    detail::noted_class<T>.name, detail::class_version_of<T>);
+                auto version = version_for_readers(detail::noted_class<T>.name, detail::class_version_of<T>);
+                using model = typename detail::version_model<T>::type;
+                if constexpr (!std::is_void_v<model>)
+                    version = version_for_readers(typeid(model).name(), version);
                 known = versions_.insert(
                     key, typeid(T), version,
                     watch_ != nullptr || (members_ != nullptr && members_->wants(detail::checks_of<T>, version)));
@@ -513,9 +536,9 @@ private:
 
     template <class T>
         requires(detail::other_class<T> && !detail::only_bytes<T>)
-    void put(T const& v)
+    detail::user_object put(T const& v)
     {
-        static_assert(detail::has_own_bytes<T> ||
+        static_assert(detail::has_own_bytes<T> || detail::bare_table<T, portable_oarchive> ||
                           detail::has_serialize<portable_oarchive, std::remove_const_t<T>>(),
                       "the type cannot be serialized: give it a member serialize(archive, version), "
                       "or a function of that name, as Boost.Serialization wants it, "
@@ -527,13 +550,55 @@ private:
         auto const* const outer = std::exchange(within_, &typeid(T));
         unsigned const version = put_class_version<T>(std::addressof(v));
         remember(v);
+        put_members(v, version);
+        within_ = outer;
+        return {};
+    }
+
+    // As `put` for each object. Precondition: the class is settled.
+    template <class T>
+    void put_objects(T const* p, T const* last)
+    {
+        deeper const guard(*this);
+        auto const* const outer = std::exchange(within_, &typeid(T));
+        unsigned const version = put_class_version<T>();
+        bool are_remembered = true;
+        if constexpr (tracked<T>)
+            are_remembered = tracking<T>::remember_all(*this, p, static_cast<std::size_t>(last - p));
+        while (p != last) {
+            if (!are_remembered)
+                remember(*p);
+            put_members(*p++, version);
+            if constexpr (std::is_trivially_copyable_v<T>) {
+                // With a room that is a constant, compilers drop the checks of an inlined `serialize`,
+                // and merge its copies. If an object needs more, the slow path shows it the rest.
+                constexpr std::size_t window = 2 * sizeof(T);
+                auto* at = next_; // These copies stay in registers.
+                for (auto* end = end_; are_remembered && p != last && depth_ > watched_depth_ &&
+                                       static_cast<std::size_t>(end - at) >= window;
+                     at = next_, end = end_) {
+                    next_ = at;
+                    end_ = at + window;
+                    hidden_ = static_cast<std::size_t>(end - end_);
+                    put_members(*p++, version);
+                    end_ += std::exchange(hidden_, 0);
+                }
+            }
+        }
+        within_ = outer;
+    }
+
+    template <class T>
+    BOOST_FORCEINLINE void put_members(T const& v, unsigned version)
+    {
         if constexpr (detail::has_own_bytes<T>)
             put_own_bytes(v, version);
+        else if constexpr (detail::bare_table<T, portable_oarchive>)
+            detail::serialize_table(*this, const_cast<T&>(v));
         else
             boost::serialization::serialize_adl(*this, const_cast<T&>(v), version);
         if (depth_ <= watched_depth_) [[unlikely]]
             end_watched_object();
-        within_ = outer;
     }
 
     template <class T>
@@ -567,7 +632,7 @@ private:
     void remember(T const& v)
     {
         if constexpr (tracked<T>)
-            detail::pointers_to<portable_oarchive, serializer_for<T>>::remember(*this, v);
+            tracking<T>::remember(*this, v);
     }
 
     template <class P>
@@ -579,6 +644,8 @@ private:
                       "a pointer is saved as the object that it points to: void, functions and C "
                       "strings are none (use std::string)");
         static_cast<void>(&detail::raw_pointers::noted<object>);
+        if constexpr (!std::is_polymorphic_v<object>)
+            static_cast<void>(&tracking<object>::noted);
         put_pointer<object>(p, detail::pointer_kind::raw, tracked<object>);
     }
 
@@ -592,7 +659,10 @@ private:
     template <class T>
     void put(std::shared_ptr<T> const& p)
     {
-        put_pointer<std::remove_const_t<T>>(p.get(), detail::pointer_kind::shared, true, p);
+        if constexpr (!std::is_polymorphic_v<T>)
+            static_cast<void>(&tracking<std::remove_const_t<T>>::noted_shared);
+        put_pointer<std::remove_const_t<T>>(p.get(), detail::pointer_kind::shared, true,
+                                            detail::shared_owner(p));
     }
 
     template <class T>
@@ -609,10 +679,11 @@ private:
     using pointer_serializer = boost::archive::detail::basic_pointer_oserializer;
     template <class T>
     using serializer_for = boost::archive::detail::pointer_oserializer<portable_oarchive, T>;
+    template <class T>
+    using tracking = detail::pointers_to<portable_oarchive, serializer_for<T>>;
 
     template <class T>
-    void put_pointer(T const* p, detail::pointer_kind kind, bool track,
-                     std::weak_ptr<void const> const& owner = {})
+    void put_pointer(T const* p, detail::pointer_kind kind, bool track, detail::shared_owner owner = {})
     {
         using eti_type = typename boost::serialization::type_info_implementation<T>::type;
         using boost::archive::archive_exception;
@@ -638,7 +709,6 @@ private:
         }
         if (serializer == nullptr) {
             if constexpr (!std::is_abstract_v<T>) {
-                static_cast<void>(&detail::pointers_to<portable_oarchive, serializer_for<T>>::noted);
                 serializer = &boost::serialization::singleton<serializer_for<T>>::get_const_instance();
             } else {
                 throw archive_exception(archive_exception::unregistered_class);
@@ -651,19 +721,23 @@ private:
     std::uint32_t version_for_readers(char const* name, std::uint32_t own) const noexcept;
     // 1: a new object; 2: one that was written through a pointer before; 3: one that was written by value.
     void put_object_at(void const* object, pointer_serializer const& serializer, bool derived,
-                       detail::pointer_kind kind, bool track, std::weak_ptr<void const> const& owner);
+                       detail::pointer_kind kind, bool track, detail::shared_owner owner);
+    // Each pointer of a long array misses the cache three times: for its object, and twice in the table.
+    void announce_pointer(void const* object) noexcept;
     // A class met before is named by its number; a new one by its key, its registration, or the pointer's own type.
     void put_class(pointer_serializer const& serializer, bool derived);
     void register_class(pointer_serializer const& serializer);
     template <class, class>
     friend struct detail::pointers_to;
     void remember_part(void const* object, pointer_serializer const& serializer);
+    void remember_places(void const* first, std::size_t count, std::size_t size,
+                         pointer_serializer const& serializer);
     detail::saved_pointers& pointers();
 
     std::byte* begin_ = nullptr;
     std::byte* next_ = nullptr;
     std::byte* end_ = nullptr;
-    std::size_t hidden_ = 0;   // bytes of the buffer after end_, while the watch wants the slow path
+    std::size_t hidden_ = 0;   // bytes of the buffer after end_, for a watch or for put_objects
     std::uint64_t before_ = 0; // bytes in buffers that were handed to the sink
     byte_sink* sink_;
     archive_limits limits_;
@@ -855,10 +929,16 @@ PERDURE_DECL void portable_oarchive::remember_part(void const* object,
     pointers().objects.add_part(object, serializer);
 }
 
+PERDURE_DECL void portable_oarchive::remember_places(void const* first, std::size_t count, std::size_t size,
+                                                     pointer_serializer const& serializer)
+{
+    pointers().objects.add_places(first, count, size, serializer);
+}
+
 PERDURE_DECL void portable_oarchive::put_object_at(void const* object,
                                                    pointer_serializer const& serializer,
                                                    bool derived, detail::pointer_kind kind, bool track,
-                                                   std::weak_ptr<void const> const& owner)
+                                                   detail::shared_owner owner)
 {
     auto& known = pointers();
     if (track) {
@@ -880,6 +960,12 @@ PERDURE_DECL void portable_oarchive::put_object_at(void const* object,
     auto const outer = known.objects.expect({object, &serializer});
     serializer.save_object_ptr(*this, object);
     known.objects.expect(outer);
+}
+
+PERDURE_DECL void portable_oarchive::announce_pointer(void const* object) noexcept
+{
+    if (pointers_)
+        pointers_->objects.announce(object);
 }
 
 PERDURE_DECL void portable_oarchive::put_class(pointer_serializer const& serializer, bool derived)

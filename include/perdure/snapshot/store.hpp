@@ -252,8 +252,8 @@ public:
      *  tried; so is one with `load_attempts` interrupted loads, if an older one loads. One whose bytes the
      *  type rejects is passed over and stays where it is. `report` says which. After a fallback the log is needed from the older position.
      *
-     *  The value is a fresh object: a failure leaves nothing half loaded. The file is read twice, a chunk at a time:
-     *  first to verify it, and then to decode it.
+     *  The value is a fresh object: a failure leaves nothing half loaded. Each chunk is verified before it is decoded, for a
+     *  large snapshot by a second thread. So `serialize` may see the intact start of a damaged snapshot, whose value is then destroyed.
      *  Precondition: no operation of this object is outstanding.
      *
      *  @par Errors  errc::no_snapshot: there never was one. errc::no_good_snapshot: there are, and none is good.

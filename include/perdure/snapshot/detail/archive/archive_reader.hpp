@@ -45,7 +45,7 @@ public:
     T get_number()
     {
         wire_type<T> wire;
-        if (static_cast<std::size_t>(end_ - next_) >= sizeof wire) [[likely]] {
+        if (at_hand() >= sizeof wire) [[likely]] {
             std::memcpy(&wire, next_, sizeof wire);
             next_ += sizeof wire;
         } else {
@@ -56,14 +56,19 @@ public:
 
     void get_bytes(std::byte* p, std::size_t n, number_type type = {})
     {
-        if (static_cast<std::size_t>(end_ - next_) >= n) [[likely]] {
+        if (at_hand() >= n) [[likely]] {
             if (n != 0)
-                std::memcpy(p, next_, n);
-            next_ += n;
+                std::memcpy(p, std::exchange(next_, next_ + n), n);
         } else {
             get_bytes_slowly(p, n, type);
         }
     }
+
+    // Continues the last get_bytes, which a shape_watch must see as one copy.
+    void get_more_bytes(std::byte* p, std::size_t n);
+
+    // How many of the next bytes lie together. None while a shape_watch wants to see them.
+    std::size_t at_hand() const noexcept { return static_cast<std::size_t>(end_ - next_); }
 
     bool get_flag()
     {
@@ -76,7 +81,7 @@ public:
     // The next `n` bytes where they lie, and passes them; null if they do not lie together.
     std::byte const* take(std::size_t n) noexcept
     {
-        if (static_cast<std::size_t>(end_ - next_) < n)
+        if (at_hand() < n)
             return nullptr;
         return std::exchange(next_, next_ + n);
     }
@@ -203,11 +208,10 @@ PERDURE_DECL void archive_reader::follow_watch() noexcept
     rest_ += hidden_;
 }
 
-PERDURE_DECL void archive_reader::get_bytes_slowly(std::byte* p, std::size_t n, number_type type)
+PERDURE_DECL void archive_reader::get_more_bytes(std::byte* p, std::size_t n)
 {
     if (n > remaining())
         throw_archive_error(errc::truncated, "the archive ends within a value");
-    std::span<std::byte const> const all(p, n);
     show_hidden();
     while (n != 0) {
         if (next_ == end_)
@@ -218,9 +222,16 @@ PERDURE_DECL void archive_reader::get_bytes_slowly(std::byte* p, std::size_t n, 
         p += part;
         n -= part;
     }
+    if (watched_depth_ != 0 && watch_ != nullptr)
+        follow_watch();
+}
+
+PERDURE_DECL void archive_reader::get_bytes_slowly(std::byte* p, std::size_t n, number_type type)
+{
+    get_more_bytes(p, n);
     if (watched_depth_ == 0 || watch_ == nullptr)
         return;
-    watch_->copied(all, type, offset() - all.size(), depth_);
+    watch_->copied({p, n}, type, offset() - n, depth_);
     follow_watch();
 }
 

@@ -20,6 +20,7 @@
 #include <cstdint>
 #include <cstring>
 #include <limits>
+#include <memory>
 #include <span>
 #include <string>
 #include <type_traits>
@@ -89,6 +90,25 @@ PERDURE_DECL std::string archive_place(std::type_info const* object, std::uint64
 
 // What holds the object that a pointer points to.
 enum class pointer_kind : std::uint8_t { raw, unique, shared };
+
+// Refers to a shared_ptr of any type, or to none. A weak_ptr would cost two atomic operations, even
+// for an object that is known.
+class shared_owner {
+public:
+    shared_owner() = default;
+    template <class T>
+    explicit shared_owner(std::shared_ptr<T> const& p) noexcept
+        : pointer_(&p), watch_([](void const* to) -> std::weak_ptr<void const> {
+              return *static_cast<std::shared_ptr<T> const*>(to);
+          })
+    {
+    }
+    std::weak_ptr<void const> watch() const { return watch_ ? watch_(pointer_) : std::weak_ptr<void const>(); }
+
+private:
+    void const* pointer_ = nullptr;
+    std::weak_ptr<void const> (*watch_)(void const*) = nullptr;
+};
 
 template <std::size_t Size>
 struct unsigned_of_size;
@@ -239,6 +259,18 @@ public:
         if (slot& first = slots_[first_slot(key)]; first.key == key)
             return &first;
         return size_ == 0 ? nullptr : find_on(key, type);
+    }
+
+    // Whether further objects of the class need neither a version nor a watch.
+    template <class T>
+    bool is_settled()
+    {
+        if constexpr (has_class_version<T>) {
+            auto const* const known = find(key<T>(), typeid(T));
+            return known != nullptr && !known->is_watched;
+        } else {
+            return true;
+        }
     }
 
     entry* insert(void const* key, std::type_info const& type, std::uint32_t version,

@@ -4,7 +4,9 @@
 #ifndef PERDURE_SNAPSHOT_DETAIL_ARCHIVE_SAVED_OBJECTS_HPP
 #define PERDURE_SNAPSHOT_DETAIL_ARCHIVE_SAVED_OBJECTS_HPP
 
+#include <perdure/snapshot/detail/archive/address_map.hpp>
 #include <perdure/snapshot/detail/archive/archive_types.hpp>
+#include <perdure/snapshot/detail/archive/object_places.hpp>
 
 #include <boost/archive/detail/basic_pointer_oserializer.hpp>
 #include <boost/core/demangle.hpp>
@@ -12,18 +14,16 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <functional>
 #include <map>
 #include <memory>
 #include <string>
-#include <unordered_map>
 #include <utility>
 #include <vector>
 
 namespace perdure::detail {
 
 /* The objects that an archive has written and that a later pointer may name: those behind pointers, and
- * *parts*, which lie by value in others. Only classes that the program saves through pointers are here.
+ * *parts*, which lie by value in others. See pointers_to for the classes that have parts or places here.
  *
  * An address identifies an object only while the object lives. For a shared object, a weak pointer proves that.
  * Other objects are trusted to live until the state changes, unless a second owner shows that the address was reused.
@@ -31,55 +31,57 @@ namespace perdure::detail {
 class saved_objects {
 public:
     using serializer = boost::archive::detail::basic_pointer_oserializer;
-    using owner_type = std::weak_ptr<void const>;
 
     // An object about to be written by value.
     void add_part(void const* object, serializer const& s)
     {
-        if (expected_ == std::pair(object, &s)) { // The one that a pointer announced.
-            expected_ = {};
+        if (is_expected(object, s))
             return;
-        }
-        if (auto const at = behind_.find({object, &s}); at != behind_.end()) {
-            if (at->second.kind == pointer_kind::raw)
+        if (auto* const before = behind_.find(address_of(object), &s); before && before->exists) {
+            if (before->kind == pointer_kind::raw)
                 refuse(s, " was saved through a pointer before the object that holds it: save the "
                           "holder first");
-            behind_.erase(at);
+            *before = {};
         }
-        auto& parts = parts_[&s];
-        parts.numbers.insert_or_assign(object, parts.count++);
+        parts_.at(address_of(object), &s) = {part_counts_.at(0, &s)++, changes_, true};
+    }
+
+    // The same for an array of objects that no raw pointer can name.
+    void add_places(void const* first, std::size_t count, std::size_t size, serializer const& s)
+    {
+        if (!is_expected(first, s))
+            places_.add(address_of(first), count, size, &s);
     }
 
     // The number of a part among those of its class; null if the object is not a part.
     std::uint64_t const* find_part(void const* object, serializer const& s, pointer_kind kind)
     {
-        auto const of_class = parts_.find(&s);
-        if (of_class == parts_.end())
-            return nullptr;
-        auto const at = of_class->second.numbers.find(object);
-        if (at == of_class->second.numbers.end())
-            return nullptr;
-        bool const stale = at->second < of_class->second.count_at_change;
-        if (kind == pointer_kind::shared && !stale)
+        auto* const known = parts_.find(address_of(object), &s);
+        bool const is_part = known != nullptr && known->exists;
+        bool const stale = is_part && known->changes != changes_;
+        if (kind == pointer_kind::shared &&
+            (is_part ? !stale : places_.contains(address_of(object), &s)))
             refuse(s, " is shared by a shared_ptr and lies by value in another object: only a raw "
                       "pointer can point there again");
+        if (!is_part)
+            return nullptr;
         if (kind == pointer_kind::raw && stale)
             refuse(s, unproven);
         if (kind == pointer_kind::raw)
-            return &at->second;
-        of_class->second.numbers.erase(at); // A part has no owning pointer.
+            return &known->number;
+        known->exists = false; // A part has no owning pointer.
         return nullptr;
     }
 
     // The number of an object that was written through a pointer; null if it must be written.
     // `owner` is set for pointer_kind::shared.
     std::uint32_t const* find(void const* object, serializer const& s, pointer_kind kind,
-                              owner_type const& owner)
+                              shared_owner owner)
     {
-        auto const at = behind_.find({object, &s});
-        if (at == behind_.end())
+        auto* const at = behind_.find(address_of(object), &s);
+        if (at == nullptr || !at->exists)
             return nullptr;
-        entry& known = at->second;
+        entry& known = *at;
         if (known.watched && known.owner.expired())
             return nullptr;
         bool const both_own = kind != pointer_kind::raw && known.kind != pointer_kind::raw;
@@ -88,23 +90,28 @@ public:
         if (!known.watched && known.changes != changes_)
             refuse(s, unproven);
         if (known.kind == pointer_kind::raw)
-            known = {known.number, kind, !owner.expired(), changes_, owner};
+            known = new_entry(known.number, kind, owner);
         return &known.number;
     }
 
     void add(void const* object, serializer const& s, std::uint32_t number, pointer_kind kind,
-             owner_type const& owner)
+             shared_owner owner)
     {
-        behind_.insert_or_assign({object, &s},
-                                 entry{number, kind, !owner.expired(), changes_, owner});
+        behind_.at(address_of(object), &s) = new_entry(number, kind, owner);
+    }
+
+    // See address_map::announce.
+    void announce(void const* object) noexcept
+    {
+        prefetch_for_read(object);
+        behind_.announce(address_of(object));
     }
 
     // From now on, the addresses that were written may belong to other objects.
     void state_changed() noexcept
     {
         ++changes_;
-        for (auto& [s, parts] : parts_)
-            parts.count_at_change = parts.count;
+        places_ = {};
     }
 
     // Announces the next object, which is written through a pointer and is not a part. Returns the
@@ -118,24 +125,44 @@ public:
     // Forgets all written objects, so later pointers write them again.
     void forget()
     {
-        behind_.clear();
-        for (auto& [s, parts] : parts_)
-            parts.numbers.clear();
+        behind_ = {};
+        parts_ = {};
+        places_ = {};
     }
 
 private:
     struct entry {
         std::uint32_t number;
         pointer_kind kind; // of its owner; raw if none was written
+        bool exists;       // false once its address has another object
         bool watched;      // by `owner`
         std::uint64_t changes;
-        owner_type owner;
+        std::weak_ptr<void const> owner;
     };
-    struct parts_of_class {
-        std::unordered_map<void const*, std::uint64_t> numbers;
-        std::uint64_t count = 0;
-        std::uint64_t count_at_change = 0;
+    struct part {
+        std::uint64_t number;
+        std::uint64_t changes;
+        bool exists;
     };
+
+    static std::uintptr_t address_of(void const* object) noexcept
+    {
+        return reinterpret_cast<std::uintptr_t>(object);
+    }
+    entry new_entry(std::uint32_t number, pointer_kind kind, shared_owner owner) const
+    {
+        auto watch = owner.watch();
+        bool const is_watched = !watch.expired();
+        return {number, kind, true, is_watched, changes_, std::move(watch)};
+    }
+    // Whether a pointer has announced this object.
+    bool is_expected(void const* object, serializer const& s) noexcept
+    {
+        if (expected_ != std::pair(object, &s))
+            return false;
+        expected_ = {};
+        return true;
+    }
 
     static constexpr char const* unproven =
         " is the target of a raw pointer in another slice, and the state has changed in between: "
@@ -148,8 +175,10 @@ private:
             "an object of " + boost::core::demangle(s.get_eti().get_debug_info()) + why);
     }
 
-    std::map<std::pair<void const*, serializer const*>, entry> behind_;
-    std::map<serializer const*, parts_of_class> parts_;
+    address_map<entry> behind_;
+    address_map<part> parts_;
+    address_map<std::uint64_t> part_counts_; // by class, at address 0
+    object_places places_;
     std::pair<void const*, serializer const*> expected_{};
     std::uint64_t changes_ = 0;
 };

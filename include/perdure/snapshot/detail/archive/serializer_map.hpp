@@ -10,6 +10,7 @@
 #include <boost/serialization/singleton.hpp>
 #include <boost/serialization/type_info_implementation.hpp>
 
+#include <cstddef>
 #include <type_traits>
 
 namespace perdure {
@@ -82,9 +83,11 @@ struct raw_pointers {
     static inline bool const noted = (are_saved = true);
 };
 
-/* How an archive remembers a T that lies by value in another object, once put_pointer or get_object was compiled for T.
+/* How an archive remembers a T that lies by value in another object.
  *
- * Where nobody points to a T, `known` costs a load. No object of such a type is remembered, and the tables for that are not compiled.
+ * Only a raw pointer can name such an object, so objects get numbers once a raw pointer to T was compiled.
+ * If only a shared_ptr was, a save notes just their places, to refuse a shared_ptr that points there.
+ * Where nobody points to a T, this costs a load or two, and the tables are not compiled.
  */
 template <class Archive, class Serializer>
 struct pointers_to {
@@ -105,7 +108,25 @@ struct pointers_to {
                     &object, static_cast<typename Archive::pointer_serializer const&>(*exported));
         } else if (known) {
             known(archive, &object);
+        } else if constexpr (Archive::is_saving::value) {
+            if (shared)
+                shared(archive, &object, 1, sizeof object);
         }
+    }
+    // Returns false if the caller must remember each object when its turn comes.
+    template <class T>
+    static bool remember_all(Archive& archive, T const* first, std::size_t count)
+    {
+        if (!std::is_trivially_copyable_v<T> || known) // Others may point to later elements.
+            return false;
+        if (shared)
+            shared(archive, first, count, sizeof(T));
+        return true;
+    }
+    static void remember_places(Archive& archive, void const* first, std::size_t count, std::size_t size)
+    {
+        archive.remember_places(first, count, size,
+                                boost::serialization::singleton<Serializer>::get_const_instance());
     }
     static void remember_known(Archive& archive, address object)
     {
@@ -114,8 +135,10 @@ struct pointers_to {
     }
 
     static inline void (*known)(Archive&, address) = nullptr;
-    // Initialised before main in a program that uses it.
+    static inline void (*shared)(Archive&, void const*, std::size_t, std::size_t) = nullptr;
+    // Each is initialised before main in a program that uses it.
     static inline bool const noted = (known = &remember_known) != nullptr;
+    static inline bool const noted_shared = (shared = &remember_places) != nullptr;
 };
 
 } // namespace perdure::detail

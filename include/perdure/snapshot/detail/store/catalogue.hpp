@@ -7,6 +7,7 @@
 #include <perdure/detail/invariant.hpp>
 #include <perdure/snapshot/backend.hpp>
 #include <perdure/snapshot/detail/store/incremental_writer.hpp>
+#include <perdure/snapshot/detail/store/partition_source.hpp>
 #include <perdure/snapshot/detail/store/reader.hpp>
 #include <perdure/snapshot/detail/store/snapshot_choice.hpp>
 #include <perdure/snapshot/detail/store/snapshot_inventory.hpp>

@@ -14,10 +14,21 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <span>
 #include <vector>
 
 namespace perdure::detail {
+
+/// Memory for one chunk.
+struct chunk_buffer {
+    /// Of chunk_size bytes; null if it has none.
+    std::unique_ptr<std::byte[]> memory;
+    std::size_t size = 0; ///< Bytes in use.
+
+    /// Those in use.
+    std::span<std::byte const> bytes() const noexcept { return {memory.get(), size}; }
+};
 
 /// Memory for chunks that live equally long, taken from the system in large pieces.
 class content_memory {

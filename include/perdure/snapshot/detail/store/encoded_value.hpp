@@ -9,13 +9,13 @@
 #include <perdure/snapshot/detail/archive/save_notes.hpp>
 #include <perdure/snapshot/detail/store/snapshot_engine.hpp>
 
-#include <algorithm>
 #include <cstddef>
 #include <exception>
+#include <memory>
 #include <span>
 #include <string>
 #include <string_view>
-#include <vector>
+#include <utility>
 
 namespace perdure::detail {
 
@@ -31,8 +31,6 @@ public:
         } catch (...) {
             thrown_ = std::current_exception();
         }
-        if (!pieces_.empty())
-            pieces_.back().resize(used_);
     }
 
     void encode(byte_sink& sink) const override
@@ -42,33 +40,27 @@ public:
             std::rethrow_exception(thrown_);
         }
         notes_.pass_to(sink);
-        auto room = sink.exchange(0);
-        for (; !pieces_.empty(); pieces_.pop_front())
-            for (std::span<std::byte const> rest = pieces_.front(); !rest.empty();) {
-                auto const count = (std::min)(rest.size(), room.size());
-                std::copy_n(rest.data(), count, room.data());
-                rest = rest.subspan(count);
-                room = sink.exchange(count);
-            }
+    }
+    chunk_buffer take_chunk() const override
+    {
+        if (chunks_.empty())
+            return {};
+        auto first = std::move(chunks_.front());
+        chunks_.pop_front();
+        return first;
     }
 
 private:
-    static constexpr std::size_t piece_bytes = 1 << 16;
-
     std::span<std::byte> exchange(std::size_t filled) override
     {
-        used_ += filled;
-        if (pieces_.empty() || used_ == piece_bytes) {
-            pieces_.push_back(std::vector<std::byte>(piece_bytes));
-            used_ = 0;
-        }
-        return std::span(pieces_.back()).subspan(used_);
+        constexpr std::size_t full = snapshot_format::chunk_size;
+        if (chunks_.empty() || (chunks_.back().size += filled) == full)
+            chunks_.push_back({std::make_unique_for_overwrite<std::byte[]>(full)});
+        return std::span(chunks_.back().memory.get(), full).subspan(chunks_.back().size);
     }
     void failed(std::string_view where) override { where_ = where; }
 
-    /// Each is freed when the store has it, so that a large value is not in memory twice.
-    mutable fifo<std::vector<std::byte>> pieces_;
-    std::size_t used_ = 0; ///< Of the last piece.
+    mutable fifo<chunk_buffer> chunks_;
     save_notes notes_;
     std::exception_ptr thrown_;
     std::string where_;

@@ -8,6 +8,7 @@
 #include <perdure/detail/waiting_word.hpp>
 #include <perdure/snapshot/codec.hpp>
 #include <perdure/snapshot/detail/archive/shape_watch.hpp>
+#include <perdure/snapshot/detail/store/partition_source.hpp>
 #include <perdure/snapshot/detail/store/snapshot_engine.hpp>
 #include <perdure/snapshot/detail/store/store_state.hpp>
 #include <perdure/snapshot/detail/store/unreadable.hpp>
@@ -48,9 +49,8 @@ void run_side_by_side(std::uint32_t count, asio::any_io_executor const& elsewher
 }
 
 /// Returns the reason if the type has failed, and nothing if the file has.
-template <class Chunks>
-std::string decode_partition(partition_source<Chunks>& source, std::uint32_t partition,
-                             snapshot_loader& loader, error_code& ec) noexcept
+inline std::string decode_partition(partition_source& source, std::uint32_t partition,
+                                    snapshot_loader& loader, error_code& ec) noexcept
 {
     std::string reason;
     translate_decode(
@@ -58,58 +58,68 @@ std::string decode_partition(partition_source<Chunks>& source, std::uint32_t par
             try {
                 loader.decode(partition, source);
             } catch (...) {
-                if (!source.read_error())
-                    reason = with_place(thrown_reason(), source.where());
+                reason = with_place(thrown_reason(), source.where());
                 throw;
             }
         },
         ec);
-    if (source.read_error())
-        ec = source.read_error();
-    return reason;
+    if (!source.verify_rest())
+        return reason;
+    ec = source.read_error();
+    return {};
 }
 
-/// Decodes a snapshot from its file, with memory for one chunk in each thread. Each chunk is
-/// verified again before it is decoded. Returns the reason if the loader has failed.
+/// Decodes a snapshot from its file, with memory for a few chunks. Each chunk is verified before it
+/// is decoded. Returns the reason if the loader has failed on an intact file.
 /// @param changes  gets snapshot_report::changed_types
 template <class Backend>
-std::string decode_snapshot(snapshot_inventory<Backend>& store, std::uint64_t id,
-                            snapshot_loader& loader,
-                            std::optional<asio::any_io_executor> const& elsewhere,
-                            std::vector<std::string>& changes, error_code& ec)
+std::string
+decode_snapshot(snapshot_inventory<Backend>& store, std::uint64_t id, snapshot_loader& loader,
+                std::optional<asio::any_io_executor> const& elsewhere, bool may_start_thread,
+                std::vector<std::string>& changes, error_code& ec)
 {
     snapshot_frame frame;
     auto object = store.find(id, frame, ec);
-    auto const count = frame.footer.partitions;
-    bool takes = false;
-    if (!ec) // It may construct values. An exception would leave the mark that counts as a crash.
-        translate_decode([&] { takes = loader.begin(count); }, ec);
     if (ec)
         return {};
+    auto packs = store.packs();
+    chunk_reader chunks(object, frame, store.known, packs, store.options.keys.get());
+    auto const count = frame.footer.partitions;
+    bool takes = false;
+    // It may construct values. An exception would leave the mark that counts as a crash.
+    translate_decode([&] { takes = loader.begin(count); }, ec);
     if (!takes) {
+        error_code damage;
+        chunks.verify(damage);
+        if (damage)
+            ec = damage;
+        if (ec)
+            return {};
         ec = errc::wrong_type;
         return partitions_reason;
     }
 
-    auto packs = store.packs();
-    chunk_reader chunks(object, frame, store.known, packs, store.options.keys.get());
     std::optional<shape_watch> watch;
     if (error_code reported_later; !frame.shapes.empty()) // By the first read.
         watch.emplace(chunks.shapes(reported_later));
     std::mutex turns; // A back end takes one call at a time. It also guards the results.
     std::string reason;
-    std::uint32_t ended = 0, first_failed = count;
+    std::uint32_t ended = 0, first_failed = 2 * count;
     auto const decode = [&](std::uint32_t partition) {
         partition_source source(chunks, frame, partition, &turns);
         context_of(source).held = store.held.get();
         if (watch && partition == 0)
             shape_watch_of(source) = &*watch;
+        if (may_start_thread && count == 1)
+            source.read_ahead();
         error_code failed;
         auto why = decode_partition(source, partition, loader, failed);
         std::lock_guard const held(turns);
         ++ended;
-        if (failed && partition < first_failed) {
-            first_failed = partition;
+        // The file's errors come before the type's.
+        if (auto const rank = source.read_error() ? partition : count + partition;
+            failed && rank < first_failed) {
+            first_failed = rank;
             ec = failed;
             reason = std::move(why);
         }
@@ -130,12 +140,12 @@ std::string decode_snapshot(snapshot_inventory<Backend>& store, std::uint64_t id
     return reason;
 }
 
-/// Loads the snapshot that `choice` picks. It reads the file twice, so that the type sees no byte of a
-/// damaged snapshot.
+/// Loads the snapshot that `choice` picks.
 template <class Backend>
 snapshot_info load_chosen(snapshot_choice<Backend>& choice, snapshot_inventory<Backend>& store,
                           snapshot_loader& loader,
-                          std::optional<asio::any_io_executor> const& elsewhere, error_code& ec)
+                          std::optional<asio::any_io_executor> const& elsewhere,
+                          bool may_start_thread, error_code& ec)
 {
     auto const refusal = [&](snapshot_header const& h) {
         return h.codec != loader.codec()        ? error_code(errc::wrong_type)
@@ -143,8 +153,8 @@ snapshot_info load_chosen(snapshot_choice<Backend>& choice, snapshot_inventory<B
                                                 : error_code();
     };
     auto const decode = [&](verified_snapshot const& snapshot, error_code& failed) {
-        return decode_snapshot(store, snapshot.header().id, loader, elsewhere, choice.changed_types,
-                               failed);
+        return decode_snapshot(store, snapshot.header().id, loader, elsewhere, may_start_thread,
+                               choice.changed_types, failed);
     };
     return choice.load(&snapshot_inventory<Backend>::verified, refusal, decode, ec);
 }

@@ -20,7 +20,6 @@
 #include <optional>
 #include <stdexcept>
 #include <string>
-#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -91,7 +90,8 @@ public:
         return loading([s = state_.get(), loader = std::move(loader),
                         log_start](snapshot_info& info, snapshot_report& report, error_code& ec) {
             auto& choice = s->choice.emplace(s->inventory(), log_start);
-            info = load_chosen(choice, s->inventory(), *loader, {}, ec);
+            info =
+                load_chosen(choice, s->inventory(), *loader, {}, s->world.lets_threads_wait(), ec);
             report = choice.report();
         });
     }
@@ -129,8 +129,10 @@ public:
                     *left = {s->inventory().kept(), s->inventory().keys()};
             },
             [s = state_, left, done = std::move(done)](error_code) {
-                if (left->first)
-                    std::tie(s->kept, s->keys) = *left;
+                if (left->first) {
+                    s->kept = left->first;
+                    s->keys = left->second;
+                }
                 done(left->first.has_value());
             });
     }
@@ -174,7 +176,8 @@ private:
                                     snapshot_report& report, error_code& ec)
     {
         snapshot_choice<Backend> choice(s.inventory(), std::nullopt);
-        auto info = load_chosen(choice, s.inventory(), loader, elsewhere, ec);
+        auto info =
+            load_chosen(choice, s.inventory(), loader, elsewhere, s.world.lets_threads_wait(), ec);
         report = choice.conclude(ec);
         return info;
     }

@@ -20,7 +20,6 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
-#include <mutex>
 #include <new>
 #include <optional>
 #include <span>
@@ -270,65 +269,6 @@ private:
     chunk_cipher cipher_;
     bool is_authenticated_ = false;
     std::vector<std::byte> stored_;
-};
-
-// The bytes of one partition, a verified chunk at a time. What cannot be read is thrown as system_error.
-template <class Chunks>
-class partition_source final : public byte_source {
-public:
-    // The arguments outlive it. Sources on several threads share `chunks` under the mutex `turns`.
-    partition_source(Chunks& chunks, snapshot_frame const& frame, std::uint32_t partition,
-                     std::mutex* turns = nullptr)
-        : chunks_(&chunks), frame_(&frame), turns_(turns), at_(frame.first_chunk[partition])
-    {
-        for (auto i = at_; i != frame.chunks.size(); i = frame.next_chunk[i])
-            rest_ += frame.chunks[i].raw_size;
-    }
-
-    std::span<std::byte const> next() override
-    {
-        if (at_ == frame_->chunks.size())
-            return {};
-        if (!error_) // A type that catches the exception must not get the chunks after a gap.
-            read();
-        if (error_)
-            throw boost::system::system_error(error_);
-        BOOST_ASSERT(buffer_.size() <= rest_);
-        rest_ -= buffer_.size();
-        at_ = frame_->next_chunk[at_];
-        return buffer_;
-    }
-    std::uint64_t rest() const override { return rest_; }
-
-    void failed(std::string_view where) override { where_ = where; }
-    // The first of the bytes themselves.
-    error_code read_error() const noexcept { return error_; }
-    // Where an archive stopped; empty if none did.
-    std::string const& where() const noexcept { return where_; }
-
-private:
-    // An exception would count against the type, and an older snapshot would be loaded.
-    void read() noexcept
-    {
-        try {
-            buffer_.resize(frame_->chunks[at_].raw_size);
-            auto const held = turns_ ? std::unique_lock(*turns_) : std::unique_lock<std::mutex>();
-            chunks_->read(at_, buffer_, error_);
-        } catch (std::bad_alloc const&) {
-            error_ = make_error_code(boost::system::errc::not_enough_memory);
-        } catch (...) {
-            error_ = make_error_code(boost::system::errc::io_error);
-        }
-    }
-
-    Chunks* chunks_;
-    snapshot_frame const* frame_;
-    std::mutex* turns_;
-    std::uint32_t at_; // of the next chunk
-    std::uint64_t rest_ = 0;
-    std::vector<std::byte> buffer_;
-    error_code error_;
-    std::string where_;
 };
 
 /** Reads a whole snapshot and believes none of it before it is verified.

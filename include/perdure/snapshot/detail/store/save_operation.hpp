@@ -41,6 +41,8 @@ public:
             [&] {
                 value.encode(sink_);
                 sink_.finish();
+                for (auto bytes = value.take_chunk(); bytes.size != 0; bytes = value.take_chunk())
+                    this->chunks_.push_back({std::move(bytes)});
             },
             this->failed_, &said);
         whole_ = true;

@@ -47,7 +47,7 @@ public:
 
     /// See snapshot_catalogue::load_newest_of.
     /// @param read  the inventory's read() or verified(). `decode` gets its result. After verified(),
-    ///              it reads the file again, and returns the reason if it rejects the bytes.
+    ///              it reads and verifies the whole file, and returns the reason if it rejects intact bytes.
     template <class Read, class Refusal, class Decode>
     snapshot_info load(Read read, Refusal&& refusal, Decode&& decode, error_code& ec)
     {
@@ -135,7 +135,7 @@ private:
             if (auto const at = verdicts_.find(id);
                 id < oldest || (at != verdicts_.end() && !at->second.passed.crashed_before))
                 continue;
-            auto const content = (store_->*read)(id, ec);
+            auto const content = read_before_decoding(read, id, refusal, ec);
             if (is_damage(ec)) {
                 pass(id, std::exchange(ec, {}), false);
                 continue;
@@ -193,6 +193,21 @@ private:
         else
             ec = all_.aside != 0 || !verdicts_.empty() ? errc::no_good_snapshot : errc::no_snapshot;
         return {};
+    }
+
+    /// A `decode` that reads the file also finds its damage, so the usual load reads the chunks once.
+    /// But only a snapshot that is known to be intact may be refused, or count against another one.
+    template <class Read, class Refusal>
+    auto read_before_decoding(Read read, std::uint64_t id, Refusal& refusal, error_code& ec)
+    {
+        if constexpr (std::is_same_v<decltype((store_->*read)(id, ec)), verified_snapshot>) {
+            if (verdicts_.empty() && !has_newer_suspect(id) && all_.ids[id].marks.empty()) {
+                auto outline = store_->outline(id, ec);
+                if (ec || !refusal_of(outline.header(), refusal))
+                    return outline;
+            }
+        }
+        return (store_->*read)(id, ec);
     }
 
     /// Newest first. But suspected snapshots come after the others that can replace them, and take

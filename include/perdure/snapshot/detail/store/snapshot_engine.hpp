@@ -29,6 +29,8 @@ namespace perdure::detail {
 struct snapshot_value {
     virtual ~snapshot_value() = default;
     virtual void encode(byte_sink&) const = 0; ///< May throw.
+    /// For a value that was encoded earlier, after encode(): its next chunk, or an empty one.
+    virtual chunk_buffer take_chunk() const { return {}; }
 };
 
 /// A state that is encoded a slice at a time; see slice_generator.

@@ -6,6 +6,7 @@
 
 #include <perdure/detail/id_map.hpp>
 #include <perdure/detail/invariant.hpp>
+#include <perdure/detail/new_shared.hpp>
 #include <perdure/error.hpp>
 #include <perdure/snapshot/backend.hpp>
 #include <perdure/snapshot/detail/archive/held_versions.hpp>
@@ -55,8 +56,8 @@ public:
     Backend backend;
     snapshot_options options;
     /// Any thread may use it.
-    std::shared_ptr<held_versions> held = std::make_shared<held_versions>(
-        options.written_versions, "snapshot_options::written_versions");
+    std::shared_ptr<held_versions> held =
+        new_shared<held_versions>(options.written_versions, "snapshot_options::written_versions");
     std::vector<compressor> known;
     chunk_sharing sharing;
     std::set<std::uint64_t> unusable; ///< Passed over by a load, and still there.
@@ -145,20 +146,9 @@ public:
     }
 
     /// As read(), with memory for one chunk.
-    verified_snapshot verified(std::uint64_t id, error_code& ec)
-    {
-        snapshot_frame frame;
-        auto object = find(id, frame, ec);
-        auto open = packs();
-        chunk_reader chunks(object, frame, known, open, options.keys.get());
-        if (!ec)
-            chunks.verify(ec);
-        if (!ec && frame.header.id != id)
-            ec = errc::malformed;
-        if (ec)
-            return {};
-        return {frame.header, describe(frame.header, frame.footer, frame.size)};
-    }
+    verified_snapshot verified(std::uint64_t id, error_code& ec) { return examine(id, true, ec); }
+    /// Verifies everything but the chunks.
+    verified_snapshot outline(std::uint64_t id, error_code& ec) { return examine(id, false, ec); }
 
     /// Null after an error.
     snapshot_header const* header_of(std::uint64_t id, error_code& ec)
@@ -340,6 +330,21 @@ public:
     }
 
 private:
+    verified_snapshot examine(std::uint64_t id, bool with_chunks, error_code& ec)
+    {
+        snapshot_frame frame;
+        auto object = find(id, frame, ec);
+        auto open = packs();
+        chunk_reader chunks(object, frame, known, open, options.keys.get());
+        if (!ec)
+            with_chunks ? chunks.verify(ec) : chunks.authenticate(ec);
+        if (!ec && frame.header.id != id)
+            ec = errc::malformed;
+        if (ec)
+            return {};
+        return {frame.header, describe(frame.header, frame.footer, frame.size)};
+    }
+
     /// The state was recovered without these. Only a newer snapshot would end their marks, and they
     /// take its room.
     void remove_suspected()

@@ -12,6 +12,7 @@
 #include <perdure/snapshot/backend.hpp>
 #include <perdure/snapshot/compression.hpp>
 #include <perdure/snapshot/detail/store/chunk_encoder.hpp>
+#include <perdure/snapshot/detail/store/content.hpp>
 #include <perdure/snapshot/detail/store/layout.hpp>
 #include <perdure/snapshot/report.hpp>
 
@@ -137,16 +138,6 @@ private:
     std::vector<snapshot_chunk> chunks_;
     std::uint32_t partitions_ = 1;
     std::uint64_t size_ = 0;
-};
-
-/// Memory for one chunk.
-struct chunk_buffer {
-    /// Of chunk_size bytes; null if it has none.
-    std::unique_ptr<std::byte[]> memory;
-    std::size_t size = 0; ///< Bytes in use.
-
-    /// Those in use.
-    std::span<std::byte const> bytes() const noexcept { return {memory.get(), size}; }
 };
 
 /** Cuts what an archive writes into chunks and gives each full one to `take(chunk_buffer)`.
