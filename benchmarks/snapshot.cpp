@@ -217,7 +217,7 @@ int main(int argc, char** argv)
     auto const lacks = [](std::string const& list, std::string const& name) {
         return !list.empty() && list.find(name) == std::string::npos;
     };
-    std::size_t const turns = is_smoke ? 1 : option("--turns").empty() ? 7 : std::stoul(option("--turns"));
+    std::size_t const turns = is_smoke ? 1 : option("--turns").empty() ? 5 : std::stoul(option("--turns"));
     std::uint64_t const divisor = is_smoke ? 1000 : 1;
 
     std::string directory = "benchmark_snapshot.XXXXXX";
@@ -238,9 +238,16 @@ int main(int argc, char** argv)
         add_peers(all, value, directory);
         add_rust(all, w.name, w.count / divisor, directory);
         std::erase_if(all, [&](auto const& c) { return lacks(option("--only"), c->name); });
+        // A trial returns the free memory to the system, so the others' heap would not be warm.
+        contenders apart;
+        for (auto& c : all)
+            if (c->name == "with trial")
+                apart.push_back(std::move(c));
+        std::erase(all, nullptr);
         if (w.is_also_fresh)
             print_rows(w.name, value, all, false, turns);
         print_rows(w.name, value, all, true, turns);
+        print_rows(w.name, value, apart, true, (turns + 1) / 2);
     }
     std::filesystem::remove_all(directory);
 }

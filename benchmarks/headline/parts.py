@@ -35,8 +35,17 @@ def detector(rows: Rows) -> Iterator[Figure]:
 
 
 def snapshots(rows: Rows) -> Iterator[Figure]:
-    for what, title in ("saving a map of 500 000 entries", "save a map.*"), ("loading it", "load a map.*"):
-        yield Figure(what, "s", cell(rows, 1, title), {peer: beside(rows, title, peer) for peer in ("Boost", "cereal")}, cell(rows, 3, title))
+    """The best and the worst of all saves and loads, with a warm heap."""
+    shapes = {"structs": "5 million structs", "doubles": "10 million doubles", "strings": "a map of strings", "flat map": "a flat map",
+              "nested": "nested containers", "pointers": "a million shared pointers"}
+    figures = []
+    for shape, title in shapes.items():
+        for verb, column in ("saving", 3), ("loading", 5):
+            times = {row[2]: float(row[column]) for row in rows if row[:2] == [shape, "warm"]}
+            peers = {name: times[name] for name in ("cereal", "bitcode", "rkyv") if name in times}
+            figures.append(Figure(f"{verb} {title}", "ms", times["perdure"], peers, times.get("floor", times.get("bare loop"))))
+    for rank, figure in ("best", max(figures, key=Figure.advantage)), ("worst", min(figures, key=Figure.advantage)):
+        yield figure._replace(what=f"{rank} shape: {figure.what}")
 
 
 def log(rows: Rows) -> Iterator[Figure]:
@@ -107,7 +116,7 @@ PARTS = {part.read.__name__: part for part in (
     Part("Failure detector", detector, "perdure_node memberlist",
          'GOMAXPROCS=1 python3 "$SOURCE"/membership/compare.py . --only observers memberlist '  # One thread costs Go the least.
          '--nodes 25 --probe-interval 100 --seconds 10 --crashes 9'),
-    Part("Snapshots", snapshots, "benchmark_snapshot", "./benchmark_snapshot --small-map"),
+    Part("Snapshots", snapshots, "benchmark_snapshot snapshot_rust", "./benchmark_snapshot"),
     Part("Write-ahead log", log, "benchmark_wal wal_rust", "for rows in equal threads; do ./benchmark_wal --only $rows || exit; done"),
     Part("Hash ring", ring, "benchmark_ring_libmemcached ring_go ring_rust", '"$SOURCE"/ring/compare.py .'),
     Part("Availability", availability, "solve_tree", '"$SOURCE"/availability/scram.py solve_tree'),
