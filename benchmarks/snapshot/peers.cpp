@@ -16,8 +16,8 @@
 #include <fcntl.h>
 #include <filesystem>
 #include <fstream>
-#include <utility>
 #include <unistd.h>
+#include <utility>
 
 namespace {
 

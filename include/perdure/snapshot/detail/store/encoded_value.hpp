@@ -54,7 +54,9 @@ private:
     std::span<std::byte> exchange(std::size_t filled) override
     {
         constexpr std::size_t full = snapshot_format::chunk_size;
-        if (chunks_.empty() || (chunks_.back().size += filled) == full)
+        if (filled != 0)
+            chunks_.back().size += filled;
+        if (chunks_.empty() || chunks_.back().size == full)
             chunks_.push_back({std::make_unique_for_overwrite<std::byte[]>(full)});
         return std::span(chunks_.back().memory.get(), full).subspan(chunks_.back().size);
     }
