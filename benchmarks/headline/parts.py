@@ -45,7 +45,7 @@ def snapshots(rows: Rows) -> Iterator[Figure]:
             peers = {name: times[name] for name in ("cereal", "bitcode", "rkyv") if name in times}
             figures.append(Figure(f"{verb} {title}", "ms", times["perdure"], peers, times.get("floor", times.get("bare loop"))))
     for rank, figure in ("best", max(figures, key=Figure.advantage)), ("worst", min(figures, key=Figure.advantage)):
-        yield figure._replace(what=f"{rank} shape: {figure.what}")
+        yield figure._replace(what=f"{rank}: {figure.what}")
 
 
 def log(rows: Rows) -> Iterator[Figure]:

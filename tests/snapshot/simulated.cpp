@@ -33,6 +33,7 @@ struct witness {
     int starts_from_nothing = 0;
     int suspected = 0; // put aside because two loads did not end
     int bad = 0;       // put aside for another reason
+    std::uint64_t aside = 0; // as far as loads have reported
     std::vector<std::string> violations;
 };
 
@@ -72,11 +73,14 @@ private:
                 asio::redirect_error(asio::use_awaitable, ec));
         while (ec == boost::system::errc::io_error || ec == errc::no_space);
         ++seen.loads;
-        bool fell_back = false;
+        // A crash may have ended a load after it had put a snapshot aside, and before its report.
+        bool fell_back = loaded.report.aside_before > seen.aside;
+        seen.aside = loaded.report.aside_before;
         for (auto const& p : loaded.report.passed) {
             // Two power cuts during loads: the store cannot know that the snapshot is innocent. A
             // log would be replayed from the older one.
             fell_back = fell_back || p.crashed_before;
+            seen.aside += p.put_aside ? 1 : 0;
             ++(p.crashed_before ? seen.suspected : seen.bad);
         }
         if (ec == errc::no_snapshot)
