@@ -14,6 +14,9 @@
 #include <perdure/wal/detail/repair/closed_log.hpp>
 
 #include <boost/asio/error.hpp>
+#include <boost/asio/post.hpp>
+#include <boost/serialization/access.hpp>
+#include <boost/serialization/version.hpp>
 #include <boost/system/system_error.hpp>
 
 #include <chrono>
@@ -26,7 +29,11 @@
 #include <stdexcept>
 #include <string>
 #include <string_view>
+#include <unordered_map>
+#include <unordered_set>
 #include <utility>
+#include <variant>
+#include <vector>
 
 // Commands with idempotency keys.
 using namespace perdure;
@@ -180,7 +187,78 @@ std::vector<std::byte> without_tombstone(perdure::detail::durable_record r, put 
     return encode_durable_record(r);
 }
 
+struct discount {
+    double share = 0;
+    void serialize(auto& archive, unsigned) { archive& share; }
+};
+
+struct coupon_book {
+    std::unordered_set<long> all;
+    void serialize(auto& archive, unsigned) { archive& all; }
+};
+
+/// Only the archive can look into it, and the bytes of a class's first object differ from the others.
+class basket {
+public:
+    std::unordered_map<std::string, std::variant<double, discount>> prices;
+    std::unique_ptr<coupon_book> coupons = std::make_unique<coupon_book>();
+    std::vector<long> route{1, 2};
+
+    /// @param buckets  changes only the order
+    explicit basket(std::size_t buckets = 1)
+    {
+        prices.rehash(buckets);
+        coupons->all.rehash(buckets);
+        for (long i = 0; i != 20; ++i) {
+            auto const n = buckets == 1 ? i : 19 - i;
+            prices[std::to_string(n)] = static_cast<double>(n);
+            if (n % 3 == 0)
+                prices[std::to_string(n)] = discount{0.1};
+            coupons->all.insert(n);
+        }
+    }
+
+private:
+    friend boost::serialization::access;
+    void serialize(auto& archive, unsigned) { archive& prices& coupons& route; }
+};
+
+struct till {
+    static constexpr bool exactly_once = true;
+    long baskets = 0;
+    long apply(basket const&) { return ++baskets; }
+    void serialize(auto& archive, unsigned) { archive& baskets; }
+};
+
+/// As a hash table of another library, which has its own function.
+struct other_table {
+    using hasher = void;
+    std::vector<long> elements;
+    void serialize(auto& archive, unsigned) { archive& elements; }
+};
+
+struct linked_node {
+    std::unordered_map<int, linked_node*> links;
+    void serialize(auto& archive, unsigned) { archive& links; }
+};
+
+/// A trial notices a load into `shared` only by its position in the snapshot.
+struct talkative {
+    static constexpr bool exactly_once = true;
+    static inline long* shared = nullptr;
+    std::string kept;
+
+    std::string apply(put const& p)
+    {
+        kept.resize(static_cast<std::size_t>(p.slot));
+        return std::string(static_cast<std::size_t>(p.value), 'r');
+    }
+    void serialize(auto& archive, unsigned) { archive& kept&* shared; }
+};
+
 } // namespace
+
+BOOST_CLASS_VERSION(discount, 1)
 
 TEST_CASE("keys: a command takes effect once for as long as its key is remembered",
           "[durable][sim]")
@@ -349,6 +427,100 @@ TEST_CASE("keys: a state refuses a key that comes with another one", "[durable][
     CHECK(all == std::map<long, long>{{1, 14}});
 }
 
+TEST_CASE("keys: the order of an unordered container does not count, but all else does",
+          "[durable][sim]")
+{
+    simulation::cluster machines(1);
+    machines.add("a", [](simulation::world const&) { return std::make_shared<int>(); });
+    durable_options options{.directory = "state"};
+    if (GENERATE(false, true)) // Commands are then encoded as in a rolling upgrade.
+        options.written_versions = {class_version::of<discount>(0)};
+    basic_durable<till, basket, simulation::world> state(machines.world_of("a"), options);
+    state.async_open([](error_code ec, durable_report const&) { CHECK(!ec); });
+    machines.run_for(1s);
+    auto const once = [&](std::size_t buckets, void (*change)(basket&)) {
+        basket b(buckets);
+        change(b);
+        error_code got = errc::timed_out;
+        state.async_execute_once("key", std::move(b), [&](error_code ec, long) { got = ec; });
+        machines.run_for(1s);
+        return got;
+    };
+    using codec = archive_command_codec<basket>;
+    REQUIRE((codec::encode(basket(1)) != codec::encode(basket(500))));
+    for (std::size_t const buckets : {1U, 50U, 500U}) {
+        CHECK(!once(buckets, [](basket&) {}));
+        CHECK(once(buckets, [](basket& b) { b.prices["1"] = 5000.0; }) == errc::key_reused);
+        CHECK(once(buckets, [](basket& b) { b.prices["1"].swap(b.prices["2"]); }) ==
+              errc::key_reused);
+        CHECK(once(buckets, [](basket& b) { b.coupons->all.erase(7); }) == errc::key_reused);
+        CHECK(once(buckets, [](basket& b) { b.coupons = nullptr, b.prices = {}; }) ==
+              errc::key_reused);
+        CHECK(once(buckets, [](basket& b) { b.route = {2, 1}; }) == errc::key_reused);
+    }
+    CHECK(state.state().baskets == 1);
+
+    using perdure::detail::sorted_bytes;
+    CHECK(!sorted_bytes(put{1, 2}));
+    CHECK((sorted_bytes(other_table{{1, 2}}).value() == sorted_bytes(other_table{{2, 1}})));
+    CHECK((sorted_bytes(other_table{{1, 2}}).value() != sorted_bytes(other_table{{1, 3}})));
+    linked_node cycle;
+    cycle.links[1] = &cycle;
+    CHECK(sorted_bytes(cycle).value().empty());
+}
+
+TEST_CASE("keys: commands do not wait while a snapshot writes many keys", "[durable][sim]")
+{
+    simulation::cluster machines(1);
+    machines.add("a", [](simulation::world const&) { return std::make_shared<int>(); });
+    auto const shared = std::make_unique<long>(1);
+    talkative::shared = shared.get();
+    long const state_bytes = GENERATE(10, 5 << 20);
+    bool has_skipped_trial = false;
+    durable_options options{.directory = "state"};
+    options.on_event = [&](durable_event const& e) {
+        has_skipped_trial |= e.kind == durable_event_kind::trial_skipped;
+    };
+    std::optional<basic_durable<talkative, put, simulation::world>> state;
+    auto const open = [&] {
+        state.reset();
+        machines.run_for(1s);
+        state.emplace(machines.world_of("a"), options);
+        state->async_open([](error_code ec, durable_report const&) { CHECK(!ec); });
+        machines.run_for(1s);
+    };
+    auto const once = [&](int key, long bytes) {
+        std::optional<error_code> got;
+        state->async_execute_once(std::to_string(key), put{state_bytes, bytes},
+                                  [&](error_code ec, std::string const&) { got = ec; });
+        REQUIRE(machines.run_until([&] { return got.has_value(); }, 1min));
+        return *got;
+    };
+    open();
+    for (int key = 0; key != 50; ++key)
+        REQUIRE(!once(key, 100'000));
+    for (int i = 0; i != 2; ++i) { // The first one shows that they are large.
+        has_skipped_trial = false;
+        std::optional<error_code> taken;
+        long const before = *shared;
+        asio::post(state->get_executor(), [&] {
+            state->async_snapshot([&](error_code ec, snapshot_info const&) { taken = ec; });
+            ++*shared;
+        });
+        REQUIRE(!once(100 + i, 1));
+        REQUIRE(machines.run_until([&] { return taken.has_value(); }, 1min));
+        REQUIRE(!*taken);
+        machines.run_for(1s);
+        CHECK(has_skipped_trial);
+        open();
+        // Only a large state is still encoded after the call, while commands wait.
+        CHECK(*shared == before + (i == 1 && state_bytes != 10 ? 1 : 0));
+    }
+    for (int const key : {0, 49, 100, 101})
+        CHECK(once(key, 2) == errc::key_reused);
+    CHECK(!once(49, 100'000));
+}
+
 TEST_CASE("keys: the bytes of fingerprints", "[durable][core][format]")
 {
     using namespace perdure::detail;
@@ -457,11 +629,11 @@ TEST_CASE("keys: a copy for a snapshot does not change with the original", "[dur
     keys.expire({.time = 250, .kept_for = 100, .kept_max = 1000});
     CHECK(keys.size() == 50);
     CHECK(!keys.find("150"));
-    CHECK(*keys.find("151") == result + "151");
-    CHECK(*keys.find("original") == "o");
+    CHECK(keys.find("151").value().result == result + "151");
+    CHECK(keys.find("original").value().result == "o");
     CHECK(!keys.find("copy"));
     CHECK(copy.size() == 201);
-    CHECK(*copy.find("0") == result + "0");
+    CHECK(copy.find("0").value().result == result + "0");
     CHECK(!copy.find("original"));
 }
 

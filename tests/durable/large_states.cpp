@@ -167,6 +167,8 @@ TEST_CASE("large states: keys are saved in slices, as of their beginning", "[dur
     sessions.applied({7, 1}, 1, "result", {});
     for (int i = 0; i != 10; ++i)
         sessions.keys().add(std::to_string(i), 1, std::string(30'000, 'r'));
+    if (GENERATE(false, true)) // These follow the keys.
+        sessions.skipped() = {3, 5};
     perdure::memory_sink whole, sliced;
     perdure::portable_oarchive at_once(whole), ar(sliced);
     sessions.save(at_once);
@@ -175,6 +177,7 @@ TEST_CASE("large states: keys are saved in slices, as of their beginning", "[dur
     perdure::detail::session_slices slices;
     slices.begin(ar, sessions);
     sessions.keys().add("later", 2, "");
+    CHECK(ar.position() + slices.bytes() == at_once.position());
     for (std::uint64_t before = 0; slices.save_some(ar); before = ar.position())
         CHECK(ar.position() - before < 70'000);
     ar.flush();

@@ -14,12 +14,14 @@
 
 #include <any>
 #include <cstddef>
+#include <cstdint>
 #include <functional>
 #include <map>
 #include <optional>
 #include <sstream>
 #include <stdexcept>
 #include <string>
+#include <unordered_set>
 #include <utility>
 #include <vector>
 
@@ -43,6 +45,15 @@ std::pair<error_code, std::string> outcome(bank& city, auto operation)
     city.until([&] { return end.has_value(); });
     return *end;
 }
+
+struct seat_plan {
+    std::uint64_t sold = 0;
+
+    bool prepare(std::unordered_set<long> const&) { return true; }
+    void commit(std::unordered_set<long> const& seats) { sold += seats.size(); }
+    void abort(std::unordered_set<long> const&) {}
+    void serialize(auto& archive, unsigned) { archive& sold; }
+};
 
 /// Writes its calls into a transcript, and votes when the test says so.
 struct locking_database : transaction_participant {
@@ -876,6 +887,27 @@ TEST_CASE("transaction: an id that comes with other changes is refused", "[trans
     CHECK(outcome(city, move("18", 2)).second == "committed");
     CHECK(city.now()->a.state().cents == 12);
     CHECK(city.now()->b.state().cents == 7);
+}
+
+TEST_CASE("transaction: a repetition may have another order in an unordered container",
+          "[transaction][sim]")
+{
+    bank city;
+    basic_transactional<seat_plan, std::unordered_set<long>, world> seats(*city.here,
+                                                                          {.directory = "seats"});
+    basic_transactions<world> sales(*city.here, {.directory = "sales"});
+    sales.add("seats", seats);
+    REQUIRE(!outcome(city, seats.async_open()).first);
+    REQUIRE(!outcome(city, sales.async_open()).first);
+    auto const sell = [&](std::unordered_set<long> const& some) {
+        return outcome(city, sales.async_commit("17", seats.change(some)));
+    };
+    std::unordered_set<long> const first{1, 2, 3}, again{3, 2, 1};
+    REQUIRE(*first.begin() != *again.begin());
+    CHECK(sell(first).second == "committed");
+    CHECK(sell(again).second == "committed");
+    CHECK(sell({1, 2, 4}).first == errc::key_reused);
+    CHECK(seats.state().sold == 3);
 }
 
 TEST_CASE("transaction: fingerprints survive snapshots, and refuse no retry after an upgrade",

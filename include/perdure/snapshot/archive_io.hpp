@@ -30,6 +30,9 @@ class trial_watch;
 struct sink_context {
     member_watch* members = nullptr;
     std::vector<class_version> const* readers = nullptr; // See portable_oarchive::write_for.
+    // For a fingerprint: equal hash tables give equal bytes, which nobody can load.
+    bool sorts_unordered = false;
+    bool has_unordered = false; // The archive sets it when it meets a hash table.
 };
 struct source_context {
     member_watch* original = nullptr; // In a trial: it has watched the save of these bytes.

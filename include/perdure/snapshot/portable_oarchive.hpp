@@ -35,7 +35,9 @@
 #include <algorithm>
 #include <cstring>
 #include <memory>
+#include <set>
 #include <stdexcept>
+#include <string>
 #include <string_view>
 #include <utility>
 
@@ -200,6 +202,8 @@ private:
     // The bytes of `inner` come next in this archive.
     friend void watch_inside(portable_oarchive& outer, byte_sink& inner) { outer.lend_watch(inner); }
     void lend_watch(byte_sink& inner);
+    // Somebody else will insert so many bytes here.
+    friend void leave_out(portable_oarchive& ar, std::uint64_t bytes) noexcept { ar.before_ += bytes; }
 
     // -- numbers ---------------------------------------------------------------------------------
 
@@ -370,6 +374,9 @@ private:
     template <detail::set_or_map S>
     void put(S const& v)
     {
+        if constexpr (requires { typename S::hasher; })
+            if (sorts_unordered())
+                return put_sorted(v);
         remember(v);
         if constexpr (detail::has_saved_order<S, portable_oarchive>) {
             put_number(detail::order_mark);
@@ -411,6 +418,48 @@ private:
     {
         put(v.real());
         put(v.imag());
+    }
+
+    // -- hash tables in a fingerprint: see detail::sink_context ------------------------------------
+
+    bool sorts_unordered() noexcept
+    {
+        context_of(*sink_).has_unordered = true;
+        return context_of(*sink_).sorts_unordered;
+    }
+
+    // In a new archive, because a class's first object has other bytes than its later ones.
+    template <class T>
+    std::string bytes_alone(T const& v, bool sorts)
+    {
+        memory_sink sink;
+        context_of(sink) = {nullptr, readers_, sorts};
+        // A cycle of pointers ends at the limit. This frame takes the stack of several levels.
+        portable_oarchive ar(sink, {limits_.depth_max - (std::min)(limits_.depth_max, depth_ + 8)});
+        ar.put_element(v);
+        ar.flush();
+        return {reinterpret_cast<char const*>(sink.bytes().data()), sink.bytes().size()};
+    }
+
+    template <class S>
+    [[gnu::cold]] void put_sorted(S const& v)
+    {
+        std::multiset<std::string> all;
+        for (auto const& e : v)
+            if constexpr (detail::map_shape<S>)
+                all.insert(bytes_alone(e.first, true) + bytes_alone(e.second, true));
+            else
+                all.insert(bytes_alone(e, true));
+        put_elements(all, all.size());
+    }
+
+    // Only its own function knows the elements of another library's table, so the bytes are sorted.
+    template <class T>
+    [[gnu::cold]] void put_sorted_bytes(T const& v)
+    {
+        auto bytes = bytes_alone(v, false);
+        std::sort(bytes.begin(), bytes.end());
+        put(bytes);
     }
 
     // -- one of several --------------------------------------------------------------------------
@@ -591,6 +640,9 @@ private:
     template <class T>
     BOOST_FORCEINLINE void put_members(T const& v, unsigned version)
     {
+        if constexpr (requires { typename T::hasher; })
+            if (sorts_unordered())
+                return put_sorted_bytes(v);
         if constexpr (detail::has_own_bytes<T>)
             put_own_bytes(v, version);
         else if constexpr (detail::bare_table<T, portable_oarchive>)

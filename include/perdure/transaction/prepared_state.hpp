@@ -29,7 +29,7 @@ namespace perdure {
  *  All three are deterministic, as `apply` of a state_machine is.
  *
  *  A repeated transaction must have the same changes, and perdure compares their bytes. If they hold
- *  a time or an unordered container, write `S::fingerprint(c)`, or set `S::compares_commands` to
+ *  a time or a new id, write `S::fingerprint(c)`, or set `S::compares_commands` to
  *  false, as for a state_machine.
  */
 template <class S, class Change>

@@ -177,9 +177,11 @@ private:
             portable_oarchive archive(sink);
             archive << made;
             archive.flush();
+            auto const sorted = context_of(sink).has_unordered ? sorted_bytes(made) : std::nullopt;
+            auto const bytes = sorted ? std::span(*sorted) : sink.bytes();
             // Changes whose versions were never raised are comparable with those of all participants.
             return {sum_of_versions(raised_classes(archive)) + version_of<Change>() - 1U,
-                    xxh3_64(sink.bytes().data(), sink.bytes().size())};
+                    xxh3_64(bytes.data(), bytes.size())};
         }
     }
     std::uint64_t doubtful_refusals() const override

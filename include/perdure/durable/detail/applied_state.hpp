@@ -82,6 +82,11 @@ public:
     {
         return c.sequence != 1 && sessions_.refused().contains(c.client);
     }
+    /// A hint that this command, which has a key, will be applied soon.
+    void expect(any_command const& command)
+    {
+        sessions_.keys().prefetch(key_of(command, command.key));
+    }
     bool broken() const noexcept { return broken_; }
     std::exception_ptr const& thrown() const noexcept
     {
@@ -426,13 +431,14 @@ private:
         memory_sink sink;
         // A result that cannot be encoded counts as forgotten. The command has still taken effect.
         error_code lost;
-        translate_encode([&] { command.save_result(sink); }, lost);
+        translate_encode([&] { command.save_result(sink, command.archives); }, lost);
         remember(command, how, lost ? std::string_view() : as_text(sink.bytes()));
     }
 
     /// Whether to apply it. If not, its result is the one of the first time, or `ec` says why there is none.
     bool is_new(any_command& command, durable_record const& how, error_code& ec)
     {
+        sessions_.set_secret(types_.key_secret); // They may have been replaced.
         std::string_view result;
         if (how.from) {
             using verdict = client_sessions::verdict;
@@ -453,8 +459,7 @@ private:
         } else if (!how.key.text.empty()) {
             auto& keys = sessions_.keys();
             keys.expire(how.key);
-            auto const key = key_of(command, how);
-            auto const* const known = keys.find(key) ? &keys.outcome_of(key) : nullptr;
+            auto const known = keys.find(key_of(command, how.key));
             if (known && fingerprints_differ(known->fingerprint, how.key.fingerprint))
                 ec = errc::key_reused;
             else if (known && known->is_error)
@@ -491,22 +496,26 @@ private:
                 limits.clients = how.clients;
             sessions_.applied(*how.from, reached_, std::string(result), limits, how.key);
         } else if (!how.key.text.empty()) {
-            sessions_.keys().add(key_of(command, how), how.key.time, result, how.key.fingerprint);
+            sessions_.keys().add(key_of(command, how.key), how.key.time, result,
+                                 how.key.fingerprint);
         }
     }
 
     void remember_error(any_command const& command, durable_record const& how, error_code ec)
     {
-        sessions_.keys().add(key_of(command, how), how.key.time, errors_.encode(ec),
+        sessions_.keys().add(key_of(command, how.key), how.key.time, errors_.encode(ec),
                              how.key.fingerprint, true);
     }
 
-    /// Each state has its own keys.
-    static std::string key_of(any_command const& command, durable_record const& how)
+    /// Each state has its own keys. Valid until the next call.
+    std::string_view key_of(any_command const& command, command_key const& key)
     {
-        std::string key = command.state ? command.state->first : std::string();
-        key.insert(key.begin(), static_cast<char>(key.size()));
-        return key += how.key.text;
+        std::string_view const name = command.state ? command.state->first : std::string_view();
+        key_.resize(1 + name.size() + key.text.size());
+        key_[0] = static_cast<char>(name.size());
+        name.copy(&key_[1], name.size());
+        key.text.copy(&key_[1 + name.size()], key.text.size());
+        return key_;
     }
 
     Types types_;
@@ -516,6 +525,7 @@ private:
     std::unique_ptr<any_state> const value_;
     position reached_ = 0;
     client_sessions sessions_;
+    std::string key_;                   ///< For key_of().
     std::shared_ptr<any_state> coming_; ///< A loaded state that is not whole yet.
     position shown_ = 0;                ///< While coming_ exists: the last record in value_.
     std::shared_ptr<any_state> replaced_;

@@ -53,6 +53,7 @@ struct durable_image {
     bool is_checkpoint = false;          ///< See checkpoint_version.
     class_versions versions{};           ///< Of `loaded`, as stored: see raised_versions.
     std::uint64_t fetched_id = 0; ///< Of another member's snapshot, in this member's store.
+    bool keeps_keys = true;       ///< Set it before decoding: see remembered_keys::load.
 };
 
 /// The class versions in which to save now; null: the newest.
@@ -174,11 +175,18 @@ struct durable_codec {
     template <class Image>
     void encode(Image const& image, byte_sink& sink, class_versions* written = nullptr) const
     {
+        encode_with(image, sink, [&](portable_oarchive& ar) { image.sessions.save(ar); }, written);
+    }
+    /// The same, where `save_sessions(portable_oarchive&)` writes the sessions.
+    template <class Image, class Save>
+    void encode_with(Image const& image, byte_sink& sink, Save const& save_sessions,
+                     class_versions* written = nullptr) const
+    {
         portable_oarchive ar(sink, limits);
         auto const* const versions = saved_versions(types);
         ar.write_for(versions);
         save_front(ar, types.state_version, image);
-        image.sessions.save(ar);
+        save_sessions(ar);
         ar << std::uint8_t{0};
         image.saved->save(ar);
         ar << image.complete;
@@ -205,7 +213,7 @@ struct durable_codec {
             ar.load_binary(image.resume.data(), size);
         }
         ar >> version >> image.history.up_ns >> image.history.failures;
-        image.sessions.load(ar);
+        image.sessions.load(ar, types.key_secret, image.keeps_keys);
         ar >> form;
         if (form > 1)
             throw_archive_error(errc::unsupported_version,
@@ -216,7 +224,7 @@ struct durable_codec {
         image.versions = raised_versions(ar, version);
         ar >> image.complete;
         if (image.sliced)
-            image.sessions_when_complete.load(ar);
+            image.sessions_when_complete.load(ar, types.key_secret, image.keeps_keys);
         if (layout.has_named_states && ar.remaining() != 0)
             load_beside(ar, *image.loaded, image.versions);
         if (ar.remaining() != 0)

@@ -31,6 +31,7 @@ std::shared_ptr<state_engine> make_durable_engine(World const& world, durable_op
     print_problems_without_hook(options, options.directory, world);
     durable_codec codec{types, options.archive};
     codec.types.opens_sessions_late = true;
+    codec.types.key_secret = draw_key_secret(world);
     hold_versions(codec.types, options);
     auto const database = types.database ? types.database(world, options, codec.types) : nullptr;
     auto const trials = try_snapshots(options, codec, world.blocking_files());

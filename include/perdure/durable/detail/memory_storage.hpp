@@ -5,6 +5,7 @@
 #define PERDURE_DURABLE_DETAIL_MEMORY_STORAGE_HPP
 
 #include <perdure/detail/new_shared.hpp>
+#include <perdure/durable/detail/snapshots/encoded_image.hpp>
 #include <perdure/durable/detail/state_parts.hpp>
 #include <perdure/durable/detail/state_storage.hpp>
 
@@ -89,10 +90,10 @@ public:
         auto const kind = usual_snapshot();
         if (kind == snapshot_kind::view || (kind == snapshot_kind::slices && may_be_ahead))
             save_in_slices(to, std::move(image), done);
-        else if (is_large)
-            save_apart(to, image, done);
-        else
+        else if (!is_large)
             to.save(image, std::move(done));
+        else if (!save_keys_apart(to, image, done))
+            save_apart(to, image, done);
     }
 
     void install(durable_image&& fetched, position at,
@@ -164,6 +165,20 @@ private:
                 next, options.slices,
                 types.slices_own_a_view ? options.snapshot_executor : asio::any_io_executor(),
                 done);
+    }
+
+    /// Returns false unless the snapshot is large only because of its idempotency keys.
+    bool save_keys_apart(durable_snapshots& to, durable_image const& image,
+                         durable_snapshots::saved_function const& done)
+    {
+        if (image.sessions.keys().saved_bytes() < 1 << 20)
+            return false;
+        auto const encoded = new_shared<encoded_image>();
+        if (!encoded->encode(parts().codec, image))
+            return false;
+        to.save_encoded(
+            image.complete, [encoded](byte_sink& sink) { encoded->write(sink); }, done);
+        return true;
     }
 
     /// A large state is encoded beside the loop. Commands pause meanwhile, but the loop does not.

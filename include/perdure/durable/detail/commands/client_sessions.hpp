@@ -91,6 +91,13 @@ public:
 
     std::size_t size() const noexcept { return sessions_.size(); }
 
+    /// See remembered_keys::set_secret.
+    void set_secret(std::uint64_t seed) noexcept
+    {
+        keys_.set_secret(seed);
+        evicted_.set_secret(seed);
+    }
+
     /// The commands that came with an idempotency key.
     detail::remembered_keys& keys() noexcept { return keys_; }
     /// The same, to read.
@@ -130,11 +137,12 @@ public:
         for (auto const at : skipped_)
             ar << at;
     }
-    /// Replaces all sessions by those of an archive.
+    /// Replaces all sessions by those of an archive. @param keeps_keys  see remembered_keys::load
     template <class Archive>
-    void load(Archive& ar)
+    void load(Archive& ar, std::uint64_t secret = 0, bool keeps_keys = true)
     {
         *this = {};
+        set_secret(secret);
         std::uint64_t count = 0;
         ar >> count;
         for (auto left = count & ~(keys_follow | evicted_follow | skipped_follow); left != 0; --left) {
@@ -149,9 +157,9 @@ public:
             sessions_.emplace(client, std::move(s));
         }
         if (count & keys_follow)
-            keys_.load(ar);
+            keys_.load(ar, keeps_keys);
         if (count & evicted_follow)
-            evicted_.load(ar);
+            evicted_.load(ar, keeps_keys);
         std::uint64_t skipped = 0;
         if (count & skipped_follow)
             ar >> skipped;

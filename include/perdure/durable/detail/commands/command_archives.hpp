@@ -28,10 +28,12 @@ class command_archives {
 public:
     shape_watch* watch = nullptr; ///< The next decode() takes it.
 
+    /// @param is_command  false for a result, which may have fields that this program lacks
     template <class T>
-    void encode(T const& value, byte_sink& sink)
+    void encode(T const& value, byte_sink& sink, bool is_command = true)
     {
         auto ar = borrow(out_, sink);
+        ar->holds_command_ = is_command;
         *ar << value;
         ar->flush();
         if (ar->detach())

@@ -7,10 +7,14 @@
 #include <perdure/bytes/codec.hpp>
 #include <perdure/bytes/crc32c.hpp>
 #include <perdure/snapshot/archive_io.hpp>
+#include <perdure/snapshot/codec.hpp>
 
 #include <cstddef>
 #include <cstdint>
+#include <new>
+#include <optional>
 #include <span>
+#include <vector>
 
 /* A fingerprint tells apart the commands that come with one idempotency key:
  *
@@ -42,6 +46,26 @@ inline std::uint32_t scheme_of(std::uint16_t command_version, std::uint32_t clas
 inline std::uint64_t make_fingerprint(std::uint32_t scheme, std::span<std::byte const> bytes)
 {
     return std::uint64_t{scheme} << 32 | crc32c(bytes);
+}
+
+/// The bytes to compare if the value holds an unordered container, whose order may differ in a retry.
+/// result_hash cannot serve here, because it leaves out reals, pointers and the order of a vector.
+/// @param readers  see portable_oarchive::write_for
+template <class T>
+std::optional<std::vector<std::byte>> sorted_bytes(T const& value,
+                                                   class_versions const* readers = nullptr)
+{
+    memory_sink sink;
+    context_of(sink) = {.readers = readers, .sorts_unordered = true};
+    try {
+        portable_codec{}.encode(value, sink);
+    } catch (std::bad_alloc const&) {
+        throw;
+    } catch (
+        ...) { // An element cannot be saved alone, as in a cycle. All such values count as equal.
+        return std::vector<std::byte>();
+    }
+    return context_of(sink).has_unordered ? std::optional(sink.release()) : std::nullopt;
 }
 
 /// Whether they are surely of different commands. 0 means no fingerprint.

@@ -115,6 +115,13 @@ inline void assign_record_header(std::vector<std::byte>& bytes, durable_record c
     bytes.resize(w.size());
 }
 
+/// For the record of a `header` that has a key and a fingerprint: the offsets of that, and of its command.
+inline constexpr std::size_t fingerprint_offset = 24;
+inline std::size_t command_offset(durable_record const& header) noexcept
+{
+    return fingerprint_offset + 10 + header.key.text.size() + header.state.size();
+}
+
 /// The record's bytes.
 inline std::vector<std::byte> encode_durable_record(durable_record const& r)
 {

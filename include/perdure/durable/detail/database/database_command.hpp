@@ -126,7 +126,7 @@ public:
         if (rejected)
             std::rethrow_exception(rejected);
     }
-    void save_result(byte_sink& sink) const override
+    void save_result(byte_sink& sink, command_archives*) const override
     {
         if (!command_)
             return write(as_bytes(noted_.bytes), sink);

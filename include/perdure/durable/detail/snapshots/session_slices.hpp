@@ -10,17 +10,30 @@
 
 #include <boost/assert.hpp>
 
+#include <cstdint>
+#include <utility>
+#include <vector>
+
 namespace perdure::detail {
 
 /// Writes the bytes of client_sessions::save in slices, because there may be millions of keys.
 class session_slices {
 public:
-    /// Writes all but the keys. The sessions may change afterwards.
+    /// Writes all that precedes the keys. The sessions may change afterwards.
     template <class Archive>
     void begin(Archive& ar, client_sessions const& sessions)
     {
-        until_keys<Archive> front{ar, keys_};
+        until_keys<Archive> front{ar, *this};
         sessions.save(front);
+    }
+
+    /// After begin(): the number of bytes that save_some() will write.
+    std::uint64_t bytes() const noexcept
+    {
+        std::uint64_t sum = 8 * after_keys_.size();
+        for (auto const& keys : keys_)
+            sum += keys.saved_bytes();
+        return sum;
     }
 
     /// Returns whether it needs another call.
@@ -34,6 +47,9 @@ public:
         has_count_ = keys_.front().save_block(ar);
         if (!has_count_)
             keys_.pop_front();
+        if (keys_.empty())
+            for (auto const number : std::exchange(after_keys_, {}))
+                ar << number;
         return true;
     }
 
@@ -41,19 +57,28 @@ private:
     template <class Archive>
     struct until_keys {
         Archive& ar;
-        fifo<remembered_keys>& later;
+        session_slices& later;
 
         template <class T>
         until_keys& operator<<(T const& value)
         {
-            BOOST_ASSERT(later.empty());
+            BOOST_ASSERT(later.keys_.empty());
             ar << value;
             return *this;
         }
-        void save_later(remembered_keys const& keys) { later.emplace_back(keys); }
+        until_keys& operator<<(std::uint64_t number)
+        {
+            if (later.keys_.empty())
+                ar << number;
+            else
+                later.after_keys_.push_back(number);
+            return *this;
+        }
+        void save_later(remembered_keys const& keys) { later.keys_.emplace_back(keys); }
     };
 
     fifo<remembered_keys> keys_;
+    std::vector<std::uint64_t> after_keys_;
     bool has_count_ = false; ///< The archive has that of the first keys.
 };
 

@@ -26,7 +26,7 @@ public:
     void run(Codec const& codec, byte_source& source, Files files)
     {
         auto const load = [&codec](byte_source& from) {
-            durable_image forgotten{.use = state_use::trial};
+            durable_image forgotten{.use = state_use::trial, .keeps_keys = false};
             codec.decode(from, forgotten);
         };
         auto why = guarded_trial(load, source, std::move(files));

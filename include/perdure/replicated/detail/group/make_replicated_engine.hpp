@@ -53,6 +53,7 @@ replicated_engine make_replicated_engine(World const& world, replicated_options&
     wait_for_space(storage, "the log of this member");
     auto const watcher = watch_disk(storage);
     durable_codec codec{types, storage.archive, snapshot_layout::of_member()};
+    codec.types.key_secret = draw_key_secret(world);
     hold_versions(codec.types, storage);
     codec.types.beside = new_shared<std::map<std::string, durable_types>>();
     auto const database = types.database ? types.database(world, storage, codec.types) : nullptr;
