@@ -20,9 +20,11 @@
 
 #include <boost/asio/bind_cancellation_slot.hpp>
 #include <boost/asio/cancellation_signal.hpp>
+#include <boost/asio/detached.hpp>
 #include <boost/asio/post.hpp>
 #include <boost/asio/use_future.hpp>
 
+#include <algorithm>
 #include <atomic>
 #include <chrono>
 #include <cstdint>
@@ -46,6 +48,23 @@ struct text {
     static constexpr bool exactly_once = true;
     static inline bool is_in_sqlite = true;
     static inline char const* sql_of_module = ""; ///< It stands for that of a version of SQLite.
+    static inline std::atomic<bool> has_extension = true; ///< For the next connection.
+    static inline std::atomic<char const*> complaint = "bad";
+
+    static void extend(sqlite3* db)
+    {
+        auto const create = [db](char const* name, auto run) {
+            sqlite3_create_function(db, name, 0, SQLITE_UTF8, nullptr, run, nullptr, nullptr);
+        };
+        create("complain", [](sqlite3_context* c, int, sqlite3_value**) {
+            sqlite3_result_error(c, complaint, -1);
+        });
+        if (!has_extension)
+            return;
+        create("one", [](sqlite3_context* c, int, sqlite3_value**) { sqlite3_result_int(c, 1); });
+        sqlite3_create_collation(db, "equal", SQLITE_UTF8, nullptr,
+                                 [](void*, int, void const*, int, void const*) { return 0; });
+    }
 
     perdure::embedded_database& database()
     {
@@ -72,6 +91,8 @@ struct text {
             sql.execute("UPDATE t SET v = v || hex(randomblob(8)) || strftime('%Y%f')");
         else if (more.starts_with("SQL "))
             sql.execute_script(more.substr(4));
+        else if (more.starts_with("RAW "))
+            sqlite3_exec(sql.db(), more.c_str() + 4, nullptr, nullptr, nullptr);
         else if (is_in_sqlite)
             sql.execute("UPDATE t SET v = v || ?", more);
         else
@@ -88,6 +109,7 @@ struct text {
     }
 
     perdure::sqlite_state sql{perdure::sqlite_options{.schema = "CREATE TABLE t AS SELECT 'a' AS v",
+                                                      .on_open = &extend,
                                                       .hash = perdure::sqlite_row_hash()}};
     perdure::rocksdb_state keys;
 };
@@ -124,6 +146,7 @@ struct service {
     explicit service(bool is_in_sqlite)
     {
         text::is_in_sqlite = is_in_sqlite;
+        text::has_extension = true;
         create_database(work / "first/database");
     }
     service(service const&) = delete;
@@ -274,6 +297,114 @@ TEST_CASE("A replay fails if another SQLite runs a refused pragma, and repeats o
     CHECK_THROWS_WITH(s.open<single>(s.in("new")), Catch::Contains("another version of SQLite"));
     text::sql_of_module = "PRAGMA cache_spill";
     CHECK(append(s.open<single>(s.in("new")), "b") == "amoduleb");
+}
+
+TEST_CASE("A replay fails if SQL fails that once succeeded, and the right program then opens")
+{
+    auto const command = GENERATE(as<std::string>(), "SQL UPDATE t SET v = v || one()",
+                                  "RAW UPDATE t SET v = v || one()",
+                                  "SQL UPDATE t SET v = v || ('x' = v COLLATE equal)");
+    int const later = GENERATE(0, 1, 9000); // The last command has no record of its effect.
+    CAPTURE(command, later);
+    service s(true);
+    auto o = s.in("new");
+    o.snapshot_every_bytes = 0;
+    auto& first = s.open<single>(o);
+    // In one batch with the command, so that the record of its effect comes late.
+    boost::asio::post(s.loop.get_executor(), use_future([&] {
+                          for (int i = 0; i < later; ++i)
+                              first.async_execute(i == 0 ? command : std::string(),
+                                                  boost::asio::detached);
+                      }))
+        .get();
+    first.async_query(&text::read, use_future).get();
+    first.async_execute(later == 0 ? command : std::string(), use_future).get();
+    first.async_close(use_future).get();
+
+    fs::remove_all(s.work / "new/database");
+    text::has_extension = false;
+    for (int attempt = 0; attempt != 2; ++attempt)
+        CHECK_THROWS_WITH(s.open<single>(o), Catch::Contains("the SQL of command 1 "));
+    text::has_extension = GENERATE(false, true);
+    o.accepts_changed_results = !text::has_extension;
+    CHECK(append(s.open<single>(o), "b") == (text::has_extension ? "a1b" : "ab"));
+}
+
+TEST_CASE("A replay repeats the failures of the first run, whatever their words")
+{
+    service s(true);
+    for (std::string const expected : {"ab", "abb", "abbb"}) {
+        auto& state = s.open<single>(s.in("new"));
+        CHECK(state.async_execute(std::string("b"), use_future).get() == expected);
+        CHECK_THROWS(state.async_execute(std::string("SQL SELECT complain()"), use_future).get());
+        if (expected == "ab") // Only the next opening can log its effect.
+            CHECK_THROWS(append(state, "SQL SELECT misspelled()"));
+        state.async_close(use_future).get();
+        text::complaint = expected == "ab" ? "bad" : "worse";
+        if (expected != "ab")
+            fs::remove_all(s.work / "new/database");
+    }
+}
+
+TEST_CASE("A standby stops if SQL fails that has succeeded on its primary")
+{
+    std::atomic<bool> has_stopped = false;
+    service s(true);
+    auto& first = s.open<single>(s.in("first"));
+    auto& primary = s.open<perdure::primary>(
+        first, perdure::primary_options{.self = 1, .listen = "127.0.0.1:0", .standbys = {{2, ""}}});
+    text::has_extension = false;
+    perdure::standby_options o{
+        .directory = s.work / "second", .primary = primary.address(), .primary_id = 1, .self = 2};
+    o.storage.on_health = [&](perdure::health_event const& e) {
+        if (e.problem.text.find("once succeeded") != std::string::npos)
+            has_stopped = true;
+    };
+    s.open<perdure::standby<text, std::string>>(o);
+    append(first, "b");
+    append(first, "SQL UPDATE t SET v = v || one()");
+    auto const pending = first.async_execute(std::string("c"), use_future);
+    CHECK(soon([&] { return has_stopped.load(); }));
+}
+
+TEST_CASE("A restored group does not drop its last commands for the lack of a function")
+{
+    int const later = GENERATE(0, 1);
+    service s(true);
+    auto const storage = [&] {
+        return perdure::directory_backend(perdure::posix_files<>(), s.work / "backup");
+    };
+    perdure::replicated_options o{
+        .directory = s.work / "1", .self = 1, .members = {{1, "127.0.0.1:0"}}, .patience = 100s};
+    auto& first = s.open<member>(o);
+    auto& backup = s.open<perdure::backup>(first, storage, perdure::backup_options{.every = 20ms});
+    auto const reach = [&] {
+        auto at = boost::asio::post(s.loop.get_executor(),
+                                    use_future([&] { return first.status().applied; }));
+        backup.async_reach(at.get(), use_future).get();
+    };
+    append(first, "b");
+    REQUIRE(soon([&] { // A later copy of the database would have the command.
+        reach();
+        return std::any_of(fs::directory_iterator(s.work / "backup"), fs::directory_iterator(),
+                           [](auto const& file) {
+                               return file.path().filename().string().starts_with("series-");
+                           });
+    }));
+    append(first, "SQL UPDATE t SET v = v || one()");
+    if (later != 0)
+        append(first, "SQL SELECT 1");
+    reach();
+
+    o.directory = s.work / "restored";
+    auto from = storage();
+    perdure::error_code ec;
+    perdure::restore_backup(from, o.directory, {}, 1, ec);
+    REQUIRE(!ec);
+    text::has_extension = false;
+    CHECK_THROWS_WITH(s.open<member>(o), Catch::Contains("the SQL of command"));
+    text::has_extension = true;
+    CHECK(append(s.open<member>(o), "c") == "ab1c");
 }
 
 TEST_CASE("A command that rolls back keeps its result, and leaves the rest of its batch")

@@ -35,6 +35,10 @@ struct command_stamp {
     /// Whether the database's statistics are loaded before the command, so that they decide its plans.
     bool has_fresh_statistics() const noexcept
     {
+        return has_statistics_mark() || has_rules_of_0_8();
+    }
+    bool has_statistics_mark() const noexcept
+    {
         return std::ranges::equal(std::span(seed).last<statistics_mark.size()>(), statistics_mark);
     }
     void ask_for_fresh_statistics() noexcept
@@ -45,9 +49,9 @@ struct command_stamp {
     /// Whether a caught error after a write fails the command, and whether it may read pragmas.
     bool has_rules_of_0_8() const noexcept
     {
-        return has_fresh_statistics() && load_little<std::uint32_t>(&seed[8]) == mark_of_0_8();
+        return load_little<std::uint32_t>(&seed[8]) == mark_of_0_8();
     }
-    /// Set `time` first. The statistics' mark stays, because perdure 0.7 must plan the same way.
+    /// Set `time` first.
     void ask_for_rules_of_0_8() noexcept
     {
         store_little(&seed[8], mark_of_0_8());
@@ -55,6 +59,15 @@ struct command_stamp {
     }
     /// It depends on the time, so that seeds repeat no more often than without it.
     std::uint32_t mark_of_0_8() const noexcept { return ~static_cast<std::uint32_t>(time); }
+
+    /// See logged_effects. They take the place of the statistics' mark, because perdure 0.7 must
+    /// still read the record.
+    std::uint32_t earlier_effects() const noexcept
+    {
+        return has_rules_of_0_8() && !has_statistics_mark() ? load_little<std::uint32_t>(&seed[12])
+                                                            : 0;
+    }
+    void show_earlier_effects(std::uint32_t bits) noexcept { store_little(&seed[12], bits); }
 
     void prepend_to(std::vector<std::byte>& record) const
     {
@@ -79,11 +92,21 @@ inline std::optional<command_stamp> stamp_of(std::span<std::byte const> record)
     return flags <= 1 ? std::optional(stamp) : std::nullopt;
 }
 
+/// How far a command's SQL got, in rising order.
+enum class command_effect : std::uint8_t { unknown, failed, no_rows, rows };
+
+struct command_outcome {
+    command_effect effect = command_effect::unknown;
+    bool has_missed_name = false; ///< SQLite lacked a function, a collation or a module for it.
+};
+
 /// A second base of an embedded_database whose commands take stamps.
 class stamped_database {
 public:
     /// Comes before each begin_command().
     virtual void set_stamp(std::optional<command_stamp> const&) = 0;
+    /// As of the last end_command().
+    virtual command_outcome last_outcome() const noexcept = 0;
     /// Whether the last command has left something that only the end of the transaction clears.
     virtual bool must_commit() const noexcept = 0;
     /// Why a command since the last call has failed, if another version of the database's library

@@ -6,6 +6,7 @@
 
 #include <perdure/durable/detail/applied_state.hpp>
 #include <perdure/durable/detail/commands/command_archives.hpp>
+#include <perdure/durable/detail/database/command_effects.hpp>
 #include <perdure/durable/detail/database/database_command.hpp>
 #include <perdure/durable/detail/database/database_files.hpp>
 #include <perdure/durable/detail/database/database_image.hpp>
@@ -64,6 +65,8 @@ public:
         key_usage keys{};
         std::optional<std::uint64_t> client; ///< If sessions open late.
         bool is_refused = false;             ///< See refused_clients.
+        command_effect effect = command_effect::unknown;
+        logged_effects logged{}; ///< Those of earlier commands, in this record.
     };
 
     /// See member_log::compare_data.
@@ -91,7 +94,10 @@ public:
     command_chain const& committed() const noexcept { return header_.applied; }
     bool is_transaction_full() const noexcept
     {
-        return commands_ >= commands_max || bytes_ + command_.results().size() >= bytes_max ||
+        // A replay that fails should leave the database as the right program needs it.
+        std::size_t const stretch = effects_.first_doubtful() != 0 ? 16 : 1;
+        return commands_ >= stretch * commands_max ||
+               bytes_ + command_.results().size() >= stretch * bytes_max ||
                (commands_ != 0 && stamped() && stamped()->must_commit());
     }
 
@@ -157,13 +163,14 @@ public:
         chain_ = from;
         results_.clear();
         results_end_ = 0;
+        effects_ = {};
         notes_.erase(notes_.begin(), notes_.upper_bound(from.last));
         state_.load({.sessions = std::move(sessions)}, from.last + 1);
         note_hash(true);
     }
 
-    /// Leaves a transaction open.
-    outcome apply(decided_command const& c, bool is_replay)
+    /// Leaves a transaction open. @param is_checked  the effects must be those that the log shows
+    outcome apply(decided_command const& c, bool is_replay, bool is_checked)
     {
         if (c.at <= chain_.last)
             throw_if(PERDURE_BROKEN_INVARIANT, "a record came twice");
@@ -173,6 +180,11 @@ public:
         if (!out.is_new && (c.awaited || !header_.continues(chain_)))
             throw_if(errc::wrong_log, "it has other commands than the log; move it away, so that "
                                       "it is rebuilt or fetched");
+        auto const stamp = stamp_of(c.record);
+        if (stamp)
+            out.logged = logged_effects::decode(stamp->earlier_effects(), c.at);
+        if (auto const lost = effects_.compare(out.logged); lost != 0 && is_checked)
+            refuse_effect(lost, "once succeeded, but has failed or changed no rows here");
         if (c.awaited)
             out.result.reset(types_.new_command());
         auto& command = c.awaited ? *out.result : *spare_;
@@ -181,7 +193,7 @@ public:
             if (commands_++ == 0)
                 command_.despite_interruptions([this](bool) { database_.begin(); });
             bytes_ += c.record.size();
-            command_.run(command, stamp_of(c.record));
+            command_.run(command, stamp);
         } else {
             auto const result = result_at(c.at);
             out.noted_bytes = result.bytes.size();
@@ -189,6 +201,11 @@ public:
         }
         auto const noted = command_.results().size();
         out.ec = apply_record(c, is_replay);
+        auto sql = command_.sql_outcome();
+        out.effect = sql.effect;
+        sql.has_missed_name = sql.has_missed_name && is_replay;
+        if (is_checked)
+            effects_.on_applied(c.at, sql);
         if (out.is_new) {
             out.noted_bytes = command_.results().size() - noted;
             out.thrown = state_.thrown();
@@ -201,6 +218,15 @@ public:
         note_hash(!out.is_new);
         return out;
     }
+
+    /// Call it at the end of the log, because no record shows the effects of the last commands.
+    void check_last_commands() const
+    {
+        if (auto const at = effects_.first_doubtful(); at != 0)
+            refuse_effect(at, "may once have succeeded, but needs a function, a collation or a "
+                              "module that SQLite lacks here");
+    }
+    void end_replay() noexcept { effects_.end_replay(); }
 
     /// Returns the code of the exception of `read`.
     error_code query(shared_function<void(any_state const&)> const& read, query_switch& stop)
@@ -278,6 +304,14 @@ public:
 private:
     static constexpr std::size_t commands_max = 4096, bytes_max = 16 << 20;
 
+    [[noreturn]] static void refuse_effect(position at, char const* what)
+    {
+        throw unreadable_record(errc::wrong_type,
+                                "the SQL of command " + std::to_string(at) + ' ' + what +
+                                    ". Use the SQLite, on_open and apply of its first run. To "
+                                    "drop its changes, set accepts_changed_results");
+    }
+
     void store_header()
     {
         database_.begin();
@@ -350,6 +384,7 @@ private:
     command_chain chain_;            ///< Of the records so far.
     std::deque<position> note_keys_; ///< Of the results in the database.
     position saved_ = 0;
+    effect_check effects_;
     std::size_t commands_ = 0, bytes_ = 0; ///< In the open transaction.
 
     // While it is ahead.

@@ -46,12 +46,16 @@ public:
     {
         command_ = &command;
         stamp_ = stamp;
+        outcome_ = {};
     }
     void repeat(noted_result const& result) noexcept
     {
         command_ = nullptr;
         noted_ = result;
+        outcome_ = {result.is_error ? command_effect::failed : command_effect::unknown};
     }
+    /// Of the last record.
+    command_outcome sql_outcome() const noexcept { return outcome_; }
     /// Call it after each record, because applied_state takes all exceptions for results.
     void rethrow_fault() const
     {
@@ -185,11 +189,14 @@ private:
         }
         if (!rejected && !database_.is_command_rolled_back()) {
             keep();
+            note_outcome();
             kept_.push_back({info, version_, kept_bytes_.size(), bytes_.size(), stamp_});
             kept_bytes_.insert(kept_bytes_.end(), bytes_.begin(), bytes_.end());
             return nullptr;
         }
-        if (!database_.end_command(false))
+        bool const has_transaction = database_.end_command(false);
+        note_outcome();
+        if (!has_transaction)
             repeat_transaction(value);
         if (!rejected)
             return nullptr;
@@ -203,6 +210,12 @@ private:
         if (stamped_)
             stamped_->set_stamp(stamp);
         database_.begin_command();
+    }
+
+    void note_outcome() noexcept
+    {
+        if (stamped_)
+            outcome_ = stamped_->last_outcome();
     }
 
     void keep()
@@ -228,6 +241,7 @@ private:
 
     any_command* command_ = nullptr; ///< Null: noted_ has its result.
     noted_result noted_;
+    command_outcome outcome_;
     std::optional<command_stamp> stamp_;
     std::span<std::byte const> bytes_;
     std::uint16_t version_ = 0;

@@ -37,7 +37,7 @@ public:
     {
         db_ = db;
         counted_ = sqlite3_total_changes64(db);
-        has_written_ = false;
+        has_written_ = has_failed_ = false;
         had_written_.clear();
         thread_errors::listener = this;
     }
@@ -52,6 +52,9 @@ public:
         db_ = nullptr;
         error_ = SQLITE_OK;
     }
+
+    /// Whether a statement of sqlite_state has thrown in the last watched command.
+    bool has_failed() const noexcept { return has_failed_; }
 
     void check() const
     {
@@ -76,6 +79,7 @@ public:
             return result;
         } catch (...) {
             is_in_statement_ = false;
+            has_failed_ = true;
             if (db_) // SQLite counts the changes of triggers, although it has undone them.
                 counted_ = sqlite3_total_changes64(db_);
             on_error(thread_errors::last);
@@ -153,6 +157,7 @@ private:
     sqlite3* db_ = nullptr;     ///< Null unless a command is watched.
     sqlite3_int64 counted_ = 0; ///< has_written_ covers so many of the connection's changes.
     bool has_written_ = false;
+    bool has_failed_ = false;
     bool is_in_statement_ = false;
     std::vector<bool> had_written_; ///< At each open savepoint.
     int error_ = SQLITE_OK;         ///< The first one after a write.

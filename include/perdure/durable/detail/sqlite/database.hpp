@@ -116,6 +116,7 @@ public:
         stamp_ = stamp;
         has_stamps_ = stamp.has_value();
     }
+    command_outcome last_outcome() const noexcept override { return outcome_; }
     bool must_commit() const noexcept override { return must_commit_; }
     std::string take_doubtful_refusal() override { return std::exchange(doubtful_refusal_, {}); }
     std::vector<std::string> warnings() const override { return warnings_; }
@@ -212,7 +213,7 @@ public:
         if (sqlite3_changes(db_.get()) != 0) // Only a statement resets this count.
             run_kept(no_change_, "DELETE FROM perdure_notes WHERE 0");
         thread_errors::first_local = SQLITE_OK;
-        thread_errors::suspects_index = false;
+        thread_errors::suspects_index = thread_errors::has_missed_name = false;
         is_rolled_back_ = false;
         names_refused_pragma_.reset();
         if (stamp_ && stamp_->has_fresh_statistics())
@@ -224,6 +225,7 @@ public:
                              stamp_);
         if (stamp_ && stamp_->has_rules_of_0_8())
             caught_.begin_command(db_.get());
+        changes_before_ = sqlite3_total_changes64(db_.get());
     }
 
     void check_command() override
@@ -262,6 +264,7 @@ public:
                                 "kept statements in sqlite_options::on_close");
         if (thread_errors::first_local != SQLITE_OK)
             fail_locally(thread_errors::first_local);
+        note_outcome(keep);
         note_doubtful_refusal();
         savepoints_left_ = keep ? (std::max)(savepoints_left_ - 1, 0) : savepoints_after_failure;
         must_commit_ = keep && scope_.has_changed_keys();
@@ -404,6 +407,18 @@ private:
         return !std::ranges::search(sql, word, [](char a, char b) {
                     return (a | 0x20) == (b | 0x20);
                 }).empty();
+    }
+
+    /// The count of changes also reveals errors of SQLite's own functions that `apply` has ignored.
+    void note_outcome(bool is_kept) noexcept
+    {
+        bool const has_rows = sqlite3_total_changes64(db_.get()) != changes_before_;
+        outcome_ = {};
+        if (stamp_ && stamp_->has_rules_of_0_8())
+            outcome_ = {!is_kept || caught_.has_failed() ? command_effect::failed
+                        : has_rows                       ? command_effect::rows
+                                                         : command_effect::no_rows,
+                        thread_errors::has_missed_name};
     }
 
     /// The rules refuse the program's own SQL alike in every replay. But SQLite's modules run pragmas
@@ -834,6 +849,8 @@ private:
     bool has_stamps_ = false; ///< perdure 0.7 reads this from the notes.
     bool has_noted_stamps_ = false;
     bool must_commit_ = false;
+    sqlite3_int64 changes_before_ = 0; ///< When the command began.
+    command_outcome outcome_;
     std::map<std::string, std::string>
         stored_calls_; ///< For each function, an object that stores it.
     std::optional<std::int64_t> stored_calls_version_;

@@ -16,6 +16,7 @@
 #include <cstdint>
 #include <sqlite3.h>
 #include <string>
+#include <string_view>
 #include <utility>
 
 namespace perdure::detail::sqlite {
@@ -70,7 +71,8 @@ struct BOOST_SYMBOL_VISIBLE thread_errors {
     static inline thread_local int last = SQLITE_OK;
     /// A virtual table has reported damage, which may also be a mistake of the commands.
     static inline thread_local bool suspects_index = false;
-    static inline thread_local bool has_failure = false; ///< Of any kind.
+    static inline thread_local bool has_failure = false;     ///< Of any kind.
+    static inline thread_local bool has_missed_name = false; ///< See command_outcome.
     static inline thread_local error_listener* listener = nullptr;
 
     static void note(int result) noexcept
@@ -87,7 +89,18 @@ struct BOOST_SYMBOL_VISIBLE thread_errors {
                  is_local(result))
             first_local = result;
     }
-    static void from_log(void*, int result, char const*) noexcept { note(result); }
+    static void from_log(void*, int result, char const* text) noexcept
+    {
+        note(result);
+        note_text(result, text);
+    }
+    static void note_text(int result, std::string_view text) noexcept
+    {
+        if (primary(result) == SQLITE_ERROR)
+            for (auto const* start : {"no such function", "unknown function", "no such collation",
+                                      "no such module", "no such tokenizer"})
+                has_missed_name = has_missed_name || text.starts_with(start);
+    }
 
     static bool hears_log() noexcept
     {
@@ -115,6 +128,7 @@ inline bool may_keep(std::string const& text)
 [[noreturn]] inline void fail(int result, std::string text)
 {
     thread_errors::note(result);
+    thread_errors::note_text(result, text); // The program may have its own log.
     auto const kind = primary(result);
     auto code = code_of(result);
     if ((kind == SQLITE_CORRUPT && result != SQLITE_CORRUPT_VTAB) || kind == SQLITE_NOTADB)
