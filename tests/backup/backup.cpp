@@ -977,14 +977,12 @@ TEST_CASE("backup: a close does not wait for a lock", "[standby][sim]")
 
 TEST_CASE("backup: a copy never writes while its original lives, nor afterwards", "[standby][sim]")
 {
-    auto const sign = GENERATE(as<std::string>(), "renewal", "command", "stop", "earlier restart",
-                               "renewal after an outage");
+    auto const sign =
+        GENERATE(as<std::string>(), "renewal", "command", "stop", "renewal after an outage");
     CAPTURE(sign);
     stepped s;
     begin_in_bucket(s);
     s.copy_directory("state", "clone");
-    if (sign == "earlier restart")
-        REQUIRE_FALSE(s.back_up_to_bucket());
     std::optional<staging> clone(s);
     CHECK(clone->opened == errc::locked);
     REQUIRE_FALSE(s.wait([&](auto done) { clone->state.async_execute(std::uint64_t{7}, done); }));
@@ -1086,6 +1084,121 @@ TEST_CASE("backup: a directory that finds its copy's records forks, and both con
     CHECK(s.from_bucket({.history = 1}) == 0);
     s.how.history = 1;
     CHECK(start_again(s, "clone") == errc::wrong_log);
+}
+
+TEST_CASE("backup: a directory whose copy holds the lock forks, and they take turns",
+          "[standby][sim]")
+{
+    auto const copy = GENERATE(as<std::string>(), "has written", "is idle", "takes over");
+    CAPTURE(copy);
+    stepped s;
+    begin_in_bucket(s);
+    s.close();
+    s.copy_directory("state", "clone");
+    std::optional<staging> clone;
+    auto const test = [&] {
+        REQUIRE_FALSE(
+            s.wait([&](auto done) { clone->state.async_execute(std::uint64_t{7}, done); }));
+        s.run_for(2s);
+    };
+    if (copy == "takes over")
+        REQUIRE_FALSE(start_again(s));
+    s.takes_over = copy == "takes over";
+    clone.emplace(s);
+    s.takes_over = false;
+    REQUIRE_FALSE(clone->opened);
+    if (copy == "has written")
+        test();
+    if (copy != "takes over")
+        CHECK(start_again(s) == errc::locked);
+    for (position last = 2; last != 5; ++last) {
+        s.execute(1, 2);
+        test();
+        s.run_for(130s);
+        CHECK(s.from_bucket() == 0);
+        CHECK(s.from_bucket({.history = 1}) == clone->state.applied());
+        CHECK(s.from_bucket({.history = 2}) == last);
+    }
+    CHECK_THAT(s.problems(), Catch::Contains("backup_forked"));
+    CHECK_THAT(kinds_of(clone->state.problems()), Catch::Contains("backup_forked"));
+
+    clone.reset();
+    s.run_for(70s);
+    CHECK(s.problems() == "backup_forked");
+}
+
+TEST_CASE("backup: a fork shows at once in a directory that the copy has locked", "[standby][sim]")
+{
+    stepped s;
+    auto const storage = [&] {
+        return directory_backend(simulation::disk_files(s.disk()), "backup");
+    };
+    auto const restored = [&](std::uint32_t history) {
+        simulation::disk scratch;
+        auto from = storage();
+        error_code ec;
+        auto const report =
+            restore_backup(from, "r", {.history = history}, 7, ec, simulation::disk_files(scratch));
+        return ec ? 0 : report.records.last;
+    };
+    REQUIRE_FALSE(s.open());
+    s.execute(1, 1);
+    REQUIRE_FALSE(s.back_up_to(storage()));
+    s.close();
+    s.copy_directory("state", "clone");
+    {
+        stepped::state_type clone(s.world(), {.directory = "clone"});
+        REQUIRE_FALSE(s.wait([&](auto done) { clone.async_open(done); }));
+        basic_backup<simulation::world> copy(s.world(), clone, storage(), s.how);
+        REQUIRE_FALSE(s.wait([&](auto done) { copy.async_open(done); }));
+        REQUIRE_FALSE(s.wait([&](auto done) { clone.async_execute(std::uint64_t{7}, done); }));
+        s.run_for(1s);
+        REQUIRE(restored(0) == 2);
+        REQUIRE_FALSE(s.open());
+        CHECK(s.back_up_to(storage()) == errc::locked);
+        s.execute(2, 2);
+        s.run_for(20s);
+        CHECK(restored(0) == 0);
+        CHECK_THAT(s.problems(), Catch::Contains("backup_forked"));
+    }
+    s.run_for(10s);
+    CHECK(restored(1) == 2);
+    CHECK(restored(2) == 3);
+}
+
+TEST_CASE("backup: a copy that lacks records of the run that it was taken from does not fork",
+          "[standby][sim]")
+{
+    stepped s;
+    begin_in_bucket(s);
+    s.copy_directory("state", "clone");
+    s.execute(1, 1);
+    REQUIRE_FALSE(s.reach());
+    if (GENERATE(false, true)) // The copy does not know this holder.
+        REQUIRE_FALSE(start_again(s));
+    else
+        s.close();
+    staging const clone(s);
+    CHECK(clone.opened == errc::wrong_log);
+    s.run_for(2min);
+    CHECK(s.from_bucket() == 2);
+}
+
+TEST_CASE("backup: a writer that a restore has stopped does not fork", "[standby][sim]")
+{
+    stepped s;
+    begin_in_bucket(s);
+    auto backend = s.in_bucket();
+    error_code ec;
+    restore_backup(backend, "clone", {.continues_backup = true}, 7, ec,
+                   simulation::disk_files(s.disk()));
+    staging const successor(s);
+    REQUIRE_FALSE(successor.opened);
+    s.execute(1, 1);
+    s.run_for(3min);
+    CHECK(s.reach() == errc::wrong_log);
+    CHECK(s.from_bucket() == 1);
+    CHECK(successor.state.problems().empty());
 }
 
 TEST_CASE("backup: a primary that a standby has replaced does not fork", "[standby][sim]")

@@ -123,7 +123,8 @@ public:
      *  After a crash, the same directory on the same running Linux kernel takes its lock back. Anywhere
      *  else, the state lists a problem until the lock of an object store has expired. The call then
      *  succeeds under the same host name and path, and otherwise fails with a `locked` that is not
-     *  final. If the holder renews its lock, this directory is a copy, and ends with `locked`.
+     *  final. If the holder renews its lock, a copy that was taken while it ran ends with `locked`.
+     *  Any other directory of that state forks: see backup_options::history.
      *
      *  @par Completion signature        void(error_code)
      *  @par Errors                      wrong_log: the storage has the backup of another directory

@@ -195,6 +195,7 @@ public:
     }
 
 private:
+    friend Files& files_of(directory_backend& b) noexcept { return b.files_; }
     friend std::string const& snapshot_directory_of(directory_backend const& b) noexcept
     {
         return b.directory_;

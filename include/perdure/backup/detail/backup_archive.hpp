@@ -50,7 +50,8 @@ namespace perdure::detail {
  *   4. a state that is refused takes no lock, if the storage can be read without it;
  *   5. a history gets no records of a directory that lacks its last ones. That directory forks,
  *      because the history may be its copy's;
- *   6. only a history that has ended expires, and a fork ends none.
+ *   6. only a history that has ended expires, and a fork ends none;
+ *   7. a living holder loses the lock only to the writer of another history. They take turns then.
  */
 class backup_archive {
 public:
@@ -66,6 +67,7 @@ public:
         bool keeps_whole_log = false; ///< The program wants no regular snapshots.
         std::shared_ptr<snapshot_keys const> keys_of_snapshots{}; ///< Those of the log by default.
         bool lacks_last_records = false; ///< An earlier attempt has compared them with the log.
+        bool has_lost_lock = false;      ///< Then `take_over` would take it from its successor.
     };
 
     /// The state at the beginning of a job.
@@ -144,13 +146,16 @@ public:
         bool const forked =
             ours != 0 && theirs != 0 &&
             std::ranges::count(stored_->state.history, ours, &history_mark::id) == 0;
-        if (forked || last >= next || (stored_ && stored_->state.log != state.log) ||
-            (source_.lacks_last_records && last != 0)) {
-            if (may_fork(files, state, ec))
+        bool const differs = forked || last >= next ||
+                             (stored_ && stored_->state.log != state.log) ||
+                             (source_.lacks_last_records && last != 0);
+        if (differs || (lock_->is_contested && last_fork_ == 0)) {
+            if (may_fork(files, state, next, ec))
                 fork();
             else if (!ec)
-                ec = explained(errc::wrong_log,
-                               "the backup has records that the directory has lost or replaced");
+                ec = differs ? explained(errc::wrong_log, "the backup has records that the "
+                                                          "directory has lost or replaced")
+                             : backup_lock::refusal();
         }
         if (!ec)
             check_snapshot_key(now.key, ec);
@@ -167,13 +172,19 @@ public:
     {
         if (verdict_ == verdict::wait)
             return {.waits = lock_->waiting()};
-        if (!storage_->is_open() && !take_lock(files, ec))
-            return {.has_changed = true};
+        if (!storage_->is_open() && !take_lock(files, ec)) {
+            if (ec != errc::locked || last_fork_ == 0 || !storage_->puts_unlocked())
+                return {.has_changed = true};
+            // The fork must show at once, or a restore would take the holder's data unasked.
+            owner_.claim(files, source_.directory, *storage_, now.random | 1, ec);
+            return {.waits = errc::locked, .last_fork = last_fork_};
+        }
         lock_->on_taken();
         if (source_.keys_of_snapshots)
             keys_.found(listed_);
         listed_ = {};
         owner_.claim(files, source_.directory, *storage_, now.random | 1, ec);
+        lock_->is_contested = lock_->is_contested && ec;
         manifest_.owner = owner_.name();
         manifest_.encrypted = source_.encrypts;
         adopt_older_histories(now.unix_ms);
@@ -300,13 +311,16 @@ private:
 
     void judge_lock(any_files& files, moment const& now, error_code& ec)
     {
-        if (storage_->is_open() || source_.is_read_only || seen_lock_.is_available)
+        if (storage_->is_open() || source_.is_read_only ||
+            (seen_lock_.is_available && !source_.has_lost_lock))
             return;
         if (newest_ < granted_) // A restore has ended the holder's history.
             verdict_ = verdict::replace;
         else if (keeps_notes())
             verdict_ =
                 lock_->judge(notes(files), seen_lock_, owner_.name(), now.steady, now.unix_ms, ec);
+        if (verdict_ == verdict::contest)
+            lock_->is_contested = true;
     }
 
     /// Returns whether the storage is locked now, and is still as it was inspected.
@@ -406,13 +420,27 @@ private:
                 older_.erase(history);
     }
 
-    /// Only with proof that the records come from a copy of this directory, which does not run.
-    bool may_fork(any_files& files, manifest const& state, error_code& ec)
+    /// Whether the storage has records that an opening wrote after this directory was copied from it.
+    bool is_stale_copy(manifest const& state, position next) const
+    {
+        auto const& marks = state.history;
+        for (auto m = marks.begin(); m != marks.end(); ++m)
+            if (auto const end = m + 1 == marks.end() ? next : (m + 1)->first;
+                end <= contents_.last() && stored_->state.mark_at(end) == m->id)
+                return true;
+        return false;
+    }
+
+    /// Only if the other writer has a copy of this directory, and this one may be the original.
+    bool may_fork(any_files& files, manifest const& state, position next, error_code& ec)
     {
         if (source_.is_member || source_.is_read_only || !stored_ ||
             stored_->state.log != state.log || verdict_ == verdict::refuse ||
             (verdict_ == verdict::ask && seen_lock_.holder != 0 && !storage_->is_open()) ||
-            newest_ + 1 == 0)
+            newest_ + 1 == 0 || is_stale_copy(state, next))
+            return false;
+        // perdure 0.7 stores no class, and would not take its next turn.
+        if (verdict_ == verdict::contest && stored_->state.owner.name.empty())
             return false;
         // A higher epoch proves that a standby has replaced this primary.
         auto const epochs = source_.directory.read_epochs(files, ec);

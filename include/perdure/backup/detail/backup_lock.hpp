@@ -26,7 +26,8 @@ public:
         replace, ///< The holder is dead.
         expired, ///< So it is, unless the lock has changed since.
         wait,    ///< The holder may be dead.
-        refuse,  ///< Another directory continues this backup.
+        refuse,  ///< The original of this directory continues the backup.
+        contest, ///< The holder lives, and either directory may be the copy.
     };
 
     /// The reason for verdict::wait. Programs rely on `locked` to notice a second instance.
@@ -75,7 +76,20 @@ public:
             if (known.is_same_directory)
                 return verdict::replace;
         }
+        auto const watched = watch_.holder();
         watch_.on_look(lock.holder, lock.revision, now, unix_ms);
+        // Only a holder that ran when the directory was copied is certainly the original.
+        if (watch_.is_alive() && !((lock.holder == watched || lock.holder == 0) &&
+                                   notes.find_holder(watched, ec).is_noted)) {
+            watch_ = {};
+            if (!ec)
+                notes.remove_watch(owner, ec);
+            if (ec || lock.holder == 0)
+                return verdict::ask;
+            if (lock.holder == watched)
+                return verdict::contest;
+            watch_.on_look(lock.holder, lock.revision, now, unix_ms);
+        }
         error_code unsaved; // A full disk must not stop the backup.
         notes.write_watch(owner, watch_, unsaved);
         return watch_.is_alive()                ? verdict::refuse
@@ -89,6 +103,9 @@ public:
         notes.remove_watch(owner, ec);
     }
     void on_taken() noexcept { watch_ = {}; }
+
+    /// From verdict::contest until the directory has its own history, through all attempts.
+    bool is_contested = false;
 
 private:
     std::string owner_; ///< Of the storage that watch_ is about.

@@ -59,6 +59,7 @@ public:
     struct known_holder {
         bool is_same_directory = false; ///< So the directory's own lock proves its end.
         bool has_host_and_path = false; ///< A copy may have the same ones.
+        bool is_noted = false;          ///< It began in this directory, or in its original.
     };
     known_holder find_holder(std::uint64_t holder, error_code& ec)
     {
@@ -66,7 +67,7 @@ public:
         auto const has = [&](std::string const& rest) {
             return text.find(number_of(holder) + rest) != text.npos;
         };
-        return {has(identity()), has(host_and_path())};
+        return {has(identity()), has(host_and_path()), has("")};
     }
     /// Notes the own number. The present holder stays too, because the opening may fail.
     void add_holder(lock_state const& lock, error_code& ec)

@@ -46,7 +46,7 @@ namespace perdure::detail {
 
 /* Runs a backup: a backup_core and a backup_archive for each term, which is a time in which this
  * process leads and has the storage's lock. After a fault, a new term begins. Only a durable state
- * gives up, if another writer or another history has its storage.
+ * gives up, if its original or another history has its storage.
  *
  * A former leader may take the lock before it notices that it was replaced. That does no harm,
  * because it too sends only committed entries, and the leader then begins a new term. For the same
@@ -245,7 +245,7 @@ private:
         std::shared_ptr<committed_reader> reader; ///< Null after give_up_held().
         shared_function<void()> renewer;          ///< See backup_storage.
         position closes_at = 0;                   ///< The last record that a close has asked for.
-        bool wants_read = false, lacks_snapshot = false, is_unfenced = false;
+        bool wants_read = false, lacks_snapshot = false, is_unfenced = false, has_lease = false;
     };
 
     /// Null before the state has opened, and once it has stopped.
@@ -373,7 +373,8 @@ private:
                                           host(),
                                           o.snapshot_every_bytes == 0,
                                           o.snapshots.keys,
-                                          lacks_last_records_};
+                                          lacks_last_records_,
+                                          has_lost_lock_};
         try {
             if (!storage_) {
                 storage_ = connect_();
@@ -459,6 +460,8 @@ private:
             [this](error_code ec, backup_archive::claim_result r) {
                 if (ec)
                     return term_failed(ec);
+                if (r.last_fork != 0)
+                    last_fork_ = r.last_fork;
                 if (r.waits)
                     return wait_for_lock(r.waits);
                 if (r.has_changed)
@@ -468,6 +471,7 @@ private:
                 last_fork_ = r.last_fork;
                 waits_for_lock_ = false;
                 outage_ = {};
+                term_->has_lease = r.has_lease;
                 term_->renewer = std::move(r.renewer);
                 term_->core.on_claimed(r.has_lease);
                 if (!reaching_.empty())
@@ -489,6 +493,15 @@ private:
             opened(refusal);
         if (refusal)
             answer_all(refusal);
+    }
+
+    /// The new holder may be a copy of the directory, so a later term looks for a fork. The pause
+    /// is that holder's turn.
+    void yield_lock()
+    {
+        has_lost_lock_ = true;
+        wait_for_lock(errc::locked);
+        retry_at_ = after(world_.now(), backup_lease::renewed_every);
     }
 
     void renew_beside()
@@ -557,7 +570,7 @@ private:
             [this, offered = state_->source().newest_snapshot().id](error_code ec,
                                                                     backup_round::result const& r) {
                 if (ec == errc::locked || r.trouble == errc::locked)
-                    return term_failed(errc::locked);
+                    return term_->has_lease ? yield_lock() : term_failed(errc::locked);
                 if (r.was_emptied)
                     return begin_anew();
                 outage_ = ec;
@@ -817,8 +830,8 @@ private:
     std::optional<time_point> unknown_since_;
     error_code outage_; ///< Why the storage has failed in the last attempt.
     bool has_claimed_ = false, waits_for_lock_ = false, is_renewing_ = false;
-    bool lacks_last_records_ = false; ///< See backup_archive::source.
-    std::uint32_t last_fork_ = 0;     ///< See backup_archive::claim_result.
+    bool lacks_last_records_ = false, has_lost_lock_ = false; ///< See backup_archive::source.
+    std::uint32_t last_fork_ = 0;                             ///< See backup_archive::claim_result.
 
     bool has_given_up_ = false; ///< Some held records, which the backup may need.
     bool has_gap_ = false;      ///< It did need them.

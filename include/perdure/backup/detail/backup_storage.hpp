@@ -13,6 +13,7 @@
 #include <perdure/snapshot/directory_backend.hpp>
 #include <perdure/snapshot/object_client.hpp>
 #include <perdure/world/detail/call_cancellation.hpp>
+#include <perdure/world/detail/small_file.hpp>
 
 #include <boost/asio/error.hpp>
 #include <boost/system/errc.hpp>
@@ -69,7 +70,7 @@ public:
     // -- the lock
 
     /// Whether open() has taken it.
-    virtual bool is_open() const = 0;
+    virtual bool is_open() = 0;
     /// Whether open() has found that the storage would not stop a replaced writer.
     virtual bool is_unfenced() = 0;
     virtual lock_state lock(error_code&) = 0;
@@ -107,6 +108,8 @@ public:
     }
     virtual backup_object find(std::string const& name, error_code&) = 0;
     virtual void put(std::string const& name, std::span<std::byte const>, error_code&) = 0;
+    /// Whether put() works after open() was refused. Such a lock cannot be taken from its holder.
+    virtual bool puts_unlocked() const = 0;
     virtual void begin_file(std::string const& name, error_code&) = 0;
     virtual void append_to_file(std::span<std::byte const>, error_code&) = 0;
     virtual void end_file(error_code&) = 0;
@@ -167,6 +170,7 @@ public:
         file_.reset();
         backend_.open(ec);
         is_open_ = !ec;
+        is_locked_out_ = ec == errc::locked;
         return ec ? std::vector<stored_object>() : backend_.list(ec);
     }
     bool lists_unlocked() const override { return is_own; }
@@ -196,7 +200,13 @@ public:
             return gone;
         }
     }
-    bool is_open() const override { return is_open_; }
+    bool is_open() override
+    {
+        if constexpr (has_catalogue) // Another writer may have taken the lock.
+            return is_open_ && storage_of(backend_).owner != 0;
+        else
+            return is_open_;
+    }
     bool is_unfenced() override
     {
         if constexpr (has_catalogue)
@@ -277,6 +287,10 @@ public:
     {
         if (is_cancelled(ec))
             return;
+        if constexpr (is_own && !has_catalogue)
+            if (is_locked_out_)
+                return write_small_file(files_of(backend_), snapshot_directory_of(backend_),
+                                        stored(name), bytes, ec);
         auto upload = backend_.create(stored(name), ec);
         if (!ec)
             upload.append(std::span(&bytes, 1), ec);
@@ -285,6 +299,7 @@ public:
         if (ec == boost::system::errc::file_exists) // An earlier attempt has taken effect.
             ec = {};
     }
+    bool puts_unlocked() const override { return is_own && !has_catalogue; }
     void begin_file(std::string const& name, error_code& ec) override
     {
         file_.reset();
@@ -312,7 +327,7 @@ public:
 private:
     Backend backend_;
     std::optional<typename backend_type::upload> file_;
-    bool is_open_ = false;
+    bool is_open_ = false, is_locked_out_ = false;
 };
 
 } // namespace perdure::detail

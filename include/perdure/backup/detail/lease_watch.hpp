@@ -35,6 +35,7 @@ class lease_watch {
 public:
     bool has_begun() const noexcept { return holder_ != 0 || is_alive_; }
     bool is_alive() const noexcept { return is_alive_; }
+    std::uint64_t holder() const noexcept { return holder_; }
     bool has_expired(std::chrono::seconds lease) const noexcept
     {
         return !is_alive_ && silent_ms_ / 1000 >= static_cast<std::uint64_t>(lease.count());

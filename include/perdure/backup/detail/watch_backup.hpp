@@ -41,8 +41,9 @@ void watch_backup(state_engine& state, std::weak_ptr<Runner> const& weak,
         auto const s = backup->status();
         // A storage that hangs reports no error.
         if (backup->waits_for_lock())
-            out.push_back(make_problem(problem_kind::backup_failed, "has a backup that is paused",
-                                       "wait; it continues if that process is dead", s.cause));
+            out.push_back(make_problem(
+                problem_kind::backup_failed, "has a backup that is paused",
+                "wait; it continues if that process is dead, or in its own history", s.cause));
         else if (s.cause || (s.age > std::chrono::minutes(1) && s.age > 10 * every))
             out.push_back(make_problem(problem_kind::backup_failed,
                                        s.cause ? "has a backup that fails"
