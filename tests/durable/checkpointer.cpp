@@ -668,7 +668,12 @@ TEST_CASE("checkpointer: a shorter type may replay the log, but not without the 
         s.add(1);
         s.close();
     }
-    CHECK(bookkeeper<slim_ledger>(d).recover() ==
+    {
+        bookkeeper<slim_ledger> stranger(d);
+        CHECK(stranger.recover() == errc::wrong_type);
+        CHECK_THAT(stranger.refusal, Catch::Contains("'ledger', not 'slim_ledger'"));
+    }
+    CHECK(bookkeeper<slim_ledger>(d, {.type = "slim_ledger"}).recover() ==
           (records_before == 0 ? errc::cannot_decode : error_code()));
     if (records_before == 0)
         return;

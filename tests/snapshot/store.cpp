@@ -289,6 +289,36 @@ TEST_CASE("snapshot_store: a snapshot that was passed over does not count as one
     CHECK(store.ids(ec) == std::vector<std::uint64_t>{5, 6});
 }
 
+namespace {
+
+struct stock_of_all_the_warehouses {
+    int count = 7;
+    void serialize(auto& archive, unsigned) { archive& count; }
+};
+struct debts : stock_of_all_the_warehouses {};
+namespace moved {
+struct stock_of_all_the_warehouses : debts {};
+} // namespace moved
+
+} // namespace
+
+TEST_CASE("snapshot_store: without a type, another class's snapshot is refused", "[snapshot][asio]")
+{
+    temporary_directory const dir;
+    asio::io_context io;
+    error_code ec;
+    {
+        snapshot_store store(io, dir.path());
+        store.async_save(stock_of_all_the_warehouses{5}, [](error_code, snapshot_info const&) {});
+        io.run();
+        CHECK_THAT(store.load_newest<debts>(ec).info.detail, Catch::Contains(".type = \"debts\""));
+        CHECK(ec == errc::wrong_type);
+        CHECK(store.load_newest<moved::stock_of_all_the_warehouses>().value.value().count == 5);
+    }
+    snapshot_store renamed(io, dir.path(), {.type = "debts"});
+    CHECK(renamed.load_newest<debts>().value.value().count == 5);
+}
+
 TEST_CASE("snapshot_store: by default, a value that cannot be loaded replaces no snapshot",
           "[snapshot][asio]")
 {

@@ -351,9 +351,12 @@ private:
         {
             auto const& v = static_cast<std::unwrap_reference_t<std::decay_t<Value>> const&>(value);
             auto const save = [position, id = codec.id(), version = codec.version(),
+                               owner = &detail::class_of_value<std::remove_cvref_t<decltype(v)>,
+                                                               std::remove_cvref_t<Codec>>,
                                trial = detail::usual_trial<std::remove_cvref_t<decltype(v)>>(codec)](
                                   engine& e, detail::snapshot_value const& what, auto&& who) {
                 auto const op = e.save(what, trial);
+                op->owner = owner();
                 op->waiting.push(std::forward<decltype(who)>(who));
                 op->start(position, id, version);
             };

@@ -133,7 +133,8 @@ public:
         if (ec == errc::no_good_snapshot && log->next() == 1)
             refuse(errc::acknowledged_data_lost, "no snapshot can be loaded, and the log is empty");
         if (ec && ec != errc::no_snapshot && ec != errc::no_good_snapshot)
-            refuse(ec, "the newest snapshot cannot be loaded");
+            refuse(ec, loaded.info.detail.empty() ? "the newest snapshot cannot be loaded"
+                                                  : loaded.info.detail);
 
         bool const has_loaded = loaded.value.has_value();
         position const from = has_loaded ? loaded.info.position : 1;
@@ -279,6 +280,7 @@ private:
         BOOST_ASSERT(caller_);
         BOOST_ASSERT(next >= kept_.back());
         auto const op = store_->stream([bytes](byte_sink& sink) { bytes->move_to(sink); }, [] {});
+        op->owner = class_of_value<State, portable_codec>();
         op->waiting.push(
             [self = this->shared_from_this(), bytes](error_code ec, snapshot_info info) {
                 // After an error, the trial may still run.

@@ -8,8 +8,8 @@
 #include <perdure/bytes/crc32c.hpp>
 #include <perdure/durable/detail/commands/command_alternatives.hpp>
 #include <perdure/durable/detail/directory/epochs.hpp>
-#include <perdure/durable/detail/directory/state_class.hpp>
 #include <perdure/error.hpp>
+#include <perdure/snapshot/detail/store/state_class.hpp>
 #include <perdure/wal/detail/format/end_note.hpp>
 #include <perdure/wal/detail/format/layout.hpp>
 #include <perdure/wal/position.hpp>
@@ -116,11 +116,8 @@ struct manifest {
 inline std::string other_owner(manifest const& stored, std::string const& type,
                                state_class const& own)
 {
-    if (!type.empty() || !stored.type.empty() || !own.differs_from(stored.owner))
-        return {};
-    return "it belongs to a state of the class '" + stored.owner.name + "', not '" + own.name +
-           "'; if you have renamed that class, add the option .type = \"" + own.name.substr(0, 63) +
-           '"';
+    bool const differs = type.empty() && stored.type.empty() && own.differs_from(stored.owner);
+    return differs ? own.refusal_of(stored.owner) : std::string();
 }
 
 namespace manifest_format {

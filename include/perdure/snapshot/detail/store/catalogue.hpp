@@ -103,7 +103,8 @@ public:
 
     /// Begins a snapshot under the next id.
     std::optional<writer> begin(std::uint64_t position, std::uint32_t codec,
-                                std::uint32_t codec_version, error_code& ec)
+                                std::uint32_t codec_version, error_code& ec,
+                                state_class const& owner = {})
     {
         open(ec);
         if (!ec && store_.next_id > listing::id_max)
@@ -119,6 +120,7 @@ public:
         h.codec_version = codec_version;
         h.log_id = options().log_id;
         h.creator = creator();
+        h.owner = owner;
         if (options().encrypts.value_or(false))
             detail::chunk_cipher::prepare(h, *options().keys, std::exchange(store_.salt, {}), ec);
         if (ec)

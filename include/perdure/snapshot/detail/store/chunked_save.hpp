@@ -66,7 +66,7 @@ public:
                 if (ec)
                     return;
                 state_->inventory().salt = salt;
-                if (auto begun = state_->catalogue.begin(position, codec, codec_version, ec))
+                if (auto begun = state_->catalogue.begin(position, codec, codec_version, ec, owner))
                     writer_->emplace(std::move(*begun));
                 if (!ec && partitions_)
                     (*writer_)->partitions(*partitions_);

@@ -9,6 +9,7 @@
 #include <perdure/bytes/hash128.hpp>
 #include <perdure/error.hpp>
 #include <perdure/snapshot/compression.hpp>
+#include <perdure/snapshot/detail/store/state_class.hpp>
 #if PERDURE_SNAPSHOT_BODIES
 #include <perdure/bytes/hash.hpp>
 #endif
@@ -51,6 +52,7 @@ inline constexpr std::size_t shared_entry_size = 48; ///< Of an index whose chun
 inline constexpr std::size_t pack_header_size = 32;
 inline constexpr std::size_t type_size_max = 63;    ///< Bytes of a type's name.
 inline constexpr std::size_t creator_size_max = 31; ///< Bytes of the creator's name.
+inline constexpr std::size_t class_at = 206, class_size_max = 21; ///< See snapshot_header::owner.
 
 /// Raw bytes of a chunk: what perdure writes, and the most that a reader accepts.
 inline constexpr std::uint32_t chunk_size = 1u << 20;
@@ -103,6 +105,7 @@ struct snapshot_header {
     std::uint32_t key_id = 0; ///< Which key encrypts it. This and the next two are zero without flag_encrypted.
     hash128 salt{};           ///< Random, so that each snapshot gets its own key.
     std::array<std::byte, 16> key_check{}; ///< Distinguishes a wrong key from damage.
+    state_class owner{}; ///< Of the saved value, if known. The header has the beginning of each name.
 
     friend bool operator==(snapshot_header const&, snapshot_header const&) = default;
 };
@@ -156,6 +159,14 @@ inline std::array<std::byte, header_size> encode_header(snapshot_header const& h
     w.u64(h.salt.low);
     w.u64(h.salt.high);
     w.bytes(h.key_check);
+    w.zeros(class_at - w.size());
+    for (auto const& whole : {h.owner.name, h.owner.argument}) {
+        auto const name = whole.substr(0, class_size_max);
+        w.u8(static_cast<std::uint8_t>(name.size()));
+        w.bytes(as_bytes(name));
+        w.zeros(class_size_max - name.size());
+    }
+    w.u16(h.owner.version);
     store_little(bytes.data() + header_size - 4, crc32c(std::span(bytes).first(header_size - 4)));
     return bytes;
 }
@@ -255,6 +266,10 @@ inline snapshot_header decode_header(std::span<std::byte const> file, std::size_
         h.salt.high = r.u64();
         std::copy_n(r.bytes(h.key_check.size()).begin(), h.key_check.size(), h.key_check.begin());
     }
+    if (!r.ok())
+        return fail(errc::malformed);
+    r = byte_reader(file.subspan(class_at));
+    h.owner = {text(class_size_max), text(class_size_max), r.u16()};
     if (!r.ok())
         return fail(errc::malformed);
     size = length;

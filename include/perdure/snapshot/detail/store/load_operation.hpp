@@ -153,6 +153,11 @@ snapshot_info load_chosen(snapshot_choice<Backend>& choice, snapshot_inventory<B
                                                 : error_code();
     };
     auto const decode = [&](verified_snapshot const& snapshot, error_code& failed) {
+        if (auto why = class_reason(store.options, snapshot.header(), loader.owner());
+            !why.empty()) {
+            failed = errc::wrong_type;
+            return why;
+        }
         return decode_snapshot(store, snapshot.header().id, loader, elsewhere, may_start_thread,
                                choice.changed_types, failed);
     };

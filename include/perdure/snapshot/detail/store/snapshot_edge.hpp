@@ -6,9 +6,12 @@
 
 #include <perdure/snapshot/codec.hpp>
 #include <perdure/snapshot/detail/store/snapshot_engine.hpp>
+#include <perdure/snapshot/detail/store/state_class.hpp>
 #include <perdure/snapshot/report.hpp>
 #include <perdure/snapshot/slices.hpp>
 #include <perdure/world/detail/mapped_handler.hpp>
+
+#include <boost/serialization/version.hpp>
 
 #include <concepts>
 #include <cstdint>
@@ -16,11 +19,27 @@
 #include <memory>
 #include <optional>
 #include <type_traits>
+#include <typeinfo>
 #include <utility>
 #include <vector>
 
 /* The parts of a snapshot store that depend on the user's types. */
 namespace perdure::detail {
+
+/// See snapshot_header::owner. Containers and other types of libraries have none, because many of
+/// them load each other's bytes. Nor has a value whose codec may convert it.
+template <class T, class Codec>
+state_class class_of_value()
+{
+    if constexpr (std::is_class_v<T> && std::is_base_of_v<portable_codec, Codec> &&
+                  !requires(T const& t) { t.begin(); }) {
+        auto const name = boost::core::demangle(typeid(T).name());
+        auto const scope = name.substr(0, name.find('<'));
+        if (scope.find("std::") == scope.npos && scope.find("boost::") == scope.npos)
+            return class_named(name, boost::serialization::version<T>::value);
+    }
+    return {};
+}
 
 template <class T, class Codec>
 class value_to_save final : public snapshot_value {
@@ -77,6 +96,7 @@ public:
         codec_.decode(source, value_.emplace());
     }
     void clear() override { value_.reset(); }
+    state_class owner() const override { return class_of_value<T, Codec>(); }
 
     std::optional<T> take() { return std::exchange(value_, std::nullopt); }
 

@@ -8,6 +8,7 @@
 #include <perdure/snapshot/archive_io.hpp>
 #include <perdure/snapshot/backend.hpp>
 #include <perdure/snapshot/detail/store/content.hpp>
+#include <perdure/snapshot/detail/store/state_class.hpp>
 #include <perdure/snapshot/options.hpp>
 #include <perdure/snapshot/report.hpp>
 #include <perdure/snapshot/slices.hpp>
@@ -49,6 +50,7 @@ struct snapshot_loader {
     virtual bool begin(std::uint32_t partitions) = 0;
     virtual void decode(std::uint32_t partition, byte_source&) = 0; ///< May throw.
     virtual void clear() = 0;
+    virtual state_class owner() const { return {}; } ///< See snapshot_header::owner.
 };
 
 /// A save that was prepared. The handler is pushed into `waiting` before it starts.
@@ -61,6 +63,7 @@ struct snapshot_save {
                        std::uint32_t codec_version) = 0;
 
     waiter_queue<void(error_code, snapshot_info)> waiting;
+    state_class owner; ///< See snapshot_header::owner. Set it before start().
 };
 
 /// A prepared load, used in the same way.

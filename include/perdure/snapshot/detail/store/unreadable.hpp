@@ -39,6 +39,16 @@ inline std::string thrown_reason()
     }
 }
 
+/// Why a value of the class `own` must not be loaded from this snapshot. Empty if it may.
+inline std::string class_reason(snapshot_options const& options, snapshot_header const& h,
+                                state_class const& own)
+{
+    constexpr auto size = snapshot_format::class_size_max;
+    state_class const cut{own.name.substr(0, size), own.argument.substr(0, size), own.version};
+    bool const differs = options.type.empty() && h.type.empty() && cut.differs_from(h.owner);
+    return differs ? own.refusal_of(h.owner) : std::string();
+}
+
 /// The reason why a header was refused.
 inline std::string header_reason(snapshot_options const& options, snapshot_header const& h)
 {

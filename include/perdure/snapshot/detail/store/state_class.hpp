@@ -1,8 +1,8 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
-#ifndef PERDURE_DURABLE_DETAIL_DIRECTORY_STATE_CLASS_HPP
-#define PERDURE_DURABLE_DETAIL_DIRECTORY_STATE_CLASS_HPP
+#ifndef PERDURE_SNAPSHOT_DETAIL_STORE_STATE_CLASS_HPP
+#define PERDURE_SNAPSHOT_DETAIL_STORE_STATE_CLASS_HPP
 
 #include <boost/core/demangle.hpp>
 
@@ -12,7 +12,7 @@
 
 namespace perdure::detail {
 
-/// The class of a state, which tells programs apart that set no durable_options::type.
+/// The class of a state, which tells programs apart that set no `type` in their options.
 struct state_class {
     std::string name{};        ///< Empty if it is unknown.
     std::string argument{};    ///< The name of its first template argument, which it may wrap.
@@ -23,6 +23,12 @@ struct state_class {
     {
         return !name.empty() && !other.name.empty() && version == other.version &&
                name != other.name && name != other.argument && argument != other.name;
+    }
+    std::string refusal_of(state_class const& stored) const
+    {
+        return "it belongs to a state of the class '" + stored.name + "', not '" + name +
+               "'; if you have renamed that class, add the option .type = \"" + name.substr(0, 63) +
+               '"';
     }
     friend bool operator==(state_class const&, state_class const&) = default;
 };
