@@ -71,3 +71,7 @@ upgrade_step(2_patterns/replicated_from_durable.cpp "shared(io, first);"
   "shared(io, {.directory = first.directory, .self = 1, .members = {one, two}});")
 # A placement map says that it ignores its zones.
 upgrade_step(tools/choosing_avoidance.cpp "two.copies = 2;" "two.copies = 2; free.at_most_per_zone = free.copies;")
+# Every wait can be cancelled.
+foreach(example IN ITEMS 3_advanced/orders/shop.hpp starter/counter.hpp)
+  upgrade_step(${example} "static constexpr bool cancellable_waits = true;" "// Waits need no declaration.")
+endforeach()
