@@ -6,7 +6,7 @@
 
 #include "support/catch.hpp"
 #include "support/temporary_directory.hpp"
-#include <perdure/durable/detail/problem_printer.hpp>
+#include <perdure/durable/detail/problem_list.hpp>
 #include <perdure/durable/durable.hpp>
 #include <perdure/simulation/cluster.hpp>
 
@@ -196,6 +196,12 @@ TEST_CASE("close: it takes no snapshot that would do harm", "[durable][sim]")
         REQUIRE(!m.live({1}));
         CHECK(m.replayed() == 1);
     }
+    SECTION("but a small state needs little room")
+    {
+        one_machine m({.disk = {.capacity = 16'000'000}});
+        REQUIRE(!m.live({1}));
+        CHECK(m.replayed() == 0);
+    }
     SECTION("the state has failed")
     {
         one_machine m;
@@ -329,18 +335,17 @@ TEST_CASE("problems: without a hook, each prints a line when it begins and ends"
 TEST_CASE("problems: an election of the usual length prints nothing", "[durable]")
 {
     auto const lasted = GENERATE(1s, 5s);
-    std::vector<std::string> lines;
-    {
-        captured_errors const errors;
-        perdure::detail::problem_printer print("member");
-        health_problem problem{problem_kind::no_leader, "knows no leader"};
-        print({health_event_kind::problem, problem});
-        problem.lasted = lasted;
-        print({health_event_kind::problem, problem});
-        print({health_event_kind::problem_ended, problem});
-        lines = errors.lines();
-    }
-    CHECK(lines.size() == (lasted == 5s ? 2U : 0U));
+    perdure::detail::problem_list list;
+    perdure::detail::health_findings const found{{{problem_kind::no_leader, "knows no leader"}}};
+    auto const lines_after = [&](perdure::detail::health_findings const& now, auto time) {
+        list.update(now, perdure::time_point() + time);
+        return list.take_lines().size();
+    };
+    std::size_t const expected = lasted == 5s ? 1 : 0;
+    CHECK(lines_after(found, 0s) == 0);
+    CHECK(lines_after(found, lasted) == expected);
+    CHECK(lines_after(found, lasted) == 0);
+    CHECK(lines_after({}, lasted) == expected);
 }
 
 TEST_CASE("problems: the simulator prints none", "[durable][sim]")

@@ -117,6 +117,7 @@ public:
     void close(done_function done) override { script_.step("close", done); }
     void stop() override { script_.note("stop"); }
     detail::log_status status() const override { return {}; }
+    std::uint64_t written_bytes() const override { return 0; }
     detail::health_findings health() override { return {}; }
 
 private:

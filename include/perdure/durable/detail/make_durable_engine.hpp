@@ -8,7 +8,6 @@
 #include <perdure/durable/detail/commands/written_versions.hpp>
 #include <perdure/durable/detail/log/disk_log.hpp>
 #include <perdure/durable/detail/log/watch_disk.hpp>
-#include <perdure/durable/detail/problem_printer.hpp>
 #include <perdure/durable/detail/snapshots/snapshot_trials.hpp>
 #include <perdure/durable/detail/snapshots/usual_snapshots.hpp>
 #include <perdure/durable/detail/state_engine.hpp>
@@ -28,14 +27,13 @@ std::shared_ptr<state_engine> make_durable_engine(World const& world, durable_op
                                                   durable_types const& types)
 {
     auto options = checked(std::move(given));
-    print_problems_without_hook(options, options.directory, world);
     durable_codec codec{types, options.archive};
     codec.types.opens_sessions_late = true;
     codec.types.key_secret = draw_key_secret(world);
     hold_versions(codec.types, options);
     auto const database = types.database ? types.database(world, options, codec.types) : nullptr;
     auto const trials = try_snapshots(options, codec, world.blocking_files());
-    auto const watcher = watch_disk(options);
+    auto const watcher = watch_disk(options, world);
     auto records = options.log;
     records.directory = state_directory(options.directory).log();
     if (options.lost_ranges) {

@@ -11,6 +11,7 @@
 #include <perdure/wal/event.hpp>
 
 #include <algorithm>
+#include <chrono>
 #include <cmath>
 #include <cstdint>
 #include <limits>
@@ -138,7 +139,37 @@ public:
         return changes;
     }
 
+    /// The lines to print since the last call: one when a problem begins, and one when it ends.
+    std::vector<std::string> take_lines()
+    {
+        std::vector<std::string> lines;
+        for (auto const& p : all())
+            if (!find_problem(printed_, p.kind, p.member) && !is_usual_at_start(p)) {
+                printed_.push_back(p);
+                lines.push_back(line_of(p));
+            }
+        std::erase_if(printed_, [&](health_problem const& p) {
+            bool const has_ended = !find_problem(all(), p.kind, p.member);
+            if (has_ended)
+                lines.push_back("no longer true: this node " + p.text);
+            return has_ended;
+        });
+        return lines;
+    }
+    static std::string line_of(health_problem const& p)
+    {
+        return "problem: this node " + problem_line(p);
+    }
+
 private:
+    /// Each start of a member has these problems for a moment, which is not worth a line.
+    static bool is_usual_at_start(health_problem const& p) noexcept
+    {
+        return (p.kind == problem_kind::no_leader || p.kind == problem_kind::member_unreachable) &&
+               p.lasted < std::chrono::seconds(5);
+    }
+
+    std::vector<health_problem> printed_;
     health_findings last_;
     time_point updated_at_{};
 };

@@ -8,12 +8,12 @@
 // Qt's macros are hidden until the end of this file.
 
 #include <perdure/durable/detail/problem_list.hpp>
-#include <perdure/durable/detail/problem_printer.hpp>
 #include <perdure/durable/detail/state_core.hpp>
 #include <perdure/durable/detail/state_engine.hpp>
 #include <perdure/durable/detail/state_parts.hpp>
 #include <perdure/durable/event.hpp>
 #include <perdure/world/detail/guarded.hpp>
+#include <perdure/world/detail/print_problem.hpp>
 #include <perdure/world/detail/run_on.hpp>
 
 #include <boost/asio/error.hpp>
@@ -26,8 +26,8 @@
 
 namespace perdure::detail {
 
-/// Adds a state's own problems to those of its log, and posts their changes to the program's hook.
-/// Observers cause the updates, so that an idle state needs no timer.
+/// Adds a state's own problems to those of its log, and posts their changes to the program's hook,
+/// or prints them. Observers cause the updates, so that an idle state needs no timer.
 template <class World>
 class state_health {
 public:
@@ -48,8 +48,12 @@ public:
         if (core_.life().is(life_cycle::phase::closing) &&
             (e.kind == durable_event_kind::snapshot_failed ||
              e.kind == durable_event_kind::snapshot_refused) &&
-            !find_problem(problems_.all(), problem_kind::snapshot_failed))
-            report({health_event_kind::problem, snapshot_problem(snapshot_error_)});
+            !find_problem(problems_.all(), problem_kind::snapshot_failed)) {
+            auto const p = snapshot_problem(snapshot_error_);
+            report({health_event_kind::problem, p});
+            if (prints_)
+                print_problem(parts_.options.directory, problem_list::line_of(p));
+        }
     }
 
     health_findings of_log() const { return is_open() ? parts_.log->health() : health_findings(); }
@@ -64,11 +68,9 @@ public:
             found.problems.push_back(*standbys_stop_);
         for (auto& change : problems_.update(std::move(found), world_.now()))
             report(std::move(change));
-        // The printer passes over some problems until they have lasted, and prints none twice.
-        if (prints())
-            for (auto const& p : problems_.all())
-                if (is_usual_at_start(p.kind))
-                    report({health_event_kind::problem, p});
+        if (prints_)
+            for (auto const& line : problems_.take_lines())
+                print_problem(parts_.options.directory, line);
         return problems_.all();
     }
 
@@ -76,19 +78,14 @@ public:
     bool is_outdated() const
     {
         return checked_faults_ != own_faults() ||
-               (parts_.options.on_health && have_keys_changed()) ||
+               ((parts_.options.on_health || prints_) && have_keys_changed()) ||
                find_problem(problems_.all(), problem_kind::disk_full) != nullptr;
     }
 
 private:
-    bool prints() const { return parts_.options.on_health.target<problem_printer>() != nullptr; }
-
     void report(health_event change) const
     {
-        // The printer hears of each look. If that were posted, polling status() would flood the loop.
-        if (prints())
-            parts_.options.on_health(change);
-        else if (parts_.options.on_health)
+        if (parts_.options.on_health)
             run_on(world_.get_executor(),
                    guarded(parts_.lifetime,
                            [this, event = std::move(change)] { parts_.options.on_health(event); }));
@@ -135,6 +132,7 @@ private:
     state_parts<durable_types> const& parts_;
     state_core const& core_;
     error_code const& snapshot_error_;
+    bool prints_ = !parts_.options.on_health && prints_problems(world_);
     problem_list problems_;
     std::vector<problem_source> sources_;
     std::pair<error_code, error_code> checked_faults_; ///< own_faults() at the last update.

@@ -202,7 +202,7 @@ public:
         (is_apart ? world_.apart() : world_)
             .file_job(
                 [keeps, is_apart, directory = state_directory(parts_.options.directory),
-                 needed = schedule_.space_needed()](auto& files, error_code&) {
+                 needed = schedule_.space_for_close()](auto& files, error_code&) {
                     return directory.free_space(files) >= needed && (!is_apart || keeps());
                 },
                 [this, runner = runner_.lock(), resume = std::move(resume),
@@ -615,7 +615,7 @@ private:
     void measure_log()
     {
         if (parts_.rules().reads_from_disk) // A shared log counts the bytes of all its groups.
-            schedule_.log_has_written(parts_.log->status().counters.bytes);
+            schedule_.log_has_written(parts_.log->written_bytes());
     }
 
     void find_space()

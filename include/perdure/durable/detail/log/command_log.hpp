@@ -141,6 +141,8 @@ public:
     virtual void stop() = 0;
 
     virtual log_status status() const = 0;
+    /// wal_counters::bytes. Each batch asks for it, so it is cheaper than status().
+    virtual std::uint64_t written_bytes() const = 0;
     /// The keys that encrypt the records on this machine's disk.
     virtual std::set<std::uint32_t> needed_keys() const { return {}; }
     /// The problems of the log's disk and group.

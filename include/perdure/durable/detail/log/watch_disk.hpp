@@ -8,6 +8,7 @@
 #include <perdure/durable/detail/state_engine.hpp>
 #include <perdure/durable/options.hpp>
 #include <perdure/wal/event.hpp>
+#include <perdure/world/detail/print_problem.hpp>
 
 #include <memory>
 
@@ -15,10 +16,11 @@ namespace perdure::detail {
 
 /// Makes a state check its health at each event of its log, so that its hook needs no timer.
 /// @returns the place for the state, which is made after its log.
-inline std::shared_ptr<std::weak_ptr<state_engine>> watch_disk(durable_options& o)
+template <class World>
+std::shared_ptr<std::weak_ptr<state_engine>> watch_disk(durable_options& o, World const& world)
 {
     auto watcher = new_shared<std::weak_ptr<state_engine>>();
-    if (o.on_health)
+    if (o.on_health || prints_problems(world))
         o.log.on_event = [earlier = o.log.on_event, watcher](wal_event const& e) {
             if (auto const state = watcher->lock())
                 state->check_health();

@@ -167,6 +167,7 @@ public:
         auto const& log = *parts_.log;
         return {log.id(), log.counters(), log.sync_times(), log.is_full()};
     }
+    std::uint64_t written_bytes() const override { return parts_.log->counters().bytes; }
     std::set<std::uint32_t> needed_keys() const override { return parts_.log->needed_keys(); }
     health_findings health() override { return runner_->health().findings(); }
 

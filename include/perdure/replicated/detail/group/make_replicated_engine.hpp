@@ -8,7 +8,6 @@
 #include <perdure/durable/detail/durable_image.hpp>
 #include <perdure/durable/detail/log/wait_for_space.hpp>
 #include <perdure/durable/detail/log/watch_disk.hpp>
-#include <perdure/durable/detail/problem_printer.hpp>
 #include <perdure/durable/detail/snapshots/snapshot_trials.hpp>
 #include <perdure/durable/detail/state_parts.hpp>
 #include <perdure/replicated/detail/group/group_log.hpp>
@@ -49,9 +48,8 @@ replicated_engine make_replicated_engine(World const& world, replicated_options&
     storage.lost_ranges = nullptr;
     storage.skip_commands.clear();
     storage.on_progress = nullptr;
-    print_problems_without_hook(storage, options.directory, world);
     wait_for_space(storage, "the log of this member");
-    auto const watcher = watch_disk(storage);
+    auto const watcher = watch_disk(storage, world);
     durable_codec codec{types, storage.archive, snapshot_layout::of_member()};
     codec.types.key_secret = draw_key_secret(world);
     hold_versions(codec.types, storage);

@@ -13,6 +13,7 @@
 #include <perdure/replicated/detail/link/link_security.hpp>
 #include <perdure/replicated/status.hpp>
 #include <perdure/time.hpp>
+#include <perdure/world/detail/print_problem.hpp>
 
 #include <algorithm>
 #include <chrono>
@@ -66,7 +67,8 @@ public:
     /// The time of the next step that an idle member needs, because certificates expire unasked.
     time_point deadline() const
     {
-        return protects(parts_.options.network.security) && parts_.options.storage.on_health
+        return protects(parts_.options.network.security) &&
+                       (parts_.options.storage.on_health || prints_problems(parts_.world))
                    ? next_check_ + std::chrono::minutes(1)
                    : (time_point::max)();
     }
