@@ -363,7 +363,7 @@ TEST_CASE("A standby stops if SQL fails that has succeeded on its primary")
     s.open<perdure::standby<text, std::string>>(o);
     append(first, "b");
     append(first, "SQL UPDATE t SET v = v || one()");
-    auto const pending = first.async_execute(std::string("c"), use_future);
+    first.async_execute(std::string("c"), boost::asio::detached);
     CHECK(soon([&] { return has_stopped.load(); }));
 }
 
