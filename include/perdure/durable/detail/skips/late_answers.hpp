@@ -28,11 +28,10 @@ public:
             wait();
     }
 
-    /// Completes all callers now. @param aborts  with operation_aborted, in place of their results
+    /// Completes all callers now. Destroy this object afterwards.
+    /// @param aborts  with operation_aborted, in place of their results
     void release(bool aborts)
     {
-        alarm_.cancel();
-        times_.clear();
         aborts ? callers_.abort_all() : post_waiters(std::move(callers_.waiters));
     }
 

@@ -135,6 +135,7 @@ public:
     {
         if (late_)
             late_->release(aborts);
+        late_.reset();
     }
 
     /// Another member's snapshot will replace the state, so it needs no rebuild.
