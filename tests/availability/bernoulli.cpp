@@ -9,6 +9,7 @@
 #include <algorithm>
 #include <bit>
 #include <cmath>
+#include <vector>
 
 using namespace perdure::availability;
 using namespace std::chrono_literals;
@@ -226,4 +227,30 @@ TEST_CASE("run_of: agrees with enumeration", "[availability]")
     // Three of a million heartbeats lost in a row at 1 % loss: about 1e6 (1 - p) p^3.
     CHECK_THAT(faults_in_trials(1000000, probability(0.01)).run_of(3).value(),
                WithinRel(-std::expm1(-1e6 * 0.99e-6), 1e-4));
+}
+
+TEST_CASE("run_of: many trials agree with the chain of run lengths", "[availability]")
+{
+    for (unsigned r : {1U, 2U, 3U, 9U}) {
+        // At r / (r + 1), two solutions of the recurrence coincide, and it settles most slowly.
+        for (double p : {0., 1e-9, 0.004, 0.3, r / (r + 1.), 0.97, 1.}) {
+            std::vector<long double> at(r + 1); // by the length of the present run; r absorbs
+            at[0] = 1;
+            for (unsigned n = 1; n <= 700; ++n) {
+                long double broken = 0;
+                for (unsigned i = r; i-- != 0; at[i] = 0) {
+                    at[i + 1] += at[i] * p;
+                    broken += at[i] * (1 - static_cast<long double>(p));
+                }
+                at[0] = broken;
+                CAPTURE(r, p, n);
+                REQUIRE_THAT(faults_in_trials(n, probability(p)).run_of(r).value(),
+                             WithinRel(static_cast<double>(at[r]), 1e-12));
+            }
+        }
+    }
+    // The wait for a rare run is exponential.
+    probability const p(1e-6);
+    CHECK_THAT(faults_in_trials(1'000'000'000'000'000'000, p).run_of(3).value(),
+               WithinRel(-std::expm1(-1e18 / mean_trials_to_run(3, p)), 1e-12));
 }

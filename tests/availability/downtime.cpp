@@ -135,6 +135,23 @@ TEST_CASE("downtime: quantile and promise", "[availability]")
     CHECK_THAT(d.meets(honest).value(), WithinRel(0.95, 1e-9));
 }
 
+TEST_CASE("downtime: the quantile is the smallest budget that suffices", "[availability]")
+{
+    for (auto start : {starting::up, starting::down, starting::steady}) {
+        for (auto service : {unit(1e5, 1e-4), unit(700, 1), unit(30, 500), unit(0.2, 0.01),
+                             two_state(rate{}, rate::per_hour(1)),
+                             two_state(rate::per_hour(0.01), rate{})}) {
+            downtime const d(service, 720h, start);
+            for (double sure : {0.001, 0.5, 0.9, 0.999, 1 - 1e-12}) {
+                auto const x = d.quantile(sure);
+                CAPTURE(static_cast<int>(start), service.failures().per_second(), sure, x.count());
+                CHECK(d.more_than(x) <= 1 - sure);
+                CHECK((x == 0s || d.more_than(x * (1 - 1e-11)) > 1 - sure));
+            }
+        }
+    }
+}
+
 TEST_CASE("probability_of_missing: what is burnt is gone", "[availability]")
 {
     auto const service = unit(720, 0.5);

@@ -5,6 +5,8 @@
 #include "support/catch.hpp"
 #include <perdure/ring/moved_ranges.hpp>
 
+#include <cstddef>
+#include <cstdint>
 #include <set>
 #include <string>
 #include <vector>
@@ -56,6 +58,9 @@ void check(hash_ring const& before, hash_ring const& after, std::size_t copies, 
         check_at(moves, before, after, copies, random());
     for (auto h : {std::uint64_t{0}, ~std::uint64_t{0}})
         check_at(moves, before, after, copies, h);
+    for (auto const* ring : {&before, &after}) // Each stretch ends at a point, so none is missed.
+        for (auto const& point : ring->points())
+            check_at(moves, before, after, copies, point.hash);
     for (auto const& m : moves)
         for (auto h : {m.first - 1, m.first, m.last, m.last + 1})
             check_at(moves, before, after, copies, h);
@@ -125,6 +130,41 @@ TEST_CASE("moved_ranges: the ranges are exactly what changes hands", "[ring][cor
         CHECK(perdure::moved_ranges(before, before, copies).empty());
         CHECK(perdure::moved_ranges(before, before, 0).empty());
     }
+}
+
+TEST_CASE("moved_ranges: a small change of a large ring needs no sort", "[ring][core]")
+{
+    auto const copies = GENERATE(as<std::size_t>(), 1, 2, 3);
+    auto const seed = Catch::rngSeed();
+    CAPTURE(copies, seed);
+    auto const sorts = [&](hash_ring const& before, hash_ring const& after) {
+        std::vector<node_index> same(after.index_bound(), no_node);
+        for (auto n : after.indexes())
+            same[n] = before.index_of(after.node(n));
+        return !perdure::detail::changed_stretches(before, after, same, copies);
+    };
+    hash_ring before({.points_per_weight = 3});
+    for (int n = 0; n != 60; ++n)
+        before.add("node-" + std::to_string(n));
+
+    // The owner of hash 0 has the range that wraps around.
+    auto after = before;
+    after.remove(std::string(before.node_for(key_hash{0})));
+    after.add("takes its index");
+    after.set_weight("node-7", 2);
+    after.remove("node-9");
+    CHECK_FALSE(sorts(before, after));
+    check(before, after, copies, seed);
+    check(after, before, copies, seed);
+
+    // Each point of the heavy node would cost all of them.
+    hash_ring heavy({.points_per_weight = 1});
+    heavy.add("heavy", 200);
+    heavy.add("light");
+    auto joined = heavy;
+    joined.add("new");
+    CHECK(sorts(heavy, joined) == (copies != 1));
+    check(heavy, joined, copies, seed);
 }
 
 TEST_CASE("moved_ranges: a sixth node of six takes a sixth of the keys", "[ring][core]")

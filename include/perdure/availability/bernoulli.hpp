@@ -9,6 +9,7 @@
 #include <boost/math/special_functions/beta.hpp>
 #include <boost/math/special_functions/gamma.hpp>
 
+#include <algorithm>
 #include <cmath>
 #include <cstdint>
 #include <limits>
@@ -89,8 +90,9 @@ public:
      *  What a heartbeat detector that gives up after `length` lost messages does wrongly in n of
      *  them.
      *  @par Formula    g(i) = g(i - 1) + (1 - g(i - length - 1)) (1 - p) p^length: only sums of
-     *                  positive terms.
-     *  @par Complexity O(n) time, O(length) memory.
+     *                  positive terms. After 24 (length + 1) trials, 1 - g falls by a constant
+     *                  factor (Feller, An Introduction to Probability Theory, vol. 1, XIII.7).
+     *  @par Complexity O(length) time and memory.
      */
     [[nodiscard]] probability run_of(std::uint64_t length) const
     {
@@ -104,10 +106,17 @@ public:
         std::vector<double> last(static_cast<std::size_t>(length) + 1, 0.);
         double g = all;
         last[static_cast<std::size_t>(length)] = g;
-        for (std::uint64_t i = length + 1; i <= n_; ++i) {
+        // The recurrence's other solutions shrink sevenfold or more in each length + 1 trials.
+        auto const settled = (std::min)(n_, 24 * (length + 1));
+        for (std::uint64_t i = length + 1; i <= settled; ++i) {
             auto& oldest = last[static_cast<std::size_t>(i % (length + 1))];
             g += (1 - oldest) * (1 - p_) * all;
             oldest = g;
+        }
+        if (settled != n_ && g < 1) {
+            double const oldest = last[static_cast<std::size_t>((settled + 1) % (length + 1))];
+            double const hazard = std::clamp((1 - oldest) * (1 - p_) * all / (1 - g), 0., 1.);
+            g -= (1 - g) * std::expm1(static_cast<double>(n_ - settled) * std::log1p(-hazard));
         }
         return probability(g < 1 ? g : 1);
     }

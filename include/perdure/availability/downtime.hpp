@@ -7,6 +7,10 @@
 #include <perdure/availability/detail/poisson.hpp>
 #include <perdure/availability/two_state.hpp>
 
+#include <boost/math/special_functions/erf.hpp>
+
+#include <algorithm>
+#include <cmath>
 #include <cstdint>
 
 namespace perdure::availability {
@@ -73,32 +77,66 @@ public:
     /** The smallest x with P(D <= x) >= `sure`: the budget that can be promised with that
      *  confidence.
      *
-     *  By bisection to the last digit of x; 0 if an outage is less likely than 1 - sure.
+     *  As exact as the distribution, and usually found in fewer than ten evaluations. It is 0 if
+     *  an outage is less likely than 1 - sure.
      */
     [[nodiscard]] duration quantile(double sure) const
     {
         detail::require(sure > 0 && sure < 1, "confidence", sure, "it must lie between 0 and 1");
         double const risk = 1 - sure;
-        double low = 0;
-        double high = window_.count();
-        if (more_than(duration(0)).value() <= risk) {
+        double const failures = unit_.failures().in(window_);
+        if (down_at_start_ - (1 - down_at_start_) * std::expm1(-failures) <= risk) {
             return duration(0);
         }
-        for (int i = 0; i < 200; ++i) {
-            // Geometric steps at first: budgets of seconds in a window of years deserve all their
-            // digits.
-            double const middle = low > 0 && high > 2 * low ? std::sqrt(low * high)
-                                  : low > 0                 ? low + (high - low) / 2
-                                                            : high / 1024;
-            if (!(middle > low && middle < high)) {
+        // The normal score of the tail is nearly linear in x, so secants find it in a few steps.
+        double const wanted = score(risk);
+        double low = 0;
+        double high = window_.count();
+        double x = near_score(wanted);
+        double last_x = 0;
+        double last_miss = 0;
+        for (int i = 0; i < 220; ++i) {
+            if (i >= 20 || !(x > low && x < high)) {
+                // Bisect, geometrically at first: budgets of seconds in a window of years deserve
+                // all their digits.
+                x = low > 0 && high > 2 * low ? std::sqrt(low * high)
+                    : low > 0                 ? low + (high - low) / 2
+                                              : high / 1024;
+            }
+            if (!(x > low && x < high)) {
                 break;
             }
-            (more_than(duration(middle)).value() <= risk ? high : low) = middle;
+            double const tail = more_than(duration(x)).value();
+            (tail <= risk ? high : low) = x;
+            double const miss = wanted - score(tail);
+            double const step = i == 0 ? near_score(wanted + miss) - x
+                                       : miss * (x - last_x) / (last_miss - miss);
+            if (tail <= risk && std::abs(miss) < 1e-9 && std::abs(step) < 1e-14 * x) {
+                break;
+            }
+            last_x = x;
+            last_miss = miss;
+            x += step + 3e-15 * x; // The answer must lie on the safe side.
         }
         return duration(high);
     }
 
 private:
+    /// The z with erfc(z) / 2 = tail.
+    static double score(double tail)
+    {
+        return boost::math::erfc_inv(2 * std::clamp(tail, 1e-300, 1 - 0x1p-53));
+    }
+    /// The x with sqrt(m x) - sqrt(l (T - x)) = z, or NaN. The root of a Poisson count is nearly
+    /// normal, so the tail at that x has about the score z.
+    [[nodiscard]] double near_score(double z) const
+    {
+        double const n = unit_.failures().in(window_);
+        double const m = unit_.repairs().in(window_);
+        double const root = (z * std::sqrt(m) + std::sqrt(n * (n + m - z * z))) / (n + m);
+        return root * root * window_.count();
+    }
+
     [[nodiscard]] probability side(duration x, bool more) const
     {
         detail::require(x == x, "x", x.count(), "it must be a number of seconds");

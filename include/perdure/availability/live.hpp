@@ -56,7 +56,7 @@ struct live_unit {
  *  @par Complexity     an event: up to three evaluations of the model, with unavailabilities of 0
  *                      and 1. value(): one evaluation.
  *                      report(): as many evaluations and quantiles as samples,
- *                      about a tenth of a second for ten parts (benchmarks/availability).
+ *                      a few milliseconds for each part (benchmarks/calls.md).
  *  @par Thread safety  Distinct objects: safe. Shared objects: unsafe.
  *  @par Determinism    equal events and seeds give equal reports.
  */

@@ -179,7 +179,7 @@ public:
     [[nodiscard]] unavailability quantile(double p) const
     {
         double complement = 0;
-        double const b = detail::beta_below(failures_, repairs_, p, &complement);
+        double const b = detail::beta_below<detail::in_double>(failures_, repairs_, p, &complement);
         return complement > 0 ? from_odds(down_ / up_ * (b / complement)) : unavailability(1);
     }
 

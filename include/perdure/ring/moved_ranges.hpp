@@ -4,6 +4,7 @@
 #ifndef PERDURE_RING_MOVED_RANGES_HPP
 #define PERDURE_RING_MOVED_RANGES_HPP
 
+#include <perdure/ring/detail/changed_stretches.hpp>
 #include <perdure/ring/hash_ring.hpp>
 
 #include <algorithm>
@@ -69,7 +70,8 @@ inline void first_distinct(std::vector<ring_point> const& circle, std::size_t i,
  *  With `copies` above 1 a key is held by its first `copies` distinct nodes, and a range is listed
  *  once for each copy that passes to another node; passing between the copies of a key that stay is
  *  no movement. The nodes are matched by identity, so the rings need not be copies of one another;
- *  their hashers must agree. Complexity: O((points of both) * copies).
+ *  their hashers must agree. Complexity: O((points of both) * copies) at most. If the rings differ
+ *  in few points, O(nodes + those points * copies * points of a node).
  *
  *  What a node joining would take, before it joins:
  *  @code
@@ -84,8 +86,6 @@ std::vector<moved_range> moved_ranges(basic_hash_ring<Node, Hash> const& before,
                                       std::size_t copies = 1)
 {
     std::vector<moved_range> moves;
-    auto const old_points = before.points();
-    auto const new_points = after.points();
     auto const append = [&](std::uint64_t first, std::uint64_t last, node_index from,
                             node_index to) {
         // Continue a range of the same movement rather than begin another.
@@ -96,10 +96,10 @@ std::vector<moved_range> moved_ranges(basic_hash_ring<Node, Hash> const& before,
             }
         moves.push_back({first, last, from, to});
     };
-    if (old_points.empty() || new_points.empty() || copies == 0) {
+    if (before.empty() || after.empty() || copies == 0) {
         // Everything appears or disappears; ranges as the nodes of the other ring own them.
-        auto const& points = old_points.empty() ? new_points : old_points;
-        bool const appears = old_points.empty();
+        bool const appears = before.empty();
+        auto const points = (appears ? after : before).points();
         std::vector<node_index> owners;
         if (!points.empty() && copies != 0)
             detail::for_each_stretch(
@@ -115,12 +115,42 @@ std::vector<moved_range> moved_ranges(basic_hash_ring<Node, Hash> const& before,
 
     // The index in `before` of each node of `after`.
     std::vector<node_index> same(after.index_bound(), no_node);
-    for (auto n : after.indexes())
-        same[n] = before.index_of(after.node(n));
+    for (node_index n = 0; n != same.size(); ++n) {
+        if (after.points_of(n) == 0)
+            continue;
+        // In a changed copy most nodes keep their index, which saves the search.
+        bool const stays = n < before.index_bound() && before.points_of(n) != 0 &&
+                           before.node(n) == after.node(n);
+        same[n] = stays ? n : before.index_of(after.node(n));
+    }
 
-    std::vector<node_index> old_owners, new_owners, lost, gained;
     auto const old_count = (std::min)(copies, before.size());
     auto const new_count = (std::min)(copies, after.size());
+    std::vector<node_index> old_owners(old_count), new_owners(new_count), lost, gained;
+    auto const compare_owners = [&](std::uint64_t first, std::uint64_t last) {
+        lost.clear();
+        gained.clear();
+        for (auto n : new_owners)
+            if (std::find(old_owners.begin(), old_owners.end(), same[n]) == old_owners.end())
+                gained.push_back(n);
+        for (auto o : old_owners)
+            if (std::find_if(new_owners.begin(), new_owners.end(),
+                             [&](node_index n) { return same[n] == o; }) == new_owners.end())
+                lost.push_back(o);
+        for (std::size_t k = 0; k != (std::max)(lost.size(), gained.size()); ++k)
+            append(first, last, k < lost.size() ? lost[k] : no_node,
+                   k < gained.size() ? gained[k] : no_node);
+    };
+    if (auto const few = detail::changed_stretches(before, after, same, copies)) {
+        for (auto const [first, last] : *few) {
+            before.locate_distinct(last, old_owners);
+            after.locate_distinct(last, new_owners);
+            compare_owners(first, last);
+        }
+        return moves;
+    }
+    auto const old_points = before.points();
+    auto const new_points = after.points();
     detail::for_each_stretch(
         old_points, new_points,
         [&](std::uint64_t first, std::uint64_t last, std::size_t i, std::size_t j) {
@@ -131,18 +161,7 @@ std::vector<moved_range> moved_ranges(basic_hash_ring<Node, Hash> const& before,
             }
             detail::first_distinct(old_points, i, old_count, old_owners);
             detail::first_distinct(new_points, j, new_count, new_owners);
-            lost.clear();
-            gained.clear();
-            for (auto n : new_owners)
-                if (std::find(old_owners.begin(), old_owners.end(), same[n]) == old_owners.end())
-                    gained.push_back(n);
-            for (auto o : old_owners)
-                if (std::find_if(new_owners.begin(), new_owners.end(),
-                                 [&](node_index n) { return same[n] == o; }) == new_owners.end())
-                    lost.push_back(o);
-            for (std::size_t k = 0; k != (std::max)(lost.size(), gained.size()); ++k)
-                append(first, last, k < lost.size() ? lost[k] : no_node,
-                       k < gained.size() ? gained[k] : no_node);
+            compare_owners(first, last);
         });
     return moves;
 }
