@@ -29,17 +29,19 @@ done
 
 refresh_package_lists
 need_build_tools
-need_databases
-need /usr/include/dqlite.h libdqlite-dev
-need /usr/include/leveldb/db.h libleveldb-dev
-need /usr/include/libmemcached/memcached.h libmemcached-dev
-need /usr/include/lz4.h liblz4-dev
-need /usr/include/zstd.h libzstd-dev
-need /usr/include/openssl/evp.h libssl-dev
-need /usr/bin/redis-server redis-server
-need valgrind valgrind
-need go golang
-need etcd etcd-server
+if [[ ${names[*]} != calls ]]; then # That one has no peers.
+    need_databases
+    need /usr/include/dqlite.h libdqlite-dev
+    need /usr/include/leveldb/db.h libleveldb-dev
+    need /usr/include/libmemcached/memcached.h libmemcached-dev
+    need /usr/include/lz4.h liblz4-dev
+    need /usr/include/zstd.h libzstd-dev
+    need /usr/include/openssl/evp.h libssl-dev
+    need /usr/bin/redis-server redis-server
+    need valgrind valgrind
+    need go golang
+    need etcd etcd-server
+fi
 install_needed
 
 build=build/benchmarks

@@ -99,6 +99,7 @@ nav:
       - Further rules: docs/reference/further.md
       - All names: names.md
       - Benchmark results: benchmarks/RESULTS.md
+      - The cost of each call: benchmarks/calls.md
       - Changelog: CHANGELOG.md
   - Internals:
       - Architecture: docs/architecture.md
