@@ -68,7 +68,7 @@ public:
      */
     template <world_source<World> Source>
     basic_snapshot_store(Source&& source, std::string directory, snapshot_options options = {})
-        : engine_(detail::make_snapshot_engine(detail::erase_source<World>(std::forward<Source>(source)),
+        : engine_(detail::make_snapshot_engine(detail::erase_source_without_timers<World>(std::forward<Source>(source)),
                                                std::move(directory), std::move(options)))
     {
     }
@@ -83,7 +83,7 @@ public:
     template <world_source<World> Source, snapshot_backend Backend>
     basic_snapshot_store(Source&& source, Backend backend, snapshot_options options = {})
         : engine_(detail::make_snapshot_engine(
-              detail::erase_source<World>(std::forward<Source>(source)).apart(),
+              detail::erase_source_without_timers<World>(std::forward<Source>(source)).apart(),
               std::move(backend), std::move(options)))
     {
     }
