@@ -13,6 +13,7 @@
 #include <boost/unordered/unordered_flat_map.hpp>
 #include <boost/unordered/unordered_flat_set.hpp>
 
+#include <bit>
 #include <list>
 #include <random>
 
@@ -45,6 +46,11 @@ struct ragged_sink final : perdure::byte_sink {
 struct ticket {
     std::array<char, 3> code{};
     void serialize(auto& archive, unsigned) { archive& code; }
+};
+
+struct polygon {
+    std::array<padded, 8> corners{};
+    void serialize(auto& archive, unsigned) { archive& corners; }
 };
 
 struct named {
@@ -103,7 +109,25 @@ TEST_CASE("portable_archive: runs have the bytes and shapes of a writer that had
         shapes = perdure::crc32c(recorder.take_record(), shapes);
     }
     CHECK(archives == 0xe9ac120f);
-    CHECK(shapes == 0x66bba4e5);
+    // Where an array is not copied in one piece, a shape notes more of its numbers.
+    if (std::endian::native == std::endian::little && sizeof(long) == 8)
+        CHECK(shapes == 0x66bba4e5);
+}
+
+TEST_CASE("portable_archive: runs inside runs fill each buffer of the sink", "[snapshot][core]")
+{
+    struct paged_sink final : perdure::byte_sink {
+        std::span<std::byte> exchange(std::size_t filled) override
+        {
+            partly_filled += filled % page.size() != 0 ? 1 : 0;
+            return page;
+        }
+        std::array<std::byte, 4096> page{};
+        int partly_filled = 0;
+    } sink;
+    perdure::portable_oarchive out(sink);
+    out << std::vector<polygon>(200);
+    CHECK(sink.partly_filled == 0);
 }
 
 TEST_CASE("portable_archive: a bad bool in a run is refused", "[snapshot][core][format]")

@@ -628,7 +628,7 @@ private:
                      at = next_, end = end_) {
                     next_ = at;
                     end_ = at + window;
-                    hidden_ = static_cast<std::size_t>(end - end_);
+                    hidden_ += static_cast<std::size_t>(end - end_); // An outer run may hide some too.
                     put_members(*p++, version);
                     end_ += std::exchange(hidden_, 0);
                 }
