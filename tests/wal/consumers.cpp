@@ -10,6 +10,7 @@
 #include <perdure/wal.hpp>
 #include <perdure/wal/detail/write/log_keeping.hpp>
 #include <perdure/wal/metrics.hpp>
+#include <perdure/world/system_world.hpp>
 
 #include <boost/asio/io_context.hpp>
 
@@ -284,6 +285,26 @@ TEST_CASE("consumer: a directory that goes away takes no commit, and keeps its h
     CHECK(commit(1) == boost::system::errc::no_such_file_or_directory);
     std::filesystem::rename(d / "copy", d / "log");
     CHECK_THAT(commit(1).what(), Catch::Contains("was removed or replaced"));
+}
+
+TEST_CASE("consumer: a destroyed reader needs no executor for blocking work", "[wal][asio]")
+{
+    temporary_directory const d;
+    boost::asio::io_context io, blocking; // The second one could be destroyed before the reader.
+    perdure::wal log(io, {.directory = d.path(), .idle_seal_after = 0ms});
+    log.open();
+    log.append("first");
+    {
+        perdure::log_tailer reader(perdure::system_world(io, blocking.get_executor()),
+                                   {.directory = d.path()});
+        reader.async_next([](error_code ec) { CHECK(!ec); });
+        io.poll();
+        REQUIRE(blocking.poll() == 1);
+        io.poll();
+        REQUIRE(reader.next_position() == 2);
+    }
+    blocking.restart();
+    CHECK(blocking.poll() == 0);
 }
 
 TEST_CASE("consumer: a name has one owner, and bad input is refused", "[wal][sim]")

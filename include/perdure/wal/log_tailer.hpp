@@ -186,7 +186,7 @@ public:
 private:
     friend class basic_log_consumer<World>;
 
-    struct core : std::enable_shared_from_this<core> {
+    struct core {
         detail::any_world world;
         detail::any_world::timer timer{world};
         detail::file_watch<World> watch{world.get_executor()};
@@ -196,7 +196,6 @@ private:
         bool may_read = true;    // Only file jobs use it, once a consumer's constructor has ended.
         bool is_watched = false; // The system reports every note of the writer.
         time_point next_thorough_look = (time_point::min)();
-        bool has_read = false;
         bool busy = false;
         bool stopped = false;
 
@@ -234,10 +233,6 @@ private:
         {
             stopped = true;
             timer.cancel();
-            if (has_read && watch.stop())
-                world.file_job([me = this->shared_from_this()](detail::any_files&,
-                                                               error_code&) { me->watch.close(); },
-                               [](error_code) {});
         }
     };
 
@@ -260,7 +255,6 @@ private:
                 c.timer.expires_at(c.pace.next_read());
                 return c.timer.async_wait(std::move(*this));
             }
-            c.has_read = true;
             c.tail.set_large_reads(c.pace.is_gathering());
             bool const is_thorough = now >= c.next_thorough_look;
             if (is_thorough)

@@ -22,6 +22,7 @@
 
 #include <array>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <sys/inotify.h>
 #include <sys/statfs.h>
@@ -33,7 +34,7 @@ namespace perdure::detail {
 
 /* Wakes a reader when a file is written, if the World can do that. Otherwise the reader polls.
  *
- * renew(), drain() and close() belong in a file job, and the others on the executor while no such job runs.
+ * renew() and drain() belong in a file job, and the others on the executor while no such job runs.
  * It is a template, so only programs that watch a file compile it.
  */
 template <class World>
@@ -48,10 +49,6 @@ public:
     /// Calls `f()` after a write since drain(), unless cancel() comes first.
     void wait(auto) {}
     void cancel() {}
-    /// Ends the waits for good. Returns whether a file job should call close().
-    bool stop() { return false; }
-    /// Linux takes milliseconds for it. Otherwise the destructor does it.
-    void close() {}
 };
 
 #if defined(__linux__)
@@ -66,7 +63,18 @@ public:
     ~file_watch()
     {
         waiter_.reset();
-        close();
+        if (events_ < 0)
+            return;
+        // Linux takes milliseconds to close it, so the context's own thread does that. The reader's
+        // World may run its jobs on a pool that is gone by now.
+        try {
+            std::shared_ptr<void> owner(nullptr, [fd = events_](void*) { ::close(fd); });
+            if (context_.get())
+                make_system_world<World>(executor_).file_job(
+                    [owner = std::move(owner)](any_files&, error_code&) mutable { owner.reset(); },
+                    [](error_code) {});
+        } catch (...) { // Without memory or a thread, `owner` has closed it here.
+        }
     }
 
     bool renew(std::string const& path)
@@ -102,16 +110,6 @@ public:
         error_code ignored;
         if (auto* const w = waiter_ ? waiter_->get() : nullptr)
             w->cancel(ignored);
-    }
-    bool stop()
-    {
-        waiter_.reset();
-        return context_.get() != nullptr;
-    }
-    void close()
-    {
-        if (events_ >= 0)
-            ::close(std::exchange(events_, -1));
     }
 
 private:
