@@ -47,7 +47,7 @@ public:
     /// Forgets the writes so far. Call it before reading the file.
     void drain() {}
     /// Calls `f()` after a write since drain(), unless cancel() comes first.
-    void wait(auto) {}
+    void wait(auto const&) {}
     void cancel() {}
 };
 
