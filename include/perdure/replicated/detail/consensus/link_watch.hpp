@@ -49,6 +49,13 @@ public:
     {
         return leader == leader_ && slow_for_ >= patience_ && measurement_.result();
     }
+    /// Whether that leader has lately become slow alone, so that a quorum may soon reject it.
+    bool expects_rejection(ballot leader) const
+    {
+        return leader == leader_ && link_ == leader_link::slow_alone && !is_leader_rejected() &&
+               patience_ == patience && slow_for_ >= std::chrono::seconds(1) &&
+               slow_for_ < patience + patience / 4;
+    }
     rejection const& last_rejection() const { return rejection_; }
     /// Whether a quorum has rejected this member, and none since. It then campaigns last, because a
     /// link that is thin only for sending looks good while its member follows.

@@ -64,6 +64,13 @@ public:
         return election_timeout(leader) > shortest_ || is_slow(leader) ||
                (any() && measured_.round_trip(leader) == duration(0));
     }
+    /// Whether a measurement may soon choose that leader's successor, where a timeout could choose
+    /// another slow member. A very thin link delays responses for seconds, but keeps its connection.
+    bool awaits_rejection(ballot leader, pulse const& heartbeats) const
+    {
+        auto const* const r = heartbeats.find(leader.member);
+        return watch_.expects_rejection(leader) && is_connected(leader.member) && r && r->leads;
+    }
     link_watch& watch() noexcept { return watch_; }
     link_watch const& watch() const noexcept { return watch_; }
     adaptive_timeout const& measured() const noexcept { return measured_; }
@@ -207,7 +214,8 @@ private:
     leader_link judge_leader(standing const& s, time_point now)
     {
         auto const leader = s.leader.member;
-        if (!is_connected(leader) || !answers(s, leader, now))
+        if (!is_connected(leader) ||
+            (!answers(s, leader, now) && !awaits_rejection(s.leader, s.heartbeats)))
             return leader_link::unknown;
         auto const& report = *s.heartbeats.find(leader);
         if (s.leader != watch_.leader())

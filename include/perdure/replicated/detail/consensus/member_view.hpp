@@ -66,10 +66,15 @@ struct member_view {
         return r && (!r->reachable || connections.watch().rejects(known)) ? known : ballot();
     }
     bool is_strained() const { return connections.is_strained(election_timer.leader().member); }
+    bool awaits_rejection() const
+    {
+        return connections.awaits_rejection(election_timer.leader(), heartbeats);
+    }
     /// Whether this member still waits for a leader whose link is strained.
     bool keeps_leader(time_point now) const
     {
-        return is_strained() && election_timer.led(now) && !unreachable_leader();
+        return is_strained() && (election_timer.led(now) || awaits_rejection()) &&
+               !unreachable_leader();
     }
 
     /// The election timeout, or that of the link to this member if it is longer.

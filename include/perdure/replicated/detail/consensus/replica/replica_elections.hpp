@@ -46,7 +46,7 @@ public:
         if (s.role.leading() || s.outbox.stored_promise() < s.log.promised())
             return;
         auto const deadline = election_deadline(s);
-        if (now < deadline || !s.me().may_campaign())
+        if (now < deadline || !s.me().may_campaign() || s.me().awaits_rejection())
             return;
         if (s.is_excluded()) // It would campaign for ever, because it gets no further entries.
             return;
