@@ -676,6 +676,30 @@ TEST_CASE("slow links: the member with the fastest links succeeds a slow leader"
     CHECK(g.leaders.back() != 5);
 }
 
+TEST_CASE("slow links: a client keeps a connection that its burst may starve", "[replicated][sim]")
+{
+    auto const [bytes, silent, drops] = GENERATE(
+        table<std::size_t, member_id, int>({{200'000, 1, 0}, {100, 1, 1}, {200'000, 3, 3}}));
+    CAPTURE(bytes, silent);
+    int dropped = 0;
+    uneven_group g;
+    g.add_idle_machine("client");
+    g.machines.run_for(1ms);
+    replicated_client_options o{.members = g.listed};
+    o.network.on_event = [&dropped](peer_link_event const& e) {
+        dropped += e.kind == peer_link_event_kind::disconnected ? 1 : 0;
+    };
+    basic_replicated_client<byte_count, std::string, simulation::world> c(
+        g.machines.world_of("client"), o);
+    g.load(c, bytes, 500ms);
+    g.machines.run_for(1s);
+    for (member_id id = 1; id <= silent; ++id)
+        g.machines.block(g.name(id), "client");
+    g.machines.run_for(5s);
+    CHECK(dropped == drops);
+    g.is_loading = false;
+}
+
 TEST_CASE("slow links: a leader stays if no other would do better", "[replicated][sim]")
 {
     uneven_group g;

@@ -198,7 +198,7 @@ private:
                 welcomed(by, w);
         }
         if (next_sweep_ && now >= *next_sweep_)
-            sweep_queries(now);
+            sweep(now);
         // The queues may still be full of commands that have timed out.
         probes_.set_burst(bytes_in_flight_ >= burst_bytes || !full_until_.empty());
         resume_drained();
@@ -233,16 +233,21 @@ private:
         });
     }
 
+    /// Whether the leader's entries may fill its link, so that TCP starves its answers for seconds.
+    /// Without a second connection, the client's own network has more likely failed.
+    bool may_starve() const { return bytes_in_flight_ >= burst_bytes && readers_.size() > 1; }
+
     /// Drops the cancelled queries. The others keep their connections, because an answer would be
-    /// lost with its connection, and the query would run again.
-    void sweep_queries(time_point now)
+    /// lost with its connection, and the query would run again. So do the commands of a burst.
+    void sweep(time_point now)
     {
         next_sweep_.reset();
         for (auto at = requests_.begin(); at != requests_.end();) {
             auto const& [number, r] = *at++;
-            if (r.asked.empty())
+            bool const is_in_burst = r.bytes != 0 && may_starve();
+            if (r.asked.empty() && !is_in_burst)
                 continue;
-            if (r.is_wanted()) {
+            if (is_in_burst || r.is_wanted()) {
                 next_sweep_ = after(now, sweep_interval);
                 for (auto const member : calls_.computing(number, probes_))
                     peers_->tolerate_silence(member, patience_);
@@ -303,6 +308,8 @@ private:
             full_until_[to] = peers_->progress(to, 0).queued;
         else if (!ec)
             set_bytes(r, record.size());
+        if (!next_sweep_ && may_starve())
+            next_sweep_ = after(world_.now(), sweep_interval);
         return ec;
     }
     void set_bytes(request& r, std::size_t bytes)
@@ -523,7 +530,7 @@ private:
     id_map<member_id, std::uint64_t> full_until_;
     /// For each member that has sent a welcome: the numbers that wait for room in its connection.
     id_map<member_id, std::vector<std::uint64_t>> cancels_;
-    std::optional<time_point> next_sweep_; ///< When to look for cancelled queries.
+    std::optional<time_point> next_sweep_; ///< When sweep() is due.
     std::shared_ptr<peer_engine> peers_;
     id_map<member_id, member_reads> readers_; ///< Of the members that get requests.
     std::set<member_id> greeted_;             ///< They have not answered our last hello.
