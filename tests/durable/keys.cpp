@@ -1,6 +1,7 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
+#include "discount.hpp"
 #include "support/catch.hpp"
 #include "support/hex.hpp"
 #include "support/seeds.hpp"
@@ -16,7 +17,6 @@
 #include <boost/asio/error.hpp>
 #include <boost/asio/post.hpp>
 #include <boost/serialization/access.hpp>
-#include <boost/serialization/version.hpp>
 #include <boost/system/system_error.hpp>
 
 #include <chrono>
@@ -187,10 +187,7 @@ std::vector<std::byte> without_tombstone(perdure::detail::durable_record r, put 
     return encode_durable_record(r);
 }
 
-struct discount {
-    double share = 0;
-    void serialize(auto& archive, unsigned) { archive& share; }
-};
+using keys_test::discount;
 
 struct coupon_book {
     std::unordered_set<long> all;
@@ -233,8 +230,14 @@ struct till {
 /// As a hash table of another library, which has its own function.
 struct other_table {
     using hasher = void;
+    using key_equal = void;
     std::vector<long> elements;
     void serialize(auto& archive, unsigned) { archive& elements; }
+};
+
+/// No table, but a possible key of one.
+struct hashable_put : put {
+    struct hasher {};
 };
 
 struct linked_node {
@@ -257,8 +260,6 @@ struct talkative {
 };
 
 } // namespace
-
-BOOST_CLASS_VERSION(discount, 1)
 
 TEST_CASE("keys: a command takes effect once for as long as its key is remembered",
           "[durable][sim]")
@@ -462,6 +463,7 @@ TEST_CASE("keys: the order of an unordered container does not count, but all els
 
     using perdure::detail::sorted_bytes;
     CHECK(!sorted_bytes(put{1, 2}));
+    CHECK(!sorted_bytes(hashable_put{{1, 2}})); // Its sorted bytes would equal those of {2, 1}.
     CHECK((sorted_bytes(other_table{{1, 2}}).value() == sorted_bytes(other_table{{2, 1}})));
     CHECK((sorted_bytes(other_table{{1, 2}}).value() != sorted_bytes(other_table{{1, 3}})));
     linked_node cycle;

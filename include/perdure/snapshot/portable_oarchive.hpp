@@ -640,7 +640,7 @@ private:
     template <class T>
     BOOST_FORCEINLINE void put_members(T const& v, unsigned version)
     {
-        if constexpr (requires { typename T::hasher; })
+        if constexpr (requires { typename T::hasher; } && requires { typename T::key_equal; })
             if (sorts_unordered())
                 return put_sorted_bytes(v);
         if constexpr (detail::has_own_bytes<T>)
