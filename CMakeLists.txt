@@ -1,5 +1,5 @@
 # Consumers need CMake 3.16; the tests, examples and benchmarks need 3.25.
-cmake_minimum_required(VERSION 3.16...3.31)
+cmake_minimum_required(VERSION 3.16...4.4)
 
 # No language: installing headers needs no compiler.
 project(perdure

@@ -1,5 +1,10 @@
 # What only our own tests, examples and benchmarks use. Nothing here reaches a consumer.
-set(CMAKE_CXX_STANDARD 20)
+# The headers promise C++20, so the other compilers check that standard, and GCC 16 checks the newest.
+if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 16)
+  set(CMAKE_CXX_STANDARD 23)
+else()
+  set(CMAKE_CXX_STANDARD 20)
+endif()
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
 set(CMAKE_CXX_SCAN_FOR_MODULES OFF) # There are none, and newer CMakes would read every file twice.
@@ -128,7 +133,7 @@ if(precompiled_suffix)
     separate_arguments(flags NATIVE_COMMAND "${CMAKE_CXX_FLAGS}")
     add_custom_command(OUTPUT ${sum} DEPENDS ${header} DEPFILE ${sum}.d VERBATIM COMMAND_EXPAND_LISTS
       COMMAND ${CMAKE_CXX_COMPILER} ${flags} "-D$<JOIN:$<TARGET_PROPERTY:${headers},COMPILE_DEFINITIONS>,;-D>"
-        "-I$<JOIN:$<TARGET_PROPERTY:${headers},INCLUDE_DIRECTORIES>,;-I>" -std=c++20 -w -E -P -dD
+        "-I$<JOIN:$<TARGET_PROPERTY:${headers},INCLUDE_DIRECTORIES>,;-I>" -std=c++${CMAKE_CXX_STANDARD} -w -E -P -dD
         -x c++ ${header} -o ${sum} -MD -MF ${sum}.d -MT ${sum})
     target_sources(${headers} PRIVATE ${sum})
   endforeach()
