@@ -27,8 +27,8 @@ obvious = {
 
 
 def commented(node):
-    return any(("".join(d.itertext()).strip()) for d in (node.find("briefdescription"), node.find("detaileddescription"))
-               if d is not None) or bool("".join((node.find("inbodydescription") or ElementTree.Element("x")).itertext()).strip())
+    return any("".join(d.itertext()).strip() for d in map(node.find, ("briefdescription", "detaileddescription", "inbodydescription"))
+               if d is not None)
 
 
 def text_of(node):

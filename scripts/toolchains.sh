@@ -1,6 +1,6 @@
 # Copyright (c) 2026 The perdure authors
 # SPDX-License-Identifier: BSL-1.0
-# Sourced by the checks that need newer tools than Debian has. It installs them from conda-forge, with micromamba.
+# Sourced by the checks that need newer tools than Debian has. It installs them from conda-forge with micromamba, or from PyPI.
 # The README's commands never use this file.
 
 toolchains=${XDG_CACHE_HOME:-$HOME/.cache}/perdure/toolchains
@@ -19,6 +19,18 @@ conda_packages() {
     micromamba create --yes --quiet --prefix "$prefix" --override-channels --channel conda-forge "$@" >&2 ||
         { echo "installing $* failed; see the lines above" >&2; exit 3; }
     echo "$*" >"$prefix/perdure-packages"
+}
+
+# python_packages <name> <packages...>: the same from PyPI, in a virtual environment. Another Python gets a new environment.
+python_packages() {
+    local prefix=$toolchains/$1 wanted
+    shift
+    wanted="$(python3 --version) $*"
+    if [[ -e $prefix/perdure-packages && $(<"$prefix/perdure-packages") == "$wanted" ]]; then return; fi
+    echo "installing $* in $prefix" >&2
+    { python3 -m venv --clear "$prefix" && "$prefix/bin/pip" install --quiet --disable-pip-version-check --no-compile "$@"; } >&2 ||
+        { echo "installing $* failed; see the lines above" >&2; exit 3; }
+    echo "$wanted" >"$prefix/perdure-packages"
 }
 
 # Sets $newest, the prefix of the newest Boost, CMake, Catch2 and other libraries, and $newest_gcc, the path of the newest g++.
@@ -82,14 +94,6 @@ need_prometheus() {
 # Sets $zig, the path of zig. It is a Clang that brings the C and C++ libraries of other systems, including Apple's headers.
 # Its makers publish it on PyPI. The caller installs python3-venv.
 need_zig() {
-    local version=0.17.0
-    local prefix=$toolchains/zig-$version
-    zig=$prefix/bin/zig
-    if [[ -x $zig ]]; then return; fi
-    echo "installing zig $version in $prefix" >&2
-    {
-        python3 -m venv --clear "$prefix" &&
-            "$prefix/bin/pip" install --quiet --no-compile --only-binary :all: "ziglang==$version" &&
-            ln -s "$prefix"/lib/python3*/site-packages/ziglang/zig "$zig"
-    } >&2 || { echo "installing zig $version failed; see the lines above" >&2; exit 3; }
+    python_packages zig ziglang==0.17.1
+    zig=$(echo "$toolchains"/zig/lib/python3*/site-packages/ziglang/zig)
 }

@@ -42,7 +42,7 @@ def snapshots(rows: Rows) -> Iterator[Figure]:
     for shape, title in shapes.items():
         for verb, column in ("saving", 3), ("loading", 5):
             times = {row[2]: float(row[column]) for row in rows if row[:2] == [shape, "warm"]}
-            peers = {name: times[name] for name in ("cereal", "bitcode", "rkyv") if name in times}
+            peers: dict[str, float] = {name: times[name] for name in ("cereal", "bitcode", "rkyv") if name in times}
             figures.append(Figure(f"{verb} {title}", "ms", times["perdure"], peers, times.get("floor", times.get("bare loop"))))
     for rank, figure in ("best", max(figures, key=Figure.advantage)), ("worst", min(figures, key=Figure.advantage)):
         yield figure._replace(what=f"{rank}: {figure.what}")

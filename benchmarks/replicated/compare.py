@@ -20,11 +20,9 @@ from collections.abc import Callable, Iterable
 from contextlib import ExitStack
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import TypeVar
 
 from members import BUILD, Contender, Disturbed, Run, started, wait_until
 
-T = TypeVar("T")
 Runs = dict[tuple[Contender, int, int], list[Run]]  # By contender, number of groups, and commands in flight.
 ROWS = {f"{size}x{n}": (size, n) for size, n in ((256, 1), (256, 64), (256, 1024), (65536, 64))}  # Bytes, and commands in flight.
 TURN_BYTES = 4 * 64 << 20  # Of commands, for each group. A snapshot is due after 64 MiB; hashicorp/raft checks that every 1 to 2 s.
@@ -113,7 +111,7 @@ def print_header(*cells: str) -> None:
     print("|---" * len(cells) + "|")
 
 
-def retried(measurement: Callable[[], T]) -> T:
+def retried[T](measurement: Callable[[], T]) -> T:
     for _ in range(3):
         try:
             return measurement()

@@ -32,6 +32,7 @@ markdown_extensions:
 not_in_nav: |
   /LICENSE.md
   /conanfile.py.md
+  /benchmarks/calls.cpp.md
   /benchmarks/replicated/
   /include/
   /examples/

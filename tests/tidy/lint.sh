@@ -73,9 +73,16 @@ if [[ -n $fix ]]; then
 fi
 
 # Each release of these tools finds something new, so their versions are fixed.
-conda_packages lint clang-22=22.1.0 clang-tools=22.1.0 ruff=0.16.9 mypy=2.3.0
-PATH=$toolchains/lint/bin:$PATH
-if (( ${#cpp[@]} )); then need_zig; export ZIG=$zig; fi # Its headers serve the code for macOS.
+if (( ${#python[@]} )); then
+    python_packages python-lint ruff==0.17.9 mypy==2.5.0
+    PATH=$toolchains/python-lint/bin:$PATH
+fi
+if (( ${#cpp[@]} )); then
+    conda_packages clang-tidy clang-22=22.1.0 clang-tools=22.1.0
+    PATH=$toolchains/clang-tidy/bin:$PATH
+    need_zig # Its headers serve the code for macOS.
+    export ZIG=$zig
+fi
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
@@ -86,8 +93,11 @@ is_test() {
 
 # mypy takes one script at a time, because scripts in different directories have the same name.
 check_types() {
-    local script status=0
-    for script; do mypy --config-file .mypy.ini --cache-dir "$work/mypy" --no-error-summary "$script" || status=1; done
+    local script older status=0
+    for script; do
+        case $script in benchmarks/* | scripts/* | tests/system/network/*) older=() ;; *) older=(--python-version 3.11) ;; esac # See .ruff.toml.
+        mypy --config-file .mypy.ini "${older[@]}" --cache-dir "$work/mypy" --no-error-summary "$script" || status=1
+    done
     return $status
 }
 

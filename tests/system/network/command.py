@@ -12,9 +12,6 @@ import subprocess
 import sys
 import tempfile
 from collections.abc import Callable, Iterable
-from typing import TypeVar
-
-Result = TypeVar("Result")
 
 EXIT_STATUS = """It needs root and /dev/net/tun, and its traffic stays in its own network namespaces. Data and logs go to $TMPDIR.
 Exit status: 0 passed, 1 failed, 2 wrong usage, 3 a package is missing, 77 skipped, because this machine cannot provide the hosts."""
@@ -54,7 +51,7 @@ def programs_in(given: pathlib.Path | None, parser: argparse.ArgumentParser, *na
     return directory
 
 
-def in_new_directory(work: Callable[[], Result], keep: bool) -> Result:
+def in_new_directory[Result](work: Callable[[], Result], keep: bool) -> Result:
     directory = tempfile.mkdtemp(prefix="perdure-network-")
     try:
         with contextlib.chdir(directory):
@@ -69,7 +66,7 @@ def in_new_directory(work: Callable[[], Result], keep: bool) -> Result:
     return result
 
 
-def in_own_process(work: Callable[[], Result], keep: bool) -> Result:
+def in_own_process[Result](work: Callable[[], Result], keep: bool) -> Result:
     """Gives `work` a process, which may become a host, and a directory, which stays after a failure or with `keep`."""
     with concurrent.futures.ProcessPoolExecutor(1, max_tasks_per_child=1) as pool:
         return pool.submit(in_new_directory, work, keep).result()

@@ -12,10 +12,10 @@ from operating import wait_until
 from service import CLIENT, Service
 
 DELAYS = 0.05, 0.15, 0.25  # In seconds, each way.
-FAULTS: dict[str, Callable[["Strike"], None]] = {}
+FAULTS: dict[str, Callable[[Strike], None]] = {}
 
 
-def fault(apply: Callable[["Strike"], None]) -> Callable[["Strike"], None]:
+def fault(apply: Callable[[Strike], None]) -> Callable[[Strike], None]:
     FAULTS[apply.__name__.replace("_", "-")] = apply
     return apply
 

@@ -5,7 +5,6 @@
 As a program, it exits with 77 if this machine cannot provide such hosts.
 """
 
-import ctypes
 import fcntl
 import itertools
 import os
@@ -21,7 +20,6 @@ from collections.abc import Iterable, Sequence
 HOSTS = range(8)
 BYTES_IN_MBIT = 125_000
 
-CLONE_NEWNS, CLONE_NEWNET = 0x20000, 0x40000000
 TUNSETIFF, IFF_TUN, IFF_NO_PI, IFF_VNET_HDR = 0x400454CA, 0x1, 0x1000, 0x4000
 TUNSETOFFLOAD, TUN_F_CSUM, TUN_F_TSO4 = 0x400454D0, 0x1, 0x2
 RESET = "ss --kill --tcp --numeric --no-header state established dst 10.77.0.0/16"
@@ -34,14 +32,9 @@ def run(command: str) -> str:
     return done.stdout
 
 
-def unshare(flags: int) -> None:
-    if ctypes.CDLL(None, use_errno=True).unshare(flags):
-        raise OSError(f"unshare: {os.strerror(ctypes.get_errno())}")
-
-
 def become_host(address: str) -> int:
     """Moves this thread into a new network namespace, and returns the descriptor of its device."""
-    unshare(CLONE_NEWNET)
+    os.unshare(os.CLONE_NEWNET)
     device = os.open("/dev/net/tun", os.O_RDWR | os.O_NONBLOCK)
     fcntl.ioctl(device, TUNSETIFF, struct.pack("16sH22x", b"wire", IFF_TUN | IFF_NO_PI | IFF_VNET_HDR))
     fcntl.ioctl(device, TUNSETOFFLOAD, TUN_F_CSUM | TUN_F_TSO4)
@@ -52,7 +45,7 @@ def become_host(address: str) -> int:
 
 def use_only_name_server(address: str) -> None:
     """The machine's own resolvers listen on Unix sockets, which a network namespace does not hide."""
-    unshare(CLONE_NEWNS)
+    os.unshare(os.CLONE_NEWNS)
     run("mount --make-rprivate /")
     for name, text in ("resolv.conf", f"nameserver {address}\n"), ("nsswitch.conf", "hosts: dns\n"):
         pathlib.Path(name).write_text(text)
