@@ -52,6 +52,7 @@ UNITS = [
     Unit("the search", r"tests/search/"),
     Unit("ordinary days", r"tests/month/"),
     Unit("other tests", r"tests/(?!fuzz/|released/|system/)"),
+    Unit("the benchmark of snapshots", r"benchmarks/snapshot"),
     Unit("programs", r""),
 ]
 

@@ -547,7 +547,7 @@ private:
     template <class T>
     static T& as_lvalue(T&& value)
     {
-        return value;
+        return static_cast<T&>(value); // C++23 would return the name as an rvalue.
     }
 
     template <class T, class... Params, class... Args>
