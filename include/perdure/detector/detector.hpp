@@ -65,10 +65,8 @@ class basic_detector {
     static_assert(estimator<Estimator>,
                   "Estimator has to be copyable, constructible from its options_type, and to have handle_heartbeat, "
                   "deadline, level, threshold, samples, reset, options and set_options; see the concept estimator");
-    static_assert(std::same_as<World, system_world> || requires {
-        typename World::timer;
-        typename World::datagram_socket;
-    }, "a detector needs a World with time and datagrams");
+    static_assert(detail::brings_timers<World> && detail::brings_datagrams<World>,
+                  "a detector needs a World with time and datagrams");
 
     using engine = detail::detector_engine;
 

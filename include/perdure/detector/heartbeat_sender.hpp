@@ -73,10 +73,8 @@ boot_id make_boot_id(World const& world)
  */
 template <class World>
 class basic_heartbeat_sender {
-    static_assert(std::same_as<World, system_world> || requires {
-        typename World::timer;
-        typename World::datagram_socket;
-    }, "a sender needs a World with time and datagrams");
+    static_assert(detail::brings_timers<World> && detail::brings_datagrams<World>,
+                  "a sender needs a World with time and datagrams");
 
 public:
     using executor_type = typename detail::executor_of_world<World>::type;

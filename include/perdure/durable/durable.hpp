@@ -87,10 +87,8 @@ struct durable_access {
  */
 template <class State, class Command, class World, class Codec>
 class basic_durable : public basic_kept_state<State, Command, World, Codec> {
-    static_assert(std::same_as<World, system_world> || requires {
-        typename World::files;
-        typename World::timer;
-    }, "durable state needs a World with files and time");
+    static_assert(detail::brings_files<World> && detail::brings_timers<World>,
+                  "durable state needs a World with files and time");
 
 public:
     /// Touches nothing. Throws std::invalid_argument naming field, value and rule.

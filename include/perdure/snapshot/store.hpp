@@ -54,8 +54,7 @@ namespace perdure {
  */
 template <class World>
 class basic_snapshot_store {
-    static_assert(std::same_as<World, system_world> || requires { typename World::files; },
-                  "a snapshot store needs a World with files");
+    static_assert(detail::brings_files<World>, "a snapshot store needs a World with files");
 
     using engine = detail::snapshot_engine;
 

@@ -30,6 +30,18 @@ concept real_source =
         } -> std::convertible_to<boost::asio::any_io_executor>;
     });
 
+// The system's World may be incomplete here. A concept does not look into it, as `||` in an expression would.
+template <class World>
+concept brings_timers = std::same_as<World, system_world> || requires { typename World::timer; };
+template <class World>
+concept brings_files = std::same_as<World, system_world> || requires { typename World::files; };
+template <class World>
+concept brings_datagrams =
+    std::same_as<World, system_world> || requires { typename World::datagram_socket; };
+template <class World>
+concept brings_entropy =
+    std::same_as<World, system_world> || requires(World const& w) { w.entropy(); };
+
 } // namespace detail
 
 /** The first argument of a driver's constructor: an execution context, an executor, or a World.
