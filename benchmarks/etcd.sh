@@ -17,11 +17,12 @@ case $1 in
 install)
     cd "$root"
     source scripts/system.sh
+    source scripts/toolchains.sh
     refresh_package_lists
     need etcd etcd-server
-    need go golang
     install_needed
     if [[ ! -x $client ]]; then
+        need_go
         say "building etcd's benchmark client"
         mkdir -p "$(dirname "$client")"
         cd "$(dirname "$client")"

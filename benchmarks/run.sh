@@ -39,7 +39,6 @@ if [[ ${names[*]} != calls ]]; then # That one has no peers.
     need /usr/include/openssl/evp.h libssl-dev
     need /usr/bin/redis-server redis-server
     need valgrind valgrind
-    need go golang
     need etcd etcd-server
 fi
 install_needed

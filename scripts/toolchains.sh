@@ -1,6 +1,6 @@
 # Copyright (c) 2026 The perdure authors
 # SPDX-License-Identifier: BSL-1.0
-# Sourced by the checks that need newer tools than Debian has. It installs them from conda-forge with micromamba, or from PyPI.
+# Sourced by the checks that need newer tools than Debian has. It installs most from conda-forge with micromamba, or from PyPI.
 # The README's commands never use this file.
 
 toolchains=${XDG_CACHE_HOME:-$HOME/.cache}/perdure/toolchains
@@ -55,11 +55,24 @@ need_lts_gcc() {
     lts_gcc=$lts/bin/x86_64-conda-linux-gnu-g++
 }
 
-# Puts a Go on PATH that can fetch the version which a module asks for. Debian 12's cannot.
-need_go() {
-    if [[ $(go env GOTOOLCHAIN 2>/dev/null) == *auto ]]; then return; fi
-    conda_packages go go-nocgo
-    export PATH=$toolchains/go/bin:$PATH
+# require <name> <least version> <command that prints its version...>: for the languages that you install yourself.
+require() {
+    local name=$1 least=$2 printed
+    shift 2
+    if printed=$("$@" 2>/dev/null) && [[ $printed =~ [0-9]+(\.[0-9]+)* ]] && sort -C -V <<<"$least"$'\n'"${BASH_REMATCH[0]}"; then return; fi
+    echo "This needs $name $least or newer on PATH, but '$*' ${printed:+printed }${printed:-failed}" | head -n 1 >&2
+    exit 3
+}
+
+need_go() { require Go 1.27 go version; }
+need_rust() { require Rust 1.100 cargo --version; }
+need_maven() { need_java; require Maven 3.10 mvn --batch-mode --version; }
+
+# Also sets JAVA_HOME. Without it, Hadoop's containers would run /bin/java, which may be older.
+need_java() {
+    require Java 25 javac --version
+    JAVA_HOME=$(java -XshowSettings:properties --version 2>&1 | sed -n 's/^ *java\.home = //p')
+    export JAVA_HOME
 }
 
 # Sets $newest_etcd, the path of the newest etcd. It is built from its Go module, because conda-forge's is older than Debian's.

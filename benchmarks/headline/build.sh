@@ -31,10 +31,7 @@ build_go() {
 
 # build_rust <directory> <file>
 build_rust() {
-    if ! command -v cargo >/dev/null; then
-        conda_packages rust rust
-        PATH=$toolchains/rust/bin:$PATH
-    fi
+    need_rust
     say "building $2"
     cargo build --quiet --release --locked --manifest-path "benchmarks/$1/Cargo.toml" --target-dir "$build/rust"
     cp "$build/rust/release/$2" "$build/benchmarks"

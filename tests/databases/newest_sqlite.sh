@@ -5,7 +5,8 @@
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 source scripts/system.sh
-need cargo cargo
+source scripts/toolchains.sh
+need_rust
 need_build_tools
 need_test_tools
 install_needed
@@ -15,7 +16,7 @@ work=$PWD/build/sqlite-$sqlite
 if [[ ! -e $work/sqlite3.o ]]; then
     mkdir -p "$work/src"
     touch "$work/src/lib.rs"
-    printf '[package]\nname = "fetch"\nversion = "0.0.0"\n[dependencies]\n%s = "=%s"\n' $crate $version >"$work/Cargo.toml"
+    printf '[package]\nname = "fetch"\nversion = "0.0.0"\nedition = "2024"\n[dependencies]\n%s = "=%s"\n' $crate $version >"$work/Cargo.toml"
     cargo vendor --quiet --respect-source-config --manifest-path "$work/Cargo.toml" "$work/vendor" >/dev/null
     cp "$work/vendor/$crate/sqlite3/"sqlite3.[ch] "$work"
     "${CC:-cc}" -O0 -DSQLITE_ENABLE_{FTS3,FTS4,FTS5,RTREE,PREUPDATE_HOOK,SESSION,COLUMN_METADATA,DBSTAT_VTAB,MATH_FUNCTIONS} \

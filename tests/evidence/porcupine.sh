@@ -4,6 +4,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 source scripts/system.sh
+source scripts/toolchains.sh
 
 seeds=${1:-100}
 if [[ ! $seeds =~ ^[1-9][0-9]*$ ]]; then
@@ -16,8 +17,8 @@ USAGE
     if [[ $seeds == --help || $seeds == -h ]]; then exit 0; else exit 2; fi
 fi
 
+need_go
 refresh_package_lists
-need go golang-go
 need /etc/ssl/certs/ca-certificates.crt ca-certificates
 install_needed
 tests/evidence/bugs.sh build --search search/linearizability ${PERDURE_JOBS:+--jobs "$PERDURE_JOBS"}

@@ -1,6 +1,6 @@
 module perdure/benchmarks/ring/go
 
-go 1.25.0
+go 1.27.0
 
 require (
 	github.com/buraksezer/consistent v1.1.0

@@ -4,6 +4,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/../../.."
 source scripts/system.sh
+source scripts/toolchains.sh
 source examples/3_advanced/batch/common.sh
 
 if [[ ${1:-} == --help || ${1:-} == -h ]]; then
@@ -13,10 +14,8 @@ result has to be that of one process alone. Gets Hadoop 3.5 (110 MB) by Maven, i
 USAGE
     exit 0
 fi
+need_maven
 prepare "${1:-400}"
-need javac default-jdk-headless
-need mvn maven
-install_needed
 if [[ ! -d build/hadoop/lib ]]; then
     say "getting Hadoop"
     mvn -q -f examples/3_advanced/batch/pom.xml dependency:copy-dependencies -DoutputDirectory="$PWD/build/hadoop/lib"

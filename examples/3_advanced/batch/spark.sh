@@ -4,6 +4,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/../../.."
 source scripts/system.sh
+source scripts/toolchains.sh
 source examples/3_advanced/batch/common.sh
 
 if [[ ${1:-} == --help || ${1:-} == -h ]]; then
@@ -13,8 +14,8 @@ one process alone. Installs Spark 4.3 (490 MB) in build/spark.
 USAGE
     exit 0
 fi
+need_java
 prepare "${1:-400}"
-need java default-jre-headless
 if ! python3 -c 'import ensurepip' 2>/dev/null; then perdure_packages+=(python3-venv); fi
 install_needed
 if [[ ! -x build/spark/bin/spark-submit ]]; then

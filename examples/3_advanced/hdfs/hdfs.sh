@@ -4,6 +4,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/../../.."
 source scripts/system.sh
+source scripts/toolchains.sh
 
 if [[ ${1:-} == --help || ${1:-} == -h ]]; then
     cat <<'USAGE'
@@ -12,10 +13,9 @@ killed, and so is the program. What was saved has to be there. Gets HDFS 3.5 (10
 USAGE
     exit 0
 fi
+need_maven
 need g++ g++
 need curl curl
-need java default-jre-headless
-need mvn maven
 need /usr/include/xxhash.h libxxhash-dev
 need_boost
 refresh_package_lists

@@ -35,8 +35,8 @@ var cells = porcupine.Model{
 		}
 		return parts
 	},
-	Init: func() interface{} { return uint64(0) },
-	Step: func(state, input, output interface{}) (bool, interface{}) {
+	Init: func() any { return uint64(0) },
+	Step: func(state, input, output any) (bool, any) {
 		r := input.(request)
 		fits := !r.answered || output == state
 		if r.put {

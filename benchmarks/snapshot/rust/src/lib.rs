@@ -5,7 +5,7 @@
 
 use rkyv::{rancor::Panic, util::AlignedVec};
 use rustc_hash::FxHashMap;
-use std::ffi::{c_char, CStr};
+use std::ffi::{CStr, c_char};
 use std::{any::Any, fs, hint::black_box, io::Read, io::Write, rc::Rc};
 
 macro_rules! serializable {
@@ -92,20 +92,20 @@ macro_rules! with_rkyv {
 }
 
 unsafe fn text<'a>(p: *const c_char) -> &'a str {
-    CStr::from_ptr(p).to_str().unwrap()
+    unsafe { CStr::from_ptr(p) }.to_str().unwrap()
 }
 
 /// Null if the library cannot save the shape.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn peer_make(library: *const c_char, shape: *const c_char, count: u64) -> Option<Box<Peer>> {
-    let is_rkyv = text(library) == "rkyv";
+    let is_rkyv = unsafe { text(library) } == "rkyv";
     let all = (0..count).map(bits);
     macro_rules! either {
         ($type:ty, $value:expr) => {
             if is_rkyv { with_rkyv!($type, $value) } else { with_bitcode::<$type>($value) }
         };
     }
-    Some(Box::new(match text(shape) {
+    Some(Box::new(match unsafe { text(shape) } {
         "structs" => either!(Vec<Point>, all.map(point).collect()),
         "doubles" => either!(Vec<f64>, all.map(|r| r as f64 / 3.0).collect()),
         "strings" => either!(FxHashMap<u64, User>, all.map(|r| (r, user(r))).collect()),
@@ -125,20 +125,20 @@ pub unsafe extern "C" fn peer_make(library: *const c_char, shape: *const c_char,
 }
 
 /// The caller syncs and renames the file.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn peer_save(peer: &Peer, path: *const c_char) {
-    (peer.save)(text(path));
+    (peer.save)(unsafe { text(path) });
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn peer_load(peer: &mut Peer, path: *const c_char) {
-    peer.loaded = Some(black_box((peer.load)(text(path))));
+    peer.loaded = Some(black_box((peer.load)(unsafe { text(path) })));
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub extern "C" fn peer_forget(peer: &mut Peer) {
     peer.loaded = None;
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub extern "C" fn peer_free(_: Box<Peer>) {}

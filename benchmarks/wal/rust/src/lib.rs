@@ -3,7 +3,7 @@
 
 //! okaywal and raft-engine behind a C interface, so that benchmark_wal can run them by turns with perdure.
 
-use std::ffi::{c_char, CStr};
+use std::ffi::{CStr, c_char};
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use okaywal::{LogVoid, WriteAheadLog};
@@ -32,10 +32,10 @@ thread_local! {
 
 /// # Safety
 /// Both arguments are C strings.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn peer_open(name: *const c_char, directory: *const c_char) -> Box<Peer> {
-    let dir = CStr::from_ptr(directory).to_str().unwrap().to_owned();
-    Box::new(if CStr::from_ptr(name).to_bytes() == b"okaywal" {
+    let dir = unsafe { CStr::from_ptr(directory) }.to_str().unwrap().to_owned();
+    Box::new(if unsafe { CStr::from_ptr(name) } == c"okaywal" {
         Peer::Okaywal(WriteAheadLog::recover(dir, LogVoid).unwrap())
     } else {
         // The benchmark's records are all alike, so compression would be no equal work.
@@ -48,9 +48,9 @@ pub unsafe extern "C" fn peer_open(name: *const c_char, directory: *const c_char
 ///
 /// # Safety
 /// `record` points to `size` bytes.
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub unsafe extern "C" fn peer_append(peer: &Peer, record: *const u8, size: usize, count: usize) {
-    let record = std::slice::from_raw_parts(record, size);
+    let record = unsafe { std::slice::from_raw_parts(record, size) };
     match peer {
         Peer::Okaywal(log) => {
             let mut entry = log.begin_entry().unwrap();
@@ -72,7 +72,7 @@ pub unsafe extern "C" fn peer_append(peer: &Peer, record: *const u8, size: usize
     }
 }
 
-#[no_mangle]
+#[unsafe(no_mangle)]
 pub extern "C" fn peer_close(peer: Box<Peer>) {
     if let Peer::Okaywal(log) = *peer {
         log.shutdown().unwrap();
