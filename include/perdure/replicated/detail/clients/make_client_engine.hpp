@@ -145,6 +145,8 @@ private:
 
     /// A waiter_queue does not report cancellations, so the client looks this often.
     static constexpr std::chrono::milliseconds sweep_interval{100};
+    /// A connection that is silent for longer has failed. While it lasts, new calls wait for it too.
+    static constexpr std::chrono::nanoseconds starvation_max = std::chrono::seconds(10);
     /// Shared connections do not report that a send queue has drained.
     static constexpr std::chrono::milliseconds drain_interval{5};
 
@@ -250,7 +252,8 @@ private:
             if (is_in_burst || r.is_wanted()) {
                 next_sweep_ = after(now, sweep_interval);
                 for (auto const member : calls_.computing(number, probes_))
-                    peers_->tolerate_silence(member, patience_);
+                    peers_->tolerate_silence(
+                        member, is_in_burst ? (std::min)(patience_, starvation_max) : patience_);
             } else {
                 calls_.cancel(number);
                 end(number, asio::error::operation_aborted, {});
