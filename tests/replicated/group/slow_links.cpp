@@ -146,8 +146,9 @@ public:
         simulation::duration slowest{};
     };
 
-    explicit uneven_group(member_id voters = 3, simulation::duration lease = {})
-        : simulated_group(1, {.network = {.stream_window = 4 << 20}})
+    explicit uneven_group(member_id voters = 3, simulation::duration lease = {},
+                          std::uint64_t seed = 1)
+        : simulated_group(seed, {.network = {.stream_window = 4 << 20}})
     {
         install(voters, [this, lease](simulation::world const& w, replicated_options o) {
             o.consensus.read_lease = lease;
@@ -676,6 +677,42 @@ TEST_CASE("slow links: the member with the fastest links succeeds a slow leader"
     CHECK(g.leaders.back() != 5);
 }
 
+TEST_CASE("slow links: a slow member does not succeed a leader that is lost or very thin",
+          "[replicated][sim]")
+{
+    std::string const fault = GENERATE("thin", "frozen", "killed");
+    auto const seed = GENERATE(1U, 2U, 5U); // In these, member 5's timeout expires first.
+    CAPTURE(fault, seed);
+    uneven_group g(5, {}, seed);
+    if (fault != "killed") // With equal logs, the highest id has the first turn.
+        g.load(g.at(2), 10'000, 50ms);
+    g.machines.run_for(1030ms);
+    g.limit(5, 190'000);
+    if (fault == "thin")
+        g.limit(1, 20'000);
+    else if (fault == "frozen")
+        g.machines.freeze(g.name(1));
+    else
+        g.machines.kill(g.name(1));
+    g.machines.run_for(fault == "thin" ? 9s : 450ms);
+    REQUIRE(g.leaders.size() == 2);
+    CHECK(g.leaders.back() != 5);
+    CHECK(g.calls.failed == 0);
+}
+
+TEST_CASE("slow links: the race of successors hardly delays a failover on equal links",
+          "[replicated][sim]")
+{
+    auto const [voters, rate, milliseconds] = GENERATE(table<member_id, std::uint64_t, int>(
+        {{3, 250'000, 470}, {5, 1'250'000, 470}, {5, 250'000, 800}}));
+    CAPTURE(voters, rate);
+    uneven_group g(voters);
+    for (member_id id = 1; id <= voters; ++id)
+        g.limit(id, rate);
+    g.machines.run_for(1s);
+    CHECK(g.failover() < milliseconds);
+}
+
 TEST_CASE("slow links: a client keeps a connection that its burst may starve", "[replicated][sim]")
 {
     auto const [bytes, silent, drops] = GENERATE(
@@ -686,6 +723,7 @@ TEST_CASE("slow links: a client keeps a connection that its burst may starve", "
     g.add_idle_machine("client");
     g.machines.run_for(1ms);
     replicated_client_options o{.members = g.listed};
+    o.patience = 10min;
     o.network.on_event = [&dropped](peer_link_event const& e) {
         dropped += e.kind == peer_link_event_kind::disconnected ? 1 : 0;
     };
@@ -697,6 +735,8 @@ TEST_CASE("slow links: a client keeps a connection that its burst may starve", "
         g.machines.block(g.name(id), "client");
     g.machines.run_for(5s);
     CHECK(dropped == drops);
+    g.machines.run_for(7s);
+    CHECK(dropped == static_cast<int>(silent));
     g.is_loading = false;
 }
 

@@ -24,6 +24,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <utility>
 #include <vector>
 
 namespace perdure::detail {
@@ -83,11 +84,13 @@ public:
         measured_.on_disconnected(id);
     }
     /// Until its connection ends, that peer may get filler of up to so many bytes.
-    void allow_filler(member_id id, std::size_t bytes_max)
+    /// @param is_shared  Thousands of groups may lose their leaders at once, so they must not race.
+    void allow_filler(member_id id, std::size_t bytes_max, bool is_shared)
     {
         std::erase(takes_filler_, id);
         takes_filler_.push_back(id);
         filler_bytes_max_ = bytes_max;
+        is_shared_ = is_shared;
     }
     /// Whether that peer has announced a release with filler, bursts and `keeps_leader`.
     bool knows_bursts(member_id id) const { return std::ranges::count(takes_filler_, id) != 0; }
@@ -188,7 +191,48 @@ public:
             measure_links(s, now);
     }
 
+    /// Call it when this member could campaign. A lost leader leaves no time for a link_measurement,
+    /// so its successors race instead. Each puts filler ahead of one more round of heartbeats, and
+    /// the others overtake a member with slow links. A member races once for each leader.
+    /// @returns whether that round must begin now.
+    bool begin_race(standing const& s, time_point now)
+    {
+        if (is_shared_ || !s.follows || watch_.is_leader_rejected() ||
+            std::exchange(raced_after_, s.leader) == s.leader)
+            return false;
+        std::vector<filler> fillers;
+        for (auto const id : takes_filler_)
+            if (id != s.leader.member && is_voter(s, id) && answers(s, id, now))
+                fillers.push_back({id, (std::min)(race_bytes, filler_bytes_max_)});
+        // If each successor needs all the others, they share the same slowest link.
+        if (fillers.size() < larger_quorum(s.members))
+            return false;
+        race_fillers_ = std::move(fillers);
+        race_round_ = s.heartbeats.round() + 1;
+        return true;
+    }
+    /// Responses to earlier heartbeats have not waited for the filler of begin_race().
+    std::uint64_t race_round() const { return race_round_; }
+
+    std::vector<filler> take_fillers()
+    {
+        auto all = watch_.measurement().take_fillers();
+        for (auto const& f : std::exchange(race_fillers_, {}))
+            all.push_back(f);
+        return all;
+    }
+
 private:
+    /// For each peer. At 1.5 Mbit/s, two copies outlast the jitter of the default timeout. More
+    /// would delay a failover on equal links of 10 Mbit/s.
+    static constexpr std::size_t race_bytes = std::size_t{16} << 10;
+
+    static bool is_voter(standing const& s, member_id id)
+    {
+        auto const* const m = s.members.find(id);
+        return m && m->role == member_role::voter;
+    }
+
     /// A member stops counting shortly before its timeout, so that a slower one can take its place.
     bool answers(standing const& s, member_id id, time_point now) const
     {
@@ -253,16 +297,12 @@ private:
     /// Precondition: the leader's link is slow.
     void measure_links(standing const& s, time_point now)
     {
-        auto const is_voter = [&](member_id id) {
-            auto const* const m = s.members.find(id);
-            return m && m->role == member_role::voter;
-        };
         auto const needed = larger_quorum(s.members) - 1;
         std::vector<member_id> peers;
         for (auto const id : takes_filler_)
-            if (is_voter(id) && looks_good(s, id, now))
+            if (is_voter(s, id) && looks_good(s, id, now))
                 peers.push_back(id);
-        if (!is_voter(s.self) || needed == 0)
+        if (!is_voter(s, s.self) || needed == 0)
             return;
         if (peers.size() < needed)
             peers.clear(); // The round fails anyway.
@@ -289,7 +329,11 @@ private:
     double leader_rate_ = 0; ///< The bytes a second between the leader and this member.
     std::vector<member_id> takes_filler_;
     std::size_t filler_bytes_max_ = 0;
+    bool is_shared_ = false;
     std::uint64_t round_after_burst_ = 0;
+    ballot raced_after_{}; ///< The leader at the last begin_race().
+    std::uint64_t race_round_ = 0;
+    std::vector<filler> race_fillers_;
     std::optional<time_point> measured_at_;
     id_map<member_id, transit> all_;
 };

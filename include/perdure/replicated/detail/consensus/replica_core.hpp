@@ -305,15 +305,12 @@ public:
         return t && t->swells_burst(sent.message);
     }
     void on_burst(member_id from) { s_.connections.on_burst(from, s_.heartbeats); }
-    void allow_filler(member_id id, std::size_t bytes_max)
+    void allow_filler(member_id id, std::size_t bytes_max, bool is_shared)
     {
-        s_.connections.allow_filler(id, bytes_max);
+        s_.connections.allow_filler(id, bytes_max, is_shared);
     }
     /// Call it after each step, and send these ahead of that step's messages.
-    std::vector<filler> take_fillers()
-    {
-        return s_.connections.watch().measurement().take_fillers();
-    }
+    std::vector<filler> take_fillers() { return s_.connections.take_fillers(); }
     bool is_heartbeat_due(time_point now) const
     {
         return now >= heartbeat_timer_.next_heartbeat() ||

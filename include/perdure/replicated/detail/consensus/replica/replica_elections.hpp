@@ -51,11 +51,13 @@ public:
         if (s.is_excluded()) // It would campaign for ever, because it gets no further entries.
             return;
         auto const agrees = [&](member_report const& r) {
-            return r.asked >= deadline && !(r.keeps_leader && s.me().is_strained());
+            return r.asked >= deadline && r.round >= s.connections.race_round() &&
+                   !(r.keeps_leader && s.me().is_strained());
         };
-        if (s.me().reaches_quorum(s.applied.members, now, agrees))
+        bool const has_quorum = s.me().reaches_quorum(s.applied.members, now, agrees);
+        if (has_quorum && !s.connections.begin_race(s.standing(), now))
             campaign(s, now, {});
-        else if (s.last_heartbeat < deadline)
+        else if (has_quorum || s.last_heartbeat < deadline)
             replica_heartbeats::broadcast_heartbeat(s, now);
     }
 

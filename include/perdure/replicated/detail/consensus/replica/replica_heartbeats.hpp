@@ -33,11 +33,7 @@ public:
     bool send_regular_heartbeats(replica_state& s, time_point now)
     {
         next_heartbeat_ = now + s.connections.heartbeat_interval();
-        bool const follows = s.log.accepted() == s.election.leader() &&
-                             s.disk.delay() < s.connections.heartbeat_interval();
-        s.connections.on_heartbeats({s.options.self, s.applied.members, s.heartbeats,
-                                     s.election.leader(), follows, s.log.length()},
-                                    now);
+        s.connections.on_heartbeats(s.standing(), now);
         s.update_timeout();
         broadcast_heartbeat(s, now);
         // A tick begins with the last heartbeat before it is overdue.
