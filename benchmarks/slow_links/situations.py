@@ -171,7 +171,7 @@ def health_of(group: Group) -> str:
 def bad_leader(group: Group, host: int, link: str, seconds: int) -> Figures:
     """Commands of 100 kB arrive at 2 MB/s. Only the leader's link falls from 100 to 10 Mbit/s, or its round trip rises to 200 ms. The
     change takes the given time. Calls are slow if they take 300 ms, and the time counts from the first slow one until 10 s pass without
-    any. A later one has another cause."""
+    any. A later one has another cause. The second time ends when the last of those calls begins, so new calls are quick from then on."""
     bad, meter = group.leader(), Meter(group)
     with group.putting(host, Load(callers=250, size=100_000, interval=0.05)):
         time.sleep(3)
@@ -187,11 +187,12 @@ def bad_leader(group: Group, host: int, link: str, seconds: int) -> Figures:
         time.sleep(5)
         leads, health = group.status(group.others(bad)[0]).leader == bad, health_of(group)
     slow = [call for call in meter.calls() if call.ended - call.began > 0.3 or call.outcome != "ok"]
-    first = last = min((call.began for call in slow), default=0.0)
+    first = last = last_begun = min((call.began for call in slow), default=0.0)
     for call in sorted(slow, key=lambda call: call.began):
         if call.began < last + 10:
-            last = max(last, call.ended)
-    return {"calls are slow for": f"{last - first:.1f} s", "failed calls": meter.failed(), "elections": str(meter.elections()),
+            last, last_begun = max(last, call.ended), call.began
+    return {"calls are slow for": f"{last - first:.1f} s", "new ones for": f"{last_begun - first:.1f} s",
+            "failed calls": meter.failed(), "elections": str(meter.elections()),
             "it still leads": "**yes**" if leads else "no", "median call before": before, "afterwards": afterwards.latency(), "health": health}
 
 
