@@ -98,6 +98,7 @@ enum class command_effect : std::uint8_t { unknown, failed, no_rows, rows };
 struct command_outcome {
     command_effect effect = command_effect::unknown;
     bool has_missed_name = false; ///< SQLite lacked a function, a collation or a module for it.
+    bool leaves_stale_statistics = false;
 };
 
 /// A second base of an embedded_database whose commands take stamps.

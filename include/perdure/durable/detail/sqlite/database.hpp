@@ -276,10 +276,12 @@ public:
         if (thread_errors::suspects_index && !are_indexes_sound())
             fail_locally(thread_errors::first_local != SQLITE_OK ? thread_errors::first_local
                                                                  : SQLITE_CORRUPT);
+        outcome_.leaves_stale_statistics = true;
         if (!keep && !is_in_transaction())
             return false;
         if (has_savepoint_)
             run_kept(release_, "RELEASE command");
+        outcome_.leaves_stale_statistics = statistics_.may_be_stale();
         with_hash(&row_hash::settle);
         return true;
     }
