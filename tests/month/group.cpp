@@ -96,6 +96,7 @@ bool const has_row = add_row({.name = "group",
                               .minute = 200ms,
                               .snapshots_min = 6,
                               .cached_per_call = digest_bytes,
+                              .noise_cycles = 3, // Each member has its own cycle.
                               .cause = "member_unreachable",
                               .has_group = true,
                               .serves_in_outage = true,
