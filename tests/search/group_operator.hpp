@@ -461,6 +461,8 @@ private:
         if (ec && ec != perdure::asio::error::invalid_argument)
             return require(!calls_must_succeed_, "a change fails in a healthy group: ", ec, ';',
                            statuses());
+        if (ec && !caller.is_open) // It is closing, and may have been removed as above.
+            return;
         auto const done = *std::exchange(change_, std::nullopt);
         for (auto& m :
              members_) // From its next start on, as in a group that grew with perdure 0.7.
