@@ -502,7 +502,9 @@ private:
 
     void answered(member_id by, client_message::answer const& a)
     {
-        if (std::exchange(leader_, a.leader) != a.leader && a.leader != 0)
+        // The answers of a slow former leader arrive late, and still name it.
+        bool const is_news = by != a.leader || !readers_.contains(leader_);
+        if (is_news && std::exchange(leader_, a.leader) != a.leader && a.leader != 0)
             calls_.on_new_leader(a.leader);
         if (auto const at = requests_.find(a.number); at != requests_.end())
             std::erase(at->second.asked, by);
