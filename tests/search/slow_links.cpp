@@ -30,7 +30,7 @@ using namespace search;
  *
  *  Callers keep equal links full.
  *  4. The leader stays, no call fails, and the commands use nearly all of the leader's link.
- *     The leader also stays if one follower hears nothing of it for seconds, as TCP may cause.
+ *     The leader also stays if TCP starves one follower for seconds, or all but one for a moment.
  *
  *  On a fast network with a steady load, single members get a rate and a delay, at once or gradually.
  *  5. While a majority is well connected, its commands are quick again within 10 s, and it leads.
@@ -209,7 +209,7 @@ private:
                                            : members_.size(),
                            1, size, end);
         if (random.chance(0.3))
-            return starve_follower(random, end);
+            return starve_followers(random, end);
         while (simulator_.now() < end)
             pass();
         await_commands(); // All callers' commands may end at once, so no fixed time can count them.
@@ -232,16 +232,19 @@ private:
         require_quick_commands("a group does not recover from full links");
     }
 
-    void starve_follower(random_stream& random, duration end)
+    void starve_followers(random_stream& random, duration end)
     {
-        auto const& leader = hosts_[leader_ - 1].name;
-        auto const& starved = hosts_[leader_ % members_.size()].name;
-        simulator_.run_for(100ms * static_cast<int>(1 + random.below(100)));
-        note(simulator_.now(), ' ', starved, " hears nothing of the leader");
-        reached("starved follower");
-        simulator_.block(leader, starved);
-        simulator_.run_for(one_of<duration>(random, {2s, 4s, 8s}));
-        simulator_.unblock(leader, starved);
+        // A moment outlasts a burst's usual patience, and ends before TCP's third repetition.
+        bool const is_moment = members_.size() > 3 && random.chance(0.5);
+        simulator_.run_for(100ms * static_cast<int>(1 + random.below(is_moment ? 10 : 100)));
+        reached(is_moment ? "starved majority" : "starved follower");
+        for (std::size_t i = 0; i != (is_moment ? members_.size() - 2 : 1); ++i) {
+            auto const& starved = hosts_[(leader_ + i) % members_.size()].name;
+            note(simulator_.now(), ' ', starved, " hears nothing of the leader");
+            simulator_.block(hosts_[leader_ - 1].name, starved);
+        }
+        simulator_.run_for(is_moment ? 1350ms : one_of<duration>(random, {2s, 4s, 8s}));
+        simulator_.heal();
         while (simulator_.now() < end)
             pass();
         await_commands();

@@ -503,6 +503,83 @@ TEST_CASE("slow links: a follower that hears nothing of a burst keeps the leader
     CHECK(!g.has_lost_leader);
 }
 
+TEST_CASE("slow links: a burst's patience grows with the link's round trip", "[replicated][sim]")
+{
+    slow_group g(250'000, 200ms);
+    g.submit(g.leader, 1, 100'000);
+    g.machines.run_for(150ms);
+    g.machines.isolate(g.name(g.leader));
+    g.machines.run_for(1300ms);
+    g.machines.heal();
+    g.traffic_until(100'000);
+    CHECK(!g.has_lost_leader);
+}
+
+TEST_CASE("slow links: one follower that gets a burst keeps the leader for all",
+          "[replicated][sim]")
+{
+    uneven_group g(5);
+    for (member_id id = 1; id <= 5; ++id)
+        g.limit(id, 250'000);
+    g.load(g.at(1), 200'000, 1min);
+    g.machines.run_for(20ms); // The announcement has arrived.
+    for (member_id id = 2; id <= 4; ++id)
+        g.machines.block(g.name(1), g.name(id));
+    g.machines.run_for(1350ms);
+    g.machines.heal();
+    CHECK(g.calls_within(8s).done == 1);
+    CHECK(g.leaders.size() == 1);
+}
+
+TEST_CASE("slow links: a follower that is cut off from the leader waits behind its burst too",
+          "[replicated][sim]")
+{
+    slow_group g(250'000, 2ms);
+    g.machines.block(g.name(g.leader), g.name(g.follower));
+    g.machines.run_for(1s);
+    g.submit(g.leader, 1, 500'000);
+    g.machines.run_for(5s);
+    CHECK(!g.has_lost_leader);
+}
+
+TEST_CASE("slow links: a leader resumes while its followers still wait behind its burst",
+          "[replicated][sim]")
+{
+    uneven_group g;
+    g.limit(1, 0, 1ms);
+    g.load(g.at(1), 50'000, 1min);
+    g.machines.run_for(1ms); // The announcement has left, and no response to it has.
+    g.machines.freeze(g.name(1));
+    g.machines.run_for(450ms);
+    g.machines.thaw(g.name(1));
+    CHECK(g.calls_within(100ms).done == 1);
+    g.machines.run_for(2s);
+    CHECK(g.leaders.size() == 1);
+}
+
+TEST_CASE("slow links: a leader without a quorum holds back no follower that still hears it",
+          "[replicated][sim]")
+{
+    // Only member 2 has a quorum.
+    uneven_group g(5);
+    for (member_id const a : {1U, 3U, 4U, 5U})
+        for (member_id const b : {1U, 3U, 4U, 5U})
+            if (a != b)
+                g.machines.block(g.name(a), g.name(b));
+    g.machines.run_for(1200ms);
+    CHECK(g.at(2).status().leader == 2);
+}
+
+TEST_CASE("slow links: a distant member keeps no frozen leader for the others", "[replicated][sim]")
+{
+    uneven_group g(5);
+    for (member_id id = 1; id <= 5; ++id)
+        g.limit(id, 0, id == 5 ? 300ms : 20ms);
+    g.machines.run_for(10s);
+    REQUIRE(g.leaders.size() == 1);
+    CHECK(g.failover() < 1200);
+}
+
 TEST_CASE("slow links: a minority that a full link starves keeps the leader", "[replicated][sim]")
 {
     uneven_group g(5);
@@ -630,8 +707,8 @@ TEST_CASE("slow links: a client leaves a leader that was replaced for its link",
         g.machines.world_of("client"), {.members = g.listed});
     g.load(c, 10'000, 20ms);
     g.machines.run_for(1s);
-    g.limit(1, 125'000);
-    g.machines.run_for(10s);
+    g.limit(1, GENERATE(125'000U, 20'000U)); // The second delivers its old answers for long.
+    g.machines.run_for(7s);
     CHECK(g.calls.failed == 0);
     CHECK(g.calls_within(3s).slowest < 30ms);
     g.is_loading = false;
@@ -670,22 +747,21 @@ TEST_CASE("slow links: the member with the fastest links succeeds a slow leader"
     g.limit(1, 150'000);
     g.limit(5, rate, delay);
     g.load(g.at(2), 10'000, 200ms);
-    g.machines.run_for(5s);
+    g.machines.run_for(3s);
     REQUIRE(g.leaders.size() == 1); // No timeout has chosen the successor.
     g.machines.run_for(3s);
     REQUIRE(g.leaders.size() == 2);
     CHECK(g.leaders.back() != 5);
 }
 
-TEST_CASE("slow links: a slow member does not succeed a leader that is lost or very thin",
+TEST_CASE("slow links: a slow successor of a lost or very thin leader does not stay",
           "[replicated][sim]")
 {
     std::string const fault = GENERATE("thin", "frozen", "killed");
     auto const seed = GENERATE(1U, 2U, 5U); // In these, member 5's timeout expires first.
     CAPTURE(fault, seed);
     uneven_group g(5, {}, seed);
-    if (fault != "killed") // With equal logs, the highest id has the first turn.
-        g.load(g.at(2), 10'000, 50ms);
+    g.load(g.at(2), 10'000, 50ms);
     g.machines.run_for(1030ms);
     g.limit(5, 190'000);
     if (fault == "thin")
@@ -694,23 +770,41 @@ TEST_CASE("slow links: a slow member does not succeed a leader that is lost or v
         g.machines.freeze(g.name(1));
     else
         g.machines.kill(g.name(1));
-    g.machines.run_for(fault == "thin" ? 9s : 450ms);
-    REQUIRE(g.leaders.size() == 2);
-    CHECK(g.leaders.back() != 5);
-    CHECK(g.calls.failed == 0);
+    CHECK(g.calls_within(8s).failed == 0);
+    auto const calls = g.calls_within(3s);
+    CHECK(calls.done >= 59);
+    CHECK(calls.slowest < 30ms);
 }
 
-TEST_CASE("slow links: the race of successors hardly delays a failover on equal links",
-          "[replicated][sim]")
+TEST_CASE("slow links: a slow successor gets time only for a measurement", "[replicated][sim]")
 {
-    auto const [voters, rate, milliseconds] = GENERATE(table<member_id, std::uint64_t, int>(
-        {{3, 250'000, 470}, {5, 1'250'000, 470}, {5, 250'000, 800}}));
+    // A short burst after a quiet time must not replace a leader, so the patience returns.
+    bool const was_good = GENERATE(false, true);
+    CAPTURE(was_good);
+    uneven_group g(5);
+    g.load(g.at(2), 100, 20ms);
+    g.limit(1, 0, 40ms);
+    g.limit(5, 0, 40ms);
+    g.machines.run_for(3s);
+    if (was_good) {
+        g.limit(1, 0);
+        g.machines.run_for(2s);
+    }
+    g.let_lead(5);
+    g.machines.run_for(2s);
+    CHECK(g.leaders.size() == (was_good ? 1U : 2U));
+}
+
+TEST_CASE("slow links: equally thin links delay no failover", "[replicated][sim]")
+{
+    auto const voters = GENERATE(3U, 5U);
+    auto const rate = GENERATE(30'000U, 250'000U);
     CAPTURE(voters, rate);
     uneven_group g(voters);
     for (member_id id = 1; id <= voters; ++id)
         g.limit(id, rate);
     g.machines.run_for(1s);
-    CHECK(g.failover() < milliseconds);
+    CHECK(g.failover() < (rate < 100'000 ? 700 : 470));
 }
 
 TEST_CASE("slow links: a client keeps a connection that its burst may starve", "[replicated][sim]")

@@ -53,11 +53,16 @@ public:
         auto const p = peers_.find(id);
         return p == peers_.end() ? duration(0) : p->second.round_trip;
     }
-    /// Whether its last round trip needs more than the configured timeout, with the margin for queues.
-    bool is_late(member_id id, duration configured) const
+    /// The timeout that its last round trip needs, with the margin for queues.
+    duration last_need(member_id id, duration configured) const
     {
         auto const p = peers_.find(id);
-        return p != peers_.end() && needed_by(p->second, configured) > configured;
+        return (std::max)(configured,
+                          p == peers_.end() ? duration(0) : needed_by(p->second, configured));
+    }
+    bool is_late(member_id id, duration configured) const
+    {
+        return last_need(id, configured) > configured;
     }
     /// The same without that margin, which a longer route gets too for a while.
     bool is_slow(member_id id, duration configured) const

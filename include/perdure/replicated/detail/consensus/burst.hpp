@@ -15,7 +15,7 @@
 namespace perdure::detail {
 
 inline constexpr std::size_t burst_bytes = std::size_t{128} << 10;
-/// Members and clients bear this many times the usual silence during a burst.
+/// During a burst, members and clients bear this many times the usual silence of their link.
 inline constexpr int burst_patience = 4;
 
 } // namespace perdure::detail

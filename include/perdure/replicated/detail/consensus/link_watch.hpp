@@ -27,6 +27,9 @@ enum class leader_link : std::uint8_t {
  * link_measurement shows that the follower's own links are clearly faster. The group elects another
  * leader once a quorum rejects it, and the same measurement decides who campaigns first.
  *
+ * A very thin leader times out, and no measurement chooses its successor, which may be slow too, or
+ * the same member. So only a rejection restarts the patience.
+ *
  * Safety never depends on the verdict, because any member may campaign at any time.
  */
 class link_watch {
@@ -35,7 +38,7 @@ public:
 
     /// A leader's link may be slow for this long. A short burst then causes no election, and a call
     /// with the default patience outlasts a bad leader.
-    static constexpr duration patience = std::chrono::seconds(6);
+    static constexpr duration patience = std::chrono::seconds(4);
 
     /// A quorum's rejection of a leader that still runs.
     struct rejection {
@@ -48,13 +51,6 @@ public:
     bool rejects(ballot leader) const
     {
         return leader == leader_ && slow_for_ >= patience_ && measurement_.result();
-    }
-    /// Whether that leader has lately become slow alone, so that a quorum may soon reject it.
-    bool expects_rejection(ballot leader) const
-    {
-        return leader == leader_ && link_ == leader_link::slow_alone && !is_leader_rejected() &&
-               patience_ == patience && slow_for_ >= std::chrono::seconds(1) &&
-               slow_for_ < patience + patience / 4;
     }
     rejection const& last_rejection() const { return rejection_; }
     /// Whether a quorum has rejected this member, and none since. It then campaigns last, because a
@@ -79,7 +75,7 @@ public:
         return measurement_.is_running()
                    ? is_slow()
                    : link_ == leader_link::slow_alone && measurement_.is_due(now) &&
-                         slow_for_ >= patience_ - 2 * link_measurement::length;
+                         slow_for_ >= patience_ - 3 * link_measurement::length / 2;
     }
 
     /// The leader reports that its quorum responds late.
@@ -117,14 +113,17 @@ private:
     void on_new_leader(ballot leader, time_point now)
     {
         // Work that filler does not imitate, such as clients' queries, may follow every leader.
-        if (is_leader_rejected())
+        if (is_leader_rejected()) {
             patience_ = (std::min)(2 * patience_, 128 * patience);
+            slow_for_ = {};
+        }
         if (leader.member != leader_.member)
             previous_leader_ = leader_.member;
+        if (leader.member != leader_.member || is_leader_rejected())
+            measurement_ = {};
         leader_ = leader;
-        slow_for_ = good_for_ = {};
+        good_for_ = {};
         slow_quorum_at_ = now; // Its load is still to come.
-        measurement_ = {};
     }
 
     ballot leader_{};

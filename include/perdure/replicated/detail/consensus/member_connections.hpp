@@ -24,7 +24,6 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
-#include <utility>
 #include <vector>
 
 namespace perdure::detail {
@@ -45,6 +44,7 @@ public:
 
     /// All members use at least this timeout now, so they need fewer heartbeats.
     void set_shortest_timeout(duration timeout) { shortest_ = timeout; }
+    duration shortest_timeout() const { return shortest_; }
     duration heartbeat_interval() const { return shortest_ / ticks_per_election_timeout; }
     duration election_timeout(member_id leader) const
     {
@@ -65,13 +65,6 @@ public:
         return election_timeout(leader) > shortest_ || is_slow(leader) ||
                (any() && measured_.round_trip(leader) == duration(0));
     }
-    /// Whether a measurement may soon choose that leader's successor, where a timeout could choose
-    /// another slow member. A very thin link delays responses for seconds, but keeps its connection.
-    bool awaits_rejection(ballot leader, pulse const& heartbeats) const
-    {
-        auto const* const r = heartbeats.find(leader.member);
-        return watch_.expects_rejection(leader) && is_connected(leader.member) && r && r->leads;
-    }
     link_watch& watch() noexcept { return watch_; }
     link_watch const& watch() const noexcept { return watch_; }
     adaptive_timeout const& measured() const noexcept { return measured_; }
@@ -84,13 +77,11 @@ public:
         measured_.on_disconnected(id);
     }
     /// Until its connection ends, that peer may get filler of up to so many bytes.
-    /// @param is_shared  Thousands of groups may lose their leaders at once, so they must not race.
-    void allow_filler(member_id id, std::size_t bytes_max, bool is_shared)
+    void allow_filler(member_id id, std::size_t bytes_max)
     {
         std::erase(takes_filler_, id);
         takes_filler_.push_back(id);
         filler_bytes_max_ = bytes_max;
-        is_shared_ = is_shared;
     }
     /// Whether that peer has announced a release with filler, bursts and `keeps_leader`.
     bool knows_bursts(member_id id) const { return std::ranges::count(takes_filler_, id) != 0; }
@@ -129,6 +120,11 @@ public:
             round_after_burst_ = heartbeats.round() + 1;
             t->on_burst(round_after_burst_);
         }
+    }
+    bool expects_burst() const
+    {
+        return std::any_of(all_.begin(), all_.end(),
+                           [](auto const& t) { return t.second.expects_burst(); });
     }
     /// Whether a burst was announced since the last heartbeats.
     bool wants_round(pulse const& p) const { return p.round() < round_after_burst_; }
@@ -174,7 +170,8 @@ public:
                 if (auto const wait = t->take_wait())
                     measured_.on_waiting(r.id, *wait);
                 if (t->waits_behind_burst(r.id == s.leader.member && knows_bursts(r.id)))
-                    measured_.raise_to(r.id, burst_patience * configured_, configured_);
+                    measured_.raise_to(
+                        r.id, burst_patience * measured_.last_need(r.id, configured_), configured_);
                 t->on_heartbeat(now);
             }
         auto const elapsed = now - measured_at_.value_or(now);
@@ -191,48 +188,7 @@ public:
             measure_links(s, now);
     }
 
-    /// Call it when this member could campaign. A lost leader leaves no time for a link_measurement,
-    /// so its successors race instead. Each puts filler ahead of one more round of heartbeats, and
-    /// the others overtake a member with slow links. A member races once for each leader.
-    /// @returns whether that round must begin now.
-    bool begin_race(standing const& s, time_point now)
-    {
-        if (is_shared_ || !s.follows || watch_.is_leader_rejected() ||
-            std::exchange(raced_after_, s.leader) == s.leader)
-            return false;
-        std::vector<filler> fillers;
-        for (auto const id : takes_filler_)
-            if (id != s.leader.member && is_voter(s, id) && answers(s, id, now))
-                fillers.push_back({id, (std::min)(race_bytes, filler_bytes_max_)});
-        // If each successor needs all the others, they share the same slowest link.
-        if (fillers.size() < larger_quorum(s.members))
-            return false;
-        race_fillers_ = std::move(fillers);
-        race_round_ = s.heartbeats.round() + 1;
-        return true;
-    }
-    /// Responses to earlier heartbeats have not waited for the filler of begin_race().
-    std::uint64_t race_round() const { return race_round_; }
-
-    std::vector<filler> take_fillers()
-    {
-        auto all = watch_.measurement().take_fillers();
-        for (auto const& f : std::exchange(race_fillers_, {}))
-            all.push_back(f);
-        return all;
-    }
-
 private:
-    /// For each peer. At 1.5 Mbit/s, two copies outlast the jitter of the default timeout. More
-    /// would delay a failover on equal links of 10 Mbit/s.
-    static constexpr std::size_t race_bytes = std::size_t{16} << 10;
-
-    static bool is_voter(standing const& s, member_id id)
-    {
-        auto const* const m = s.members.find(id);
-        return m && m->role == member_role::voter;
-    }
-
     /// A member stops counting shortly before its timeout, so that a slower one can take its place.
     bool answers(standing const& s, member_id id, time_point now) const
     {
@@ -258,8 +214,7 @@ private:
     leader_link judge_leader(standing const& s, time_point now)
     {
         auto const leader = s.leader.member;
-        if (!is_connected(leader) ||
-            (!answers(s, leader, now) && !awaits_rejection(s.leader, s.heartbeats)))
+        if (!is_connected(leader) || !answers(s, leader, now))
             return leader_link::unknown;
         auto const& report = *s.heartbeats.find(leader);
         if (s.leader != watch_.leader())
@@ -297,12 +252,16 @@ private:
     /// Precondition: the leader's link is slow.
     void measure_links(standing const& s, time_point now)
     {
+        auto const is_voter = [&](member_id id) {
+            auto const* const m = s.members.find(id);
+            return m && m->role == member_role::voter;
+        };
         auto const needed = larger_quorum(s.members) - 1;
         std::vector<member_id> peers;
         for (auto const id : takes_filler_)
-            if (is_voter(s, id) && looks_good(s, id, now))
+            if (is_voter(id) && looks_good(s, id, now))
                 peers.push_back(id);
-        if (!is_voter(s, s.self) || needed == 0)
+        if (!is_voter(s.self) || needed == 0)
             return;
         if (peers.size() < needed)
             peers.clear(); // The round fails anyway.
@@ -329,11 +288,7 @@ private:
     double leader_rate_ = 0; ///< The bytes a second between the leader and this member.
     std::vector<member_id> takes_filler_;
     std::size_t filler_bytes_max_ = 0;
-    bool is_shared_ = false;
     std::uint64_t round_after_burst_ = 0;
-    ballot raced_after_{}; ///< The leader at the last begin_race().
-    std::uint64_t race_round_ = 0;
-    std::vector<filler> race_fillers_;
     std::optional<time_point> measured_at_;
     id_map<member_id, transit> all_;
 };

@@ -65,16 +65,30 @@ struct member_view {
         auto const* const r = heartbeats.find(known.member);
         return r && (!r->reachable || connections.watch().rejects(known)) ? known : ballot();
     }
-    bool is_strained() const { return connections.is_strained(election_timer.leader().member); }
-    bool awaits_rejection() const
+    /// Whether the leader's link is late, or this member cannot rule that out because only others
+    /// have heard the leader lately.
+    bool is_strained() const
     {
-        return connections.awaits_rejection(election_timer.leader(), heartbeats);
+        auto const leader = election_timer.leader().member;
+        auto const* const r = heartbeats.find(leader);
+        return connections.is_strained(leader) ||
+               (r && connections.any() &&
+                r->asked + connections.shortest_timeout() < election_timer.last_seen());
     }
     /// Whether this member still waits for a leader whose link is strained.
     bool keeps_leader(time_point now) const
     {
-        return is_strained() && (election_timer.led(now) || awaits_rejection()) &&
-               !unreachable_leader();
+        return is_strained() && election_timer.led(now) && !unreachable_leader();
+    }
+
+    /// Whether a member that responds within the shortest timeout still waits for the leader. Its
+    /// own link cannot explain that patience, so the leader's link must be full.
+    bool neighbour_keeps_leader(time_point now) const
+    {
+        return std::ranges::any_of(heartbeats.reports(), [&](member_report const& r) {
+            return r.keeps_leader && r.id != election_timer.leader().member &&
+                   r.asked >= now - connections.shortest_timeout();
+        });
     }
 
     /// The election timeout, or that of the link to this member if it is longer.

@@ -59,7 +59,7 @@ struct heartbeat_response {
     /// The time since that leader was certainly in contact with a quorum.
     std::chrono::nanoseconds since_quorum_contact{0};
     ballot unreachable_leader{}; ///< The leader, if the sender cannot reach it in time.
-    /// The sender leads, and has committed every entry that earlier leaders may have committed.
+    /// The sender leads a quorum, and has committed every entry that earlier leaders may have.
     bool is_settled_leader = false;
     bool holds_lease = false; ///< The sender leads, and holds a read lease.
     /// The sender still has a leader: itself, or one whose strained link has a longer timeout.

@@ -305,12 +305,15 @@ public:
         return t && t->swells_burst(sent.message);
     }
     void on_burst(member_id from) { s_.connections.on_burst(from, s_.heartbeats); }
-    void allow_filler(member_id id, std::size_t bytes_max, bool is_shared)
+    void allow_filler(member_id id, std::size_t bytes_max)
     {
-        s_.connections.allow_filler(id, bytes_max, is_shared);
+        s_.connections.allow_filler(id, bytes_max);
     }
     /// Call it after each step, and send these ahead of that step's messages.
-    std::vector<filler> take_fillers() { return s_.connections.take_fillers(); }
+    std::vector<filler> take_fillers()
+    {
+        return s_.connections.watch().measurement().take_fillers();
+    }
     bool is_heartbeat_due(time_point now) const
     {
         return now >= heartbeat_timer_.next_heartbeat() ||
@@ -354,7 +357,8 @@ public:
     {
         return !s_.commands.empty() || !s_.reads.empty() || s_.role.heir() != 0 ||
                s_.disk.is_timing() || s_.retention.waits_for_member() ||
-               s_.retention.is_unfinished() || !s_.streams.empty();
+               s_.retention.is_unfinished() || !s_.streams.empty() ||
+               s_.connections.expects_burst();
     }
 
     // -- an operator's requests, which only the leader can carry out
@@ -543,8 +547,7 @@ private:
         // Another campaign would only have the same long promise or entries sent again.
         if (s_.role.preparing() && s_.me().is_receiving(now))
             s_.election.seen(s_.role.attempt(), now);
-        if (s_.role.leading() && !s_.election.led(now)) // Raft: CheckQuorum.
-            s_.step_down();
+        replica_elections::check_quorum(s_, now);
         elections_.cancel_overdue_transfer(s_, now);
         if (s_.retention.waits_for_member())
             s_.retention.compact(s_.me(), s_.log, s_.last_heartbeat);

@@ -86,6 +86,8 @@ public:
     }
     /// The member announces a burst, before heartbeat round `next` begins.
     void on_burst(std::uint64_t next) { round_after_burst_ = next; }
+    /// Whether no response has been prompt since then.
+    bool expects_burst() const noexcept { return round_after_burst_.has_value(); }
     /// So many bytes of an incomplete message have arrived.
     void on_arriving(std::size_t bytes, time_point now)
     {

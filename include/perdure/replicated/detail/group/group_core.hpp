@@ -710,8 +710,7 @@ private:
         // Filler that a full queue drops would make the link look fast.
         if (settings_.level_of(from) >= protocol_level::v0_8)
             replica_.allow_filler(from,
-                                  (std::min)(options_.network.waiting_bytes_max / 2, 1U << 20),
-                                  options_.connections != nullptr);
+                                  (std::min)(options_.network.waiting_bytes_max / 2, 1U << 20));
     }
 
     void on_change(member_id from, bytes body, time_point now)

@@ -5,6 +5,7 @@
 #define PERDURE_REPLICATED_DETAIL_CONSENSUS_REPLICA_REPLICA_ELECTIONS_HPP
 
 #include <perdure/replicated/ballot.hpp>
+#include <perdure/replicated/detail/consensus/burst.hpp>
 #include <perdure/replicated/detail/consensus/campaign_timing.hpp>
 #include <perdure/replicated/detail/consensus/hole_repair.hpp>
 #include <perdure/replicated/detail/consensus/message.hpp>
@@ -38,26 +39,27 @@ public:
 
     /// Pre-vote: a member campaigns only after a quorum has responded, and named no live leader. A
     /// member that was cut off reaches a quorum before it knows the leader, so only responses from
-    /// the deadline on count. On a full link TCP may starve one follower for seconds, and the others'
-    /// news is old. So the quorum of such a member must have given the leader up too.
+    /// the deadline on count. On a full link TCP may starve all followers but one for seconds, and
+    /// that one's news is old. So a member with a strained link waits until its quorum and all its
+    /// neighbours have given the leader up too.
     void campaign_if_due(replica_state& s, time_point now)
     {
         // Another ballot would only wait behind the last promise.
         if (s.role.leading() || s.outbox.stored_promise() < s.log.promised())
             return;
         auto const deadline = election_deadline(s);
-        if (now < deadline || !s.me().may_campaign() || s.me().awaits_rejection())
+        if (now < deadline || !s.me().may_campaign())
             return;
         if (s.is_excluded()) // It would campaign for ever, because it gets no further entries.
             return;
+        bool const is_strained = s.me().is_strained();
         auto const agrees = [&](member_report const& r) {
-            return r.asked >= deadline && r.round >= s.connections.race_round() &&
-                   !(r.keeps_leader && s.me().is_strained());
+            return r.asked >= deadline && !(r.keeps_leader && is_strained);
         };
-        bool const has_quorum = s.me().reaches_quorum(s.applied.members, now, agrees);
-        if (has_quorum && !s.connections.begin_race(s.standing(), now))
+        if (s.me().reaches_quorum(s.applied.members, now, agrees) &&
+            !(is_strained && s.me().neighbour_keeps_leader(now)))
             campaign(s, now, {});
-        else if (has_quorum || s.last_heartbeat < deadline)
+        else if (s.last_heartbeat < deadline)
             replica_heartbeats::broadcast_heartbeat(s, now);
     }
 
@@ -154,6 +156,15 @@ public:
     static void step_down_if_superseded(replica_state& s, ballot promised)
     {
         if (s.role.leading() && (std::max)(promised, s.election.leader()) > s.role.attempt())
+            s.step_down();
+    }
+
+    /// Raft: CheckQuorum. After one timeout a leader takes no commands, and others may campaign. It
+    /// steps down only later, because followers that wait behind a burst would elect nobody meanwhile.
+    static void check_quorum(replica_state& s, time_point now)
+    {
+        if (s.role.leading() &&
+            now >= s.election.last_seen() + burst_patience * s.options.election_timeout)
             s.step_down();
     }
 

@@ -33,7 +33,11 @@ public:
     bool send_regular_heartbeats(replica_state& s, time_point now)
     {
         next_heartbeat_ = now + s.connections.heartbeat_interval();
-        s.connections.on_heartbeats(s.standing(), now);
+        bool const follows = s.log.accepted() == s.election.leader() &&
+                             s.disk.delay() < s.connections.heartbeat_interval();
+        s.connections.on_heartbeats({s.options.self, s.applied.members, s.heartbeats,
+                                     s.election.leader(), follows, s.log.length()},
+                                    now);
         s.update_timeout();
         broadcast_heartbeat(s, now);
         // A tick begins with the last heartbeat before it is overdue.
@@ -76,11 +80,13 @@ public:
         s.delay.hurry(); // The sender's reads will wait for the index in the response.
 
         auto const own = s.me().report(now);
+        // Followers would lengthen their timeouts for a leader that has lost its quorum.
+        bool const leads = own.leads && s.election.led(now);
         heartbeat_response response{.round = request.round,
                                     .heartbeat_sent_at = request.sent_at,
                                     .known_leader = s.election.leader(),
                                     .unreachable_leader = s.me().unreachable_leader(),
-                                    .is_settled_leader = own.leads,
+                                    .is_settled_leader = leads,
                                     .holds_lease = own.leased,
                                     .keeps_leader = s.connections.knows_bursts(m.from) &&
                                                     s.me().keeps_leader(now),

@@ -143,14 +143,6 @@ struct replica_state {
 
     // -- links
 
-    member_connections::standing standing() const
-    {
-        bool const follows =
-            log.accepted() == election.leader() && disk.delay() < connections.heartbeat_interval();
-        return {options.self,      applied.members, heartbeats,
-                election.leader(), follows,         log.length()};
-    }
-
     void update_timeout()
     {
         options.election_timeout = election.timeout_ =
