@@ -293,18 +293,40 @@ TEST_CASE("consumer: a destroyed reader needs no executor for blocking work", "[
     boost::asio::io_context io, blocking; // The second one could be destroyed before the reader.
     perdure::wal log(io, {.directory = d.path(), .idle_seal_after = 0ms});
     log.open();
-    log.append("first");
     {
         perdure::log_tailer reader(perdure::system_world(io, blocking.get_executor()),
                                    {.directory = d.path()});
         reader.async_next([](error_code ec) { CHECK(!ec); });
         io.poll();
-        REQUIRE(blocking.poll() == 1);
+        REQUIRE(blocking.poll() == 1); // It finds nothing, and so begins to watch the log.
+        log.append("first");
+        while (reader.next_position() != 2) {
+            io.run_one();
+            blocking.restart();
+            blocking.poll();
+        }
         io.poll();
-        REQUIRE(reader.next_position() == 2);
     }
     blocking.restart();
     CHECK(blocking.poll() == 0);
+}
+
+TEST_CASE("consumer: a commit takes no space, so it works on a full disk", "[wal][sim]")
+{
+    queue q;
+    REQUIRE(!q.open());
+    q.append(5);
+    REQUIRE(!q.join());
+    auto const taken = q.disk.taken();
+    auto most = taken;
+    q.disk.watch([&](auto const&...) { most = std::max(most, q.disk.taken()); });
+    for (position last = 1; last != 5; ++last) {
+        q.reader->resume_at(last);
+        REQUIRE(!q.commit(q.read(last)));
+    }
+    q.disk.watch({});
+    CHECK(std::max(most, q.disk.taken()) == taken);
+    CHECK(q.status().committed == 4);
 }
 
 TEST_CASE("consumer: a name has one owner, and bad input is refused", "[wal][sim]")

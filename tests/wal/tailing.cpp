@@ -255,6 +255,62 @@ TEST_CASE("tailer: an idle log costs only a look", "[wal][sim]")
     CHECK(!t.error);
 }
 
+TEST_CASE("tailer: reads the newest segment once", "[wal][sim]")
+{
+    tailed_log t;
+    t.options.segment_bytes = 16 << 20;
+    t.open();
+    for (int i = 0; i != 60; ++i)
+        t.append(100);
+    t.tail();
+    REQUIRE(t.read() == from_to(1, 6000));
+    CHECK(t.bytes_read < t.log->counters().bytes * 6 / 5);
+
+    // Each look also meets a group that is proven only by the next one.
+    t.bytes_read = 0;
+    auto const written = t.log->counters().bytes;
+    for (position last = 6000; last != 9000; last += 300) {
+        t.append(100, durability::os);
+        REQUIRE(t.read().empty());
+        t.append(200);
+        REQUIRE(t.read() == from_to(last + 1, last + 300));
+    }
+    CHECK(t.bytes_read < (t.log->counters().bytes - written) * 3 / 2);
+
+    t.bytes_read = 0;
+    t.tailer.reset();
+    t.run();
+    t.is_waiting = false;
+    t.tail(8000);
+    REQUIRE(t.read() == from_to(8000, 9000));
+    CHECK(t.bytes_read < t.log->counters().bytes * 6 / 5);
+}
+
+TEST_CASE("tailer: going back neither waits, nor reads the whole segment", "[wal][sim]")
+{
+    tailed_log t;
+    t.options.segment_bytes = 16 << 20;
+    t.open();
+    for (int i = 0; i != 600; ++i)
+        t.append(10);
+    t.tail();
+    auto const next = [&] {
+        bool has_read = false;
+        t.tailer->async_next([&](error_code ec) { has_read = !ec; });
+        t.run();
+        REQUIRE(has_read);
+    };
+    while (t.tailer->next_position() != 6001)
+        next();
+    t.bytes_read = 0;
+    for (int i = 0; i != 100; ++i) {
+        t.tailer->resume_at(6000);
+        next();
+        REQUIRE(t.tailer->records().size() == 1);
+    }
+    CHECK(t.bytes_read / 100 < 100'000);
+}
+
 TEST_CASE("tailer: only the records of a busy log gather", "[wal][sim]")
 {
     tailed_log t;

@@ -84,8 +84,8 @@ inline void validate(log_tailer_options const& o)
  *  A record appears once it is synced, which the writer notes before it acknowledges the record. If a
  *  power cut loses that note, the next opening proves the record.
  *
- *  @par Complexity     reads the newest segment twice, and older ones once. A look at an idle log reads
- *                      about a kilobyte, and lists the directory once a second.
+ *  @par Complexity     reads a segment from its beginning, and nearly every byte once. A look at an idle
+ *                      log reads about a kilobyte, and lists the directory once a second.
  *  @par Destroying     a wait under way completes with operation_aborted.
  *  @par Thread safety  from get_executor().
  */
@@ -181,7 +181,11 @@ public:
     position cut_at() const { return me_->tail.cut_at(); }
     /// Continues at another position, such as first_position() or cut_at() + 1. After wrong_log, it
     /// accepts the log that is there now.
-    void resume_at(position p) { me_->tail.resume_at(p); }
+    void resume_at(position p)
+    {
+        me_->tail.resume_at(p);
+        me_->pace = detail::read_pace(me_->poll_interval); // Old records do not make a log busy.
+    }
 
 private:
     friend class basic_log_consumer<World>;
@@ -194,6 +198,7 @@ private:
         std::chrono::milliseconds poll_interval;
         detail::read_pace pace{poll_interval};
         bool may_read = true;    // Only file jobs use it, once a consumer's constructor has ended.
+        bool has_caught_up = false;
         bool is_watched = false; // The system reports every note of the writer.
         time_point next_thorough_look = (time_point::min)();
         bool busy = false;
@@ -221,11 +226,20 @@ private:
                 ec = detail::unmerged_error(tail.directory());
             if (ec)
                 return false;
-            if (is_thorough)
-                is_watched =
-                    watch.renew(detail::log_lock<detail::any_files>::path(tail.directory()));
+            if (is_thorough && has_caught_up)
+                renew_watch();
             watch.drain();
-            return tail.advance(files, is_thorough, ec);
+            bool const found = tail.advance(files, is_thorough, ec);
+            // The end of a watch takes milliseconds, so a reader gets one only when it must wait.
+            // The second read finds the records whose note came before the watch.
+            if (found || ec || std::exchange(has_caught_up, true))
+                return found;
+            renew_watch();
+            return is_watched && tail.advance(files, false, ec);
+        }
+        void renew_watch()
+        {
+            is_watched = watch.renew(detail::log_lock<detail::any_files>::path(tail.directory()));
         }
 
         asio::any_io_executor executor() const noexcept { return world.get_executor(); }

@@ -10,12 +10,12 @@
 #include <perdure/wal/detail/format/segment_scanner.hpp>
 #include <perdure/wal/detail/format/segment_source.hpp>
 #include <perdure/wal/detail/format/segment_survey.hpp>
+#include <perdure/wal/detail/read/scanned_groups.hpp>
 
 #include <algorithm>
 #include <array>
 #include <cstddef>
 #include <cstdint>
-#include <limits>
 #include <span>
 #include <utility>
 
@@ -52,6 +52,8 @@ public:
 
     wal_format::segment_header const& header() const noexcept { return header_; }
     log_mark const& proven() const noexcept { return proven_; }
+    /// The groups that the last scan has proven, or the last of them. The next scan invalidates them.
+    std::span<group_view const> proven_groups() const noexcept { return scanned_.until(proven_.offset); }
     /// The last position of the intact groups, durable or not.
     position last() const noexcept { return end_.last; }
     /// Whether the last scan has seen all that there was.
@@ -71,9 +73,10 @@ public:
               error_code& ec, std::size_t piece_bytes = usual_piece)
     {
         // A reader that keeps up finds few bytes, and one with a backlog needs large reads.
-        auto const window_bytes = std::exchange(is_at_end_, true) ? piece_bytes / 32 : piece_bytes;
+        auto const read_bytes = std::exchange(is_at_end_, true) ? piece_bytes / 32 : piece_bytes;
         has_successor_ = false;
         bool const has_more = has_news(source, ec);
+        scanned_.keep(proven_.offset, end_.offset);
         if (ec)
             return;
         position const noted = note.sequence == header_.sequence ? note.durable : 0;
@@ -85,16 +88,20 @@ public:
         auto scanner = begin == wal_format::page_bytes
                            ? segment_scanner(header_)
                            : segment_scanner(header_, begin, end_.last, end_.digest);
-        segment_window window(source, header_.sequence, (std::numeric_limits<std::int64_t>::max)(),
-                              window_bytes);
+        bool is_file_end = false;
         using enum segment_scanner::status;
         auto status = more;
         while (status == more || status == group) {
-            auto const bytes =
-                window.at(scanner.offset(), std::max<std::size_t>(scanner.wanted(), 1), ec);
-            if (ec)
-                return;
-            status = scanner.next(bytes, window.at_end());
+            if (auto const has = scanned_.unverified().size(); status == more) {
+                auto const lacks = scanner.wanted() - (std::min)(has, scanner.wanted());
+                auto const room = scanned_.room(lacks + (std::max)(has, read_bytes), wanted, 2 * piece_bytes);
+                auto const n = source.read(header_.sequence, scanner.offset() + has, room, ec);
+                if (ec)
+                    return;
+                scanned_.grow(n);
+                is_file_end = n < room.size();
+            }
+            status = scanner.next(scanned_.unverified(), is_file_end);
             if (status == group) {
                 add(scanner.group());
                 prove(noted);
@@ -135,6 +142,7 @@ private:
 
     void add(group_view const& group)
     {
+        scanned_.add(group);
         bool const brings_positions = group.last != end_.last;
         end_ = {group.end(), group.last, group.seal.digest};
         if (brings_positions)
@@ -152,6 +160,7 @@ private:
     log_mark proven_;
     log_mark end_;
     fifo<log_mark> unproven_;
+    scanned_groups scanned_; // They end at end_.
     std::uint64_t bad_scans_ = 0; // In a row, at end_.
     bool is_at_end_ = false;
     bool has_successor_ = false;

@@ -142,6 +142,30 @@ public:
         return false;
     }
 
+    /// As advance(), with groups of the newest segment that the caller has verified, and keeps in
+    /// memory. Returns false if they do not continue this reader; advance() then finds the reason.
+    bool take(std::span<group_view const> verified)
+    {
+        if (verified.empty() || at_ + 1 != chain_.size() || verified.front().seal.first > next_ ||
+            verified.back().last < next_)
+            return false;
+        auto const& segment = chain_[at_];
+        groups_.clear();
+        unpacker_.forget();
+        for (auto g : verified) {
+            if ((g.link && *g.link != segment.link) ||
+                (g.last >= next_ && !unpacker_.unpack(segment.header, g)))
+                return false;
+            if (g.last >= next_)
+                groups_.push_back(g);
+        }
+        auto const& last = verified.back();
+        scanner_.emplace(segment.header, last.end(), last.last, last.seal.digest);
+        next_ = last.last + 1;
+        buffered_ = wanted_ = 0;
+        return true;
+    }
+
     /** Goes on with a longer log: the chain as it is now, from the segment being read on.
      *
      *  Returns false, and changes nothing, if something that was read is not part of it any more.

@@ -62,7 +62,7 @@ inline void end_at(chain_segment& s, log_mark const& end) noexcept
  *
  * As in a recovery, the newest segment with a link decides what the log consists of: its link, and
  * those before, say how much of each older segment counts. A head_scan says that for the newest one.
- * A log_reader then reads this chain, and verifies it again.
+ * A log_reader then reads this chain. Where it has caught up, it takes the groups from that scan.
  *
  * If a new segment links to a place before the last passed record, that record is found again, or the
  * truncation is reported. No file stays open between two calls, so trims free their space.
@@ -225,7 +225,7 @@ private:
                         is_thorough, ec, piece_bytes_);
         if (!ec)
             follow_scan(source, ec);
-        if (!ec && !pass(source, ec) && !ec && head_->is_at_end())
+        if (!ec && !pass(source, ec, head_->proven_groups()) && !ec && head_->is_at_end())
             ec = judge_end(notes);
     }
 
@@ -346,10 +346,12 @@ private:
     }
 
     template <class Source>
-    bool pass(Source& source, error_code& ec)
+    bool pass(Source& source, error_code& ec, std::span<group_view const> scanned = {})
     {
         first_new_ = next_position();
         reader_.set_window(2 * piece_bytes_);
+        has_records_ = reader_.take(scanned) && reader_.has_records();
+        reader_.seek(source);
         while (!has_records_ && earlier_damage::advance(reader_, source, ec))
             has_records_ = reader_.has_records();
         if (!has_records_)
