@@ -51,7 +51,43 @@ void damage_standby_after_600(journals& m)
     damage(m, "b", 4, 6);
 }
 
+struct heavy_journal : journal {
+    static constexpr std::size_t ballast_bytes = 20'000'000;
+    std::string ballast = std::string(ballast_bytes, 'w');
+    void serialize(auto& archive, unsigned) { archive & values & ballast; }
+};
+struct padding_codec {
+    static constexpr std::size_t bytes = 250'000;
+    static std::vector<std::byte> encode(std::uint64_t value)
+    {
+        std::vector<std::byte> out(bytes);
+        store_little(out.data(), value);
+        return out;
+    }
+    static std::optional<std::uint64_t> decode(std::span<std::byte const> in)
+    {
+        return load_little<std::uint64_t>(in.data());
+    }
+};
+
 } // namespace
+
+TEST_CASE("standby: it follows a busy primary on three times its state plus 16 MiB", "[standby][sim]")
+{
+    constexpr auto capacity = 3 * (heavy_journal::ballast_bytes + 10'000) + (16U << 20);
+    machines<heavy_journal, padding_codec> m(1, 2, {.disk = {.capacity = capacity}});
+    m.start();
+    REQUIRE(m.opened(0));
+    REQUIRE(m.opened(1));
+    constexpr auto count = 2 * capacity / padding_codec::bytes;
+    for (std::uint64_t n = 1; n <= count; ++n)
+        for (auto const end = m.cluster.now() + 20s; auto const ec = m.execute(0, n, 20s);) {
+            REQUIRE(ec == errc::no_space);
+            REQUIRE(m.cluster.now() < end);
+            m.cluster.run_for(50ms);
+        }
+    CHECK(m.wait([&] { return m.at(1)->state()->state().values == up_to(count); }));
+}
 
 TEST_CASE("standby: it waits for space on its disk, and follows again", "[standby][sim]")
 {

@@ -632,6 +632,7 @@ private:
         return health_.update(std::move(found));
     }
     void lacks_space() override { saver_.make_room(); }
+    void lacks_space_to_fetch() override { saver_.make_room_to_fetch(); }
     void not_trimmed(error_code ec) override
     {
         saver_.not_trimmed(ec);

@@ -74,6 +74,7 @@ public:
         if (!parts_.rules().reads_from_disk)
             schedule_.keep_interval();
         note(report.loaded, parts_.state.loaded_complete(), false, {});
+        share_volume(report.loaded.size);
         schedule_.opened(world_.now(), opening.history(),
                          outcome != recovery_outcome::created && outcome != recovery_outcome::clean,
                          report.log.segments, report.log.bytes);
@@ -222,11 +223,14 @@ public:
             return;
         measure_log();
         if (may_drop_older())
-            return drop_older();
+            return drop_older([this] {
+                schedule_.repeat_at(world_.now());
+                make_room();
+            });
         if (schedule_.may_free_log(world_.now())) {
             forbid_replay(full_log());
             return take(true, [this](error_code ec) {
-                if (!ec)
+                if (!ec && !parts_.member) // A member's log asks again if it stays full.
                     make_room();
             });
         }
@@ -239,6 +243,13 @@ public:
             return parts_.log->make_room(kept);
         forbid_replay(full_log());
         take(true);
+    }
+
+    /// The room is for another member's snapshot, so no own one follows.
+    void make_room_to_fetch()
+    {
+        if (core_.may_save() && shares_volume() && !has_tried_to_drop_)
+            drop_older([] {});
     }
 
     saving_status status() const
@@ -329,6 +340,9 @@ public:
         cancel();
         replay_rules_.set_base(fetched);
         schedule_.measured(large_bytes); // As far as is known.
+        if (has_dropped_older_)
+            error_ = {};
+        share_volume(newest_bytes_);
         if (takes(kind::checkpoint))
             displace_copy({});
     }
@@ -524,16 +538,16 @@ private:
     bool shares_volume() const
     {
         auto const& o = parts_.options;
-        return parts_.log->disk() && !takes(kind::checkpoint) && o.snapshot_every_bytes != 0 &&
+        return parts_.rules().reads_from_disk && !takes(kind::checkpoint) && o.snapshot_every_bytes != 0 &&
                o.log.segment_bytes == wal_options::segments_that_grow;
     }
-    void share_volume(snapshot_info const& newest)
+    /// The log has heard of a new snapshot with this size.
+    void share_volume(std::uint64_t bytes)
     {
-        auto const older_bytes = std::exchange(newest_.bytes, newest.size);
-        newest_.next = newest.id != 0 ? parts_.codec.next_position(newest.position) : 1;
+        auto const older_bytes = std::exchange(newest_bytes_, bytes);
         has_tried_to_drop_ = has_dropped_older_ = false;
         if (shares_volume())
-            parts_.log->disk()->share_volume({{newest_.next, newest_.bytes + older_bytes}});
+            parts_.log->share_volume(bytes + older_bytes);
     }
     void snapshot_not_taken(error_code const& ec)
     {
@@ -542,7 +556,7 @@ private:
             error_ = explained(ec, dropped_text);
         // Room cannot help such a snapshot, so commands may have it.
         if (ec != boost::system::errc::no_space_on_device && shares_volume())
-            parts_.log->disk()->share_volume(std::nullopt);
+            parts_.log->share_volume(std::nullopt);
     }
 
     /// The last resort, when neither the log nor a snapshot has room.
@@ -552,22 +566,19 @@ private:
         return error_ == boost::system::errc::no_space_on_device && !has_tried_to_drop_ &&
                shares_volume() && retry && schedule_.may_free_log(*retry);
     }
-    void drop_older()
+    /// Calls `then` once the log has given up the records of that snapshot too.
+    void drop_older(shared_function<void()> const& then)
     {
         has_tried_to_drop_ = true;
-        parts_.snapshots->drop_older(guarded(runner_, [this, newest = newest_.next](bool is_done) {
+        parts_.snapshots->drop_older(guarded(runner_, [this, then, newest = base().id](bool is_done) {
             auto const kept = parts_.snapshots ? parts_.snapshots->kept() : std::nullopt;
-            if (!is_done || !kept || !core_.is_running() || newest != newest_.next)
+            if (!is_done || !kept || !core_.is_running() || newest != base().id)
                 return;
-            auto& disk = *parts_.log->disk();
             has_dropped_older_ = true;
-            disk.share_volume(newest_);
-            disk.trim_to(*kept);
-            disk.when_trimmed(guarded(runner_, [this](error_code) {
-                if (!has_dropped_older_)
-                    return;
-                schedule_.repeat_at(world_.now());
-                make_room();
+            parts_.log->share_volume(newest_bytes_);
+            parts_.log->trim_to(*kept, guarded(runner_, [this, then](error_code) {
+                if (has_dropped_older_)
+                    then();
             }));
             error_ = explained(errc::no_space, dropped_text);
             runner_.lock()->tell({durable_event_kind::snapshot_failed,
@@ -595,7 +606,6 @@ private:
               std::chrono::seconds pause)
     {
         set_replay_base(s);
-        share_volume(s);
         bool const is_checkpoint = takes(kind::checkpoint) && s.codec_version == checkpoint_version;
         if (!is_checkpoint)
             proven_ = {s.id, s.position, complete, is_scheduled, s.raw_size};
@@ -660,6 +670,8 @@ private:
             parts_.log->snapshot_taken(info.position, whole, parts_.snapshots->kept());
         else
             parts_.log->snapshot_failed();
+        if (!ec)
+            share_volume(info.size);
         if (ec == boost::system::errc::no_space_on_device && !core_.life().failure())
             parts_.log->make_room(parts_.snapshots->kept());
         if (ec && ec != asio::error::operation_aborted &&
@@ -686,7 +698,7 @@ private:
     bool awaits_turn_ = false;    ///< The members of a group save large states one after the other.
     bool is_taking_overdue_ = false;
     bool has_freed_leftovers_ = false;
-    saved_snapshots newest_;
+    std::uint64_t newest_bytes_ = 0; ///< The size of the newest snapshot's file.
     bool has_tried_to_drop_ = false; ///< These two: since the newest snapshot.
     bool has_dropped_older_ = false;
     bool callers_need_next_ = false;     ///< They came after the snapshot in flight had begun.

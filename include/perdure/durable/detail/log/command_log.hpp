@@ -131,6 +131,12 @@ public:
                                                           shared_function<void()> wake) = 0;
     /// A snapshot has found no space. Only a snapshot lets the log shrink, so the log gives way.
     virtual void make_room(kept_snapshots const&) {}
+    /// Leaves room for the next snapshot: see volume_share. Call it after each new snapshot.
+    /// @param snapshot_bytes  of all that are kept. Nothing: the log may fill the volume.
+    virtual void share_volume(std::optional<std::uint64_t> /*snapshot_bytes*/) {}
+    /// Gives up the records that only replace a snapshot, even if the state has just one. Calls
+    /// `done` once their space is free, which a log that stays full may never do.
+    virtual void trim_to(std::span<position const> /*kept*/, done_function const& /*done*/) {}
 
     /// Keeps close() from waiting without end. A disk_log stops waiting for disk space. A group_log
     /// refuses changes of members, and gives new commands at most two election timeouts.

@@ -106,6 +106,21 @@ public:
         return wal() != nullptr;
     }
 
+    /// See log_engine::share_volume.
+    /// @param next  the first record that the newest snapshot lacks
+    void share_volume(position next, std::optional<std::uint64_t> snapshot_bytes)
+    {
+        if (wal())
+            log_access::engine(*wal())->share_volume(
+                snapshot_bytes ? std::optional(saved_snapshots{next, *snapshot_bytes}) : std::nullopt);
+    }
+    /// Calls `done` once the trims so far have ended. Precondition: wal().
+    void when_trimmed(done_function const& done)
+    {
+        auto& engine = *log_access::engine(*wal());
+        engine.trim(first_position() - 1, done, engine.executor());
+    }
+
     /// Receives the error of each trim that fails, while the log exists.
     done_function on_trim_failure;
 

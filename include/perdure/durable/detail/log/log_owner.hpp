@@ -62,6 +62,8 @@ public:
     virtual void propose_again(std::size_t count, shared_function<void()> const& before_each) = 0;
     /// Replaces the state with a snapshot that ends at this position.
     virtual void install(durable_image&&, position) = 0;
+    /// The disk had no room for the snapshot that the member must fetch.
+    virtual void lacks_space_to_fetch() = 0;
     virtual saving_status saving() const = 0;
     /// The member has left its group for a close. The state may take a last snapshot with this
     /// metadata, of which the log hears nothing, and then calls `done`.

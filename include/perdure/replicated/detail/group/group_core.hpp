@@ -391,7 +391,7 @@ public:
         if (auto const ec = snapshots_.on_saved(kept))
             fail({ec, "the snapshot of this member"});
     }
-    void make_room(std::span<log_index const> kept) { snapshots_.make_room(kept); }
+    void trim_to(std::span<log_index const> kept) { snapshots_.trim_to(kept); }
     void on_not_saved() noexcept { snapshots_.on_not_saved(); }
     void on_unusable_snapshot(error_code ec, time_point now)
     {
@@ -491,6 +491,7 @@ public:
     std::uint64_t identity() const noexcept { return replica_.members().group; }
     group_beginning const& beginning() const noexcept { return beginning_; }
     snapshot_points const& snapshots() const noexcept { return snapshots_; }
+    log_beginnings const& beginnings() const noexcept { return writer_.beginnings(); }
     pending_requests const& requests() const noexcept { return requests_; }
     tail_exchange const& tails() const noexcept { return tails_; }
     working_voters const& voters() const noexcept { return voters_; }

@@ -135,8 +135,16 @@ public:
     void make_room(kept_snapshots const& kept) override
     {
         parts_.log->release_spare();
-        if (kept)
-            runner_->make_room(*kept);
+        if (kept && kept->size() > 1)
+            runner_->trim_to(*kept, nullptr);
+    }
+    void share_volume(std::optional<std::uint64_t> snapshot_bytes) override
+    {
+        runner_->share_volume(snapshot_bytes);
+    }
+    void trim_to(std::span<position const> kept, done_function const& done) override
+    {
+        runner_->trim_to(kept, done);
     }
     void snapshot_failed() override
     {

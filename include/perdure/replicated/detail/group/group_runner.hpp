@@ -116,6 +116,7 @@ public:
         if (parts_.reads_entries())
             core_.older().enable();
         core_.on_recovered(parts_.now(), parts_.replay.newest_members(), parts_.replay.applied());
+        first_recent_ = core_.beginnings().record_of(core_.snapshots().newest()).value_or(parts_.log->next_position());
         peers_.set_identity(parts_.options.joins);
         error_code ec;
         peers_.open(ec);
@@ -135,15 +136,21 @@ public:
     {
         exchange_->stored(whole);
         core_.on_saved(kept);
-        if (parts_.disk_is_full()) // The log must write its new beginning before it can be trimmed.
-            parts_.log->use_last_space();
+        on_new_snapshot();
         run_later();
     }
 
-    /// See command_log::make_room.
-    void make_room(std::span<log_index const> kept)
+    /// These two as in command_log.
+    void share_volume(std::optional<std::uint64_t> snapshot_bytes)
     {
-        core_.make_room(kept);
+        if (parts_.log)
+            parts_.log->share_volume(first_recent_, snapshot_bytes);
+    }
+    void trim_to(std::span<log_index const> kept, command_log::done_function const& done)
+    {
+        core_.trim_to(kept);
+        if (done)
+            trimmed_ = done;
         run_later();
     }
 
@@ -223,7 +230,7 @@ private:
         deliver(todo);
         if (core_.wants_snapshot())
             parts_.owner->save(true);
-        if (is_full && core_.takes_part() && may_save())
+        if (is_full && !awaits_retry_ && core_.takes_part() && may_save())
             parts_.owner->lacks_space();
         if (core_.takes_part())
             take_turn(now);
@@ -281,6 +288,9 @@ private:
     {
         if (todo.trim != 0)
             parts_.log->trim(todo.trim);
+        // A trim follows the log's new beginning, which may still wait for space.
+        if (trimmed_ && core_.beginnings().oldest() >= core_.snapshots().needed())
+            parts_.log->when_trimmed(std::exchange(trimmed_, nullptr));
         if (!todo.records.empty()) {
             error_code ec;
             parts_.log->append_from(todo.records, ec);
@@ -291,6 +301,16 @@ private:
             read(scan);
         if (todo.verdict_file)
             store_verdict(*todo.verdict_file);
+    }
+
+    /// The log will begin anew after the records that it has got so far.
+    void on_new_snapshot()
+    {
+        first_recent_ = parts_.log->next_position();
+        if (!parts_.disk_is_full())
+            return;
+        parts_.log->use_last_space(); // It must write that beginning before it can be trimmed.
+        awaits_retry_ = parts_.reads_entries();
     }
 
     void store_verdict(std::vector<std::byte> const& file)
@@ -462,10 +482,14 @@ private:
                 peers_.send(to, group_message::bulk_channel, message);
         });
         c.fetched = this->on_loop([this](std::shared_ptr<durable_image> const& image) {
-            if (auto const ec = exchange_ ? exchange_->take_failure() : error_code())
+            if (auto const ec = exchange_ ? exchange_->take_failure() : error_code()) {
                 core_.on_unusable_snapshot(ec, parts_.now());
-            else if (auto const at = core_.on_fetched(image ? bytes(image->resume) : bytes()))
+                if (ec == boost::system::errc::no_space_on_device && core_.takes_part())
+                    parts_.owner->lacks_space_to_fetch();
+            } else if (auto const at = core_.on_fetched(image ? bytes(image->resume) : bytes())) {
+                on_new_snapshot();
                 parts_.owner->install(std::move(*image), at);
+            }
             run_later();
         });
         c.wanted = this->on_loop([this](group_message::snapshot_ask const& a) {
@@ -491,6 +515,11 @@ private:
         auto const inside = enter();
         core_.on_written(ec, first, count);
         run();
+    }
+    void postponed() override
+    {
+        awaits_retry_ = false;
+        run_later();
     }
 
     void message_received(member_id from, bytes all) override
@@ -596,6 +625,9 @@ private:
     time_point alarm_deadline_{};  ///< On the core's clock.
     typename World::timer linger_; ///< No alarm, because it also acts when it is cancelled.
     command_log::done_function closed_;
+    command_log::done_function trimmed_; ///< See trim_to().
+    position first_recent_ = 1;  ///< The newest snapshot replaces the records before this one.
+    bool awaits_retry_ = false;  ///< The log was full before that snapshot, and has not tried since.
     bool may_save_last_ = false; ///< may_save() held until the member left its group.
 };
 

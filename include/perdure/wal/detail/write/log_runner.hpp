@@ -215,6 +215,8 @@ public:
     {
         guard const lock(mutex_);
         core_.space().share_volume(saved);
+        if (core_.space().is_waiting()) // The new share may have room for the group.
+            pump_.cancel();
     }
     void stop_waiting_for_space() override { stop_waiting_for_space(guard(mutex_)); }
 

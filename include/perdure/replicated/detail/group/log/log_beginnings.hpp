@@ -34,6 +34,14 @@ public:
     /// The disk has the entries after this one. The maximum if that is unknown.
     log_index oldest() const { return all_.empty() ? ~log_index(0) : all_.front().snapshot; }
 
+    /// The record from which the log continues from that snapshot, if that is its newest beginning.
+    std::optional<position> record_of(log_index snapshot) const
+    {
+        if (all_.empty() || all_.back().snapshot != snapshot)
+            return std::nullopt;
+        return all_.back().at;
+    }
+
     /// Forgets the beginnings that the entries after `needed` can do without.
     /// @returns the first record to keep; 0: the same as before.
     position trim(log_index needed)

@@ -75,10 +75,10 @@ public:
         return {};
     }
 
-    /// After a start, a lone voter keeps its whole log until the next snapshot. That may not fit.
-    void make_room(std::span<log_index const> kept)
+    /// Gives up the entries before these snapshots. After a start, a lone voter keeps its whole log
+    /// until the next snapshot, which may not fit.
+    void trim_to(std::span<log_index const> kept)
     {
-        if (kept.size() > 1)
             needed_ =
                 first_needed(newest_.index, newest_.index, kept, {needed_, replica_.point().index})
                     .value_or(needed_);
