@@ -54,7 +54,7 @@ void damage_standby_after_600(journals& m)
 struct heavy_journal : journal {
     static constexpr std::size_t ballast_bytes = 20'000'000;
     std::string ballast = std::string(ballast_bytes, 'w');
-    void serialize(auto& archive, unsigned) { archive & values & ballast; }
+    void serialize(auto& archive, unsigned) { archive& values& ballast; }
 };
 struct padding_codec {
     static constexpr std::size_t bytes = 250'000;
@@ -72,7 +72,8 @@ struct padding_codec {
 
 } // namespace
 
-TEST_CASE("standby: it follows a busy primary on three times its state plus 16 MiB", "[standby][sim]")
+TEST_CASE("standby: it follows a busy primary on three times its state plus 16 MiB",
+          "[standby][sim]")
 {
     constexpr auto capacity = 3 * (heavy_journal::ballast_bytes + 10'000) + (16U << 20);
     machines<heavy_journal, padding_codec> m(1, 2, {.disk = {.capacity = capacity}});

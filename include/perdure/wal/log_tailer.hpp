@@ -197,7 +197,7 @@ private:
         detail::log_tail tail;
         std::chrono::milliseconds poll_interval;
         detail::read_pace pace{poll_interval};
-        bool may_read = true;    // Only file jobs use it, once a consumer's constructor has ended.
+        bool may_read = true; // Only file jobs use it, once a consumer's constructor has ended.
         bool has_caught_up = false;
         bool is_watched = false; // The system reports every note of the writer.
         time_point next_thorough_look = (time_point::min)();

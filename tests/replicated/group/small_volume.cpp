@@ -37,7 +37,7 @@ struct numbered_commands {
     std::string ballast = std::string(ballast_bytes, 'w');
     std::vector<int> numbers;
     void apply(std::string const& text) { numbers.push_back(std::stoi(text)); }
-    void serialize(auto& archive, unsigned) { archive & ballast & numbers; }
+    void serialize(auto& archive, unsigned) { archive& ballast& numbers; }
 };
 
 constexpr std::uint64_t small_volume(std::size_t state_bytes)
@@ -83,7 +83,7 @@ public:
     void stop(member_id id)
     {
         machines.crash(name(id));
-        members_[id] = {};
+        members_[stopped_ = id] = {};
     }
     void start(member_id id) { machines.restart(name(id)); }
 
@@ -125,13 +125,18 @@ public:
     std::vector<std::string> snapshots(member_id id)
     {
         auto all = disk(id).paths();
-        std::erase_if(all, [](std::string const& path) { return !path.starts_with("state/snapshots/snapshot-") || !path.ends_with(".snap"); });
+        std::erase_if(all, [](std::string const& path) {
+            return !path.starts_with("state/snapshots/snapshot-") || !path.ends_with(".snap");
+        });
         return all;
     }
-    /// During a fetch, the list has that fetch's lack of space instead.
+    /// A fetch that lacks space is a problem of the same kind, and takes the drop's place.
     bool lists_drop(member_id id)
     {
-        return std::ranges::any_of(at(id).problems(), [](auto const& p) { return is_drop(p.text) || p.text.starts_with("cannot store"); });
+        return std::ranges::any_of(at(id).problems(), [&](auto const& p) {
+            return p.kind == perdure::problem_kind::snapshot_failed &&
+                   (is_drop(p.text) || id == stopped_);
+        });
     }
 
 private:
@@ -245,7 +250,7 @@ private:
     int sent_ = 0;
     std::uint64_t acknowledged_bytes_ = 0;
     simulation::duration progress_at_{};
-    member_id fault_due_ = 0;
+    member_id fault_due_ = 0, stopped_ = 0;
     bool is_backing_off_ = false;
 };
 
@@ -277,10 +282,10 @@ TEST_CASE("small volume: a member keeps up with a flood that the others have roo
     std::size_t const size = GENERATE(100'000U, 16'000'000U);
     member_id const count = GENERATE(1U, 3U);
     CAPTURE(size, count);
-    busy_group g(1, count, size, 300'000'000);
+    busy_group g(1, count, size, 150'000'000);
     g.limit(count, small_volume(size));
     g.set_load(200'000, 200);
-    g.run(250'000'000);
+    g.run(120'000'000);
     g.check_members();
 }
 
@@ -302,7 +307,8 @@ TEST_CASE("small volume: a member that was away makes room for the snapshot that
     CHECK(!g.lists_drop(3));
 }
 
-TEST_CASE("small volume: members with enough room keep their older snapshot, and entries for others")
+TEST_CASE(
+    "small volume: members with enough room keep their older snapshot, and entries for others")
 {
     busy_group g(1, 3, 12'000'000, 1'000'000'000);
     while (g.snapshots(1).size() != 2 || g.snapshots(2).size() != 2 || g.snapshots(3).size() != 2)

@@ -538,7 +538,8 @@ private:
     bool shares_volume() const
     {
         auto const& o = parts_.options;
-        return parts_.rules().reads_from_disk && !takes(kind::checkpoint) && o.snapshot_every_bytes != 0 &&
+        return parts_.rules().reads_from_disk && !takes(kind::checkpoint) &&
+               o.snapshot_every_bytes != 0 &&
                o.log.segment_bytes == wal_options::segments_that_grow;
     }
     /// The log has heard of a new snapshot with this size.
@@ -570,23 +571,24 @@ private:
     void drop_older(shared_function<void()> const& then)
     {
         has_tried_to_drop_ = true;
-        parts_.snapshots->drop_older(guarded(runner_, [this, then, newest = base().id](bool is_done) {
-            auto const kept = parts_.snapshots ? parts_.snapshots->kept() : std::nullopt;
-            if (!is_done || !kept || !core_.is_running() || newest != base().id)
-                return;
-            has_dropped_older_ = true;
-            parts_.log->share_volume(newest_bytes_);
-            parts_.log->trim_to(*kept, guarded(runner_, [this, then](error_code) {
-                if (has_dropped_older_)
-                    then();
+        parts_.snapshots->drop_older(
+            guarded(runner_, [this, then, newest = base().id](bool is_done) {
+                auto const kept = parts_.snapshots ? parts_.snapshots->kept() : std::nullopt;
+                if (!is_done || !kept || !core_.is_running() || newest != base().id)
+                    return;
+                has_dropped_older_ = true;
+                parts_.log->share_volume(newest_bytes_);
+                parts_.log->trim_to(*kept, guarded(runner_, [this, then](error_code) {
+                    if (has_dropped_older_)
+                        then();
+                }));
+                error_ = explained(errc::no_space, dropped_text);
+                runner_.lock()->tell({durable_event_kind::snapshot_failed,
+                                      parts_.state.reached() + 1,
+                                      errc::no_space,
+                                      dropped_text,
+                                      {}});
             }));
-            error_ = explained(errc::no_space, dropped_text);
-            runner_.lock()->tell({durable_event_kind::snapshot_failed,
-                                  parts_.state.reached() + 1,
-                                  errc::no_space,
-                                  dropped_text,
-                                  {}});
-        }));
     }
     static constexpr char const* dropped_text =
         "for lack of room, only the newest snapshot and the log after it are left";

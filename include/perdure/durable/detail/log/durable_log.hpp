@@ -112,7 +112,8 @@ public:
     {
         if (wal())
             log_access::engine(*wal())->share_volume(
-                snapshot_bytes ? std::optional(saved_snapshots{next, *snapshot_bytes}) : std::nullopt);
+                snapshot_bytes ? std::optional(saved_snapshots{next, *snapshot_bytes})
+                               : std::nullopt);
     }
     /// Calls `done` once the trims so far have ended. Precondition: wal().
     void when_trimmed(done_function const& done)

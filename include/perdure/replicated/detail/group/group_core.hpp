@@ -151,6 +151,14 @@ public:
             record.size() <= options_.consensus.command_bytes_max)
             ec = explained(errc::too_large, "this command, which a member of the group could not "
                                             "receive; raise network.message_bytes_max on all");
+        if (!ec && backlog_max_ < options_.consensus.bytes_under_way &&
+            replica_.commands().bytes() > backlog_max_) {
+            static auto const small_volume =
+                explained(errc::overloaded, "this member's volume: so many bytes of commands wait "
+                                            "for it; send less, or add space");
+            ec = small_volume;
+            return;
+        }
         auto const ticket = ec ? 0 : replica_.execute(record, ec);
         if (ec == errc::overloaded)
             ec = overloaded_by(command_limit::waiting_bytes);
@@ -330,6 +338,12 @@ public:
     }
     /// The disk of a shared log may fill up while this member takes no steps.
     void on_disk_space(bool is_full) noexcept { voters_.set_full(is_full); }
+    /// The snapshots and the log have at least so many bytes of their volume. The records that wait
+    /// for the disk must fit before any trim, and may be written twice, so they get a small part.
+    void on_volume(std::uint64_t bytes) noexcept
+    {
+        backlog_max_ = (std::max)(bytes / 16, std::uint64_t{1} << 20);
+    }
     void on_durable(position last) { writer_.note_durable(last); }
     /// A shared log cannot read this member's older records, and so cannot move them.
     void on_unreadable()
@@ -571,7 +585,9 @@ private:
             replica_.lead().heir() == 0)
             hand_over(now, false);
         replica_.set_blocked(is_blocked());
-        replica_.set_backlogged(writer_.bytes_in_flight() > options_.consensus.bytes_waiting_max);
+        replica_.set_backlogged(
+            writer_.bytes_in_flight() >
+            std::min<std::uint64_t>(options_.consensus.bytes_waiting_max, backlog_max_ / 2));
         auto const& todo = replica_.step(now, disk_);
         if (auto const ec = writer_.check(todo, snapshots_.newest()))
             return fail({ec, "the records of this member"});
@@ -690,7 +706,8 @@ private:
             return;
         if (identities_.set_disk(from, m.disk))
             results_.forget(from);
-        if (is_blocked() && entry_count(m) != 0 && m.kind != message_kind::answer)
+        bool const lacks_room = writer_.bytes_in_flight() > backlog_max_;
+        if ((is_blocked() || lacks_room) && entry_count(m) != 0 && m.kind != message_kind::answer)
             return;
         if (m.kind == message_kind::learned && m.snapshot != 0 &&
             (is_installing_ || verdict_.is_outvoted(from, now)))
@@ -761,6 +778,7 @@ private:
         resumed_deadline_; ///< The deadline of the command from resume_next().
 
     life_cycle life_;
+    std::uint64_t backlog_max_ = ~std::uint64_t{0}; ///< See on_volume().
     bool has_keys_ = false; ///< A state takes commands with idempotency keys.
     bool has_stepped_ = false;
     bool is_state_overloaded_ = false;

@@ -116,7 +116,9 @@ public:
         if (parts_.reads_entries())
             core_.older().enable();
         core_.on_recovered(parts_.now(), parts_.replay.newest_members(), parts_.replay.applied());
-        first_recent_ = core_.beginnings().record_of(core_.snapshots().newest()).value_or(parts_.log->next_position());
+        first_recent_ = core_.beginnings()
+                            .record_of(core_.snapshots().newest())
+                            .value_or(parts_.log->next_position());
         peers_.set_identity(parts_.options.joins);
         error_code ec;
         peers_.open(ec);
@@ -143,8 +145,17 @@ public:
     /// These two as in command_log.
     void share_volume(std::optional<std::uint64_t> snapshot_bytes)
     {
-        if (parts_.log)
-            parts_.log->share_volume(first_recent_, snapshot_bytes);
+        if (!parts_.log)
+            return;
+        parts_.log->share_volume(first_recent_, snapshot_bytes);
+        if (snapshot_bytes)
+            parts_.world.file_job(
+                [directory = state_directory(parts_.options.directory)](
+                    any_files& files, error_code&) { return directory.free_space(files); },
+                this->on_loop([this, snapshot_bytes](error_code ec, std::uint64_t free) {
+                    if (!ec) // An unlimited volume reports the largest number.
+                        core_.on_volume((std::max)(free, free + *snapshot_bytes));
+                }));
     }
     void trim_to(std::span<log_index const> kept, command_log::done_function const& done)
     {
@@ -626,8 +637,8 @@ private:
     typename World::timer linger_; ///< No alarm, because it also acts when it is cancelled.
     command_log::done_function closed_;
     command_log::done_function trimmed_; ///< See trim_to().
-    position first_recent_ = 1;  ///< The newest snapshot replaces the records before this one.
-    bool awaits_retry_ = false;  ///< The log was full before that snapshot, and has not tried since.
+    position first_recent_ = 1; ///< The newest snapshot replaces the records before this one.
+    bool awaits_retry_ = false; ///< The log was full before that snapshot, and has not tried since.
     bool may_save_last_ = false; ///< may_save() held until the member left its group.
 };
 

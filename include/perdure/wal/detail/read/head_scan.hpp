@@ -53,7 +53,10 @@ public:
     wal_format::segment_header const& header() const noexcept { return header_; }
     log_mark const& proven() const noexcept { return proven_; }
     /// The groups that the last scan has proven, or the last of them. The next scan invalidates them.
-    std::span<group_view const> proven_groups() const noexcept { return scanned_.until(proven_.offset); }
+    std::span<group_view const> proven_groups() const noexcept
+    {
+        return scanned_.until(proven_.offset);
+    }
     /// The last position of the intact groups, durable or not.
     position last() const noexcept { return end_.last; }
     /// Whether the last scan has seen all that there was.
@@ -92,9 +95,14 @@ public:
         using enum segment_scanner::status;
         auto status = more;
         while (status == more || status == group) {
+            if (status == more && proven_.offset >= enough && proven_.last >= wanted) {
+                is_at_end_ = false;
+                break;
+            }
             if (auto const has = scanned_.unverified().size(); status == more) {
                 auto const lacks = scanner.wanted() - (std::min)(has, scanner.wanted());
-                auto const room = scanned_.room(lacks + (std::max)(has, read_bytes), wanted, 2 * piece_bytes);
+                auto const room =
+                    scanned_.room(lacks + (std::max)(has, read_bytes), wanted, 2 * piece_bytes);
                 auto const n = source.read(header_.sequence, scanner.offset() + has, room, ec);
                 if (ec)
                     return;
@@ -105,10 +113,6 @@ public:
             if (status == group) {
                 add(scanner.group());
                 prove(noted);
-            }
-            if (proven_.offset >= enough && proven_.last >= wanted) {
-                is_at_end_ = false;
-                break;
             }
         }
         if (status == footer) {
@@ -160,7 +164,7 @@ private:
     log_mark proven_;
     log_mark end_;
     fifo<log_mark> unproven_;
-    scanned_groups scanned_; // They end at end_.
+    scanned_groups scanned_;      // They end at end_.
     std::uint64_t bad_scans_ = 0; // In a row, at end_.
     bool is_at_end_ = false;
     bool has_successor_ = false;

@@ -79,9 +79,9 @@ public:
     /// until the next snapshot, which may not fit.
     void trim_to(std::span<log_index const> kept)
     {
-            needed_ =
-                first_needed(newest_.index, newest_.index, kept, {needed_, replica_.point().index})
-                    .value_or(needed_);
+        needed_ =
+            first_needed(newest_.index, newest_.index, kept, {needed_, replica_.point().index})
+                .value_or(needed_);
     }
 
     /// A fetched snapshot is on disk, so the log may continue from it.
