@@ -135,7 +135,7 @@ public:
     {
         return std::ranges::any_of(at(id).problems(), [&](auto const& p) {
             return p.kind == perdure::problem_kind::snapshot_failed &&
-                   (is_drop(p.text) || id == stopped_);
+                   (is_drop(p.text) || p.text.starts_with("cannot store") || id == stopped_);
         });
     }
 
