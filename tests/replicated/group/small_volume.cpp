@@ -103,6 +103,14 @@ public:
         }
     }
 
+    void run_until_two_snapshots(member_id id)
+    {
+        for (int megabytes = 0; snapshots(id).size() != 2; ++megabytes) {
+            REQUIRE(megabytes < 200);
+            run(1'000'000);
+        }
+    }
+
     /// Every member must get all acknowledged commands, and have room for more.
     void check_members()
     {
@@ -293,8 +301,7 @@ TEST_CASE("small volume: a member that was away makes room for the snapshot that
 {
     constexpr std::size_t size = 30'000'000;
     busy_group g(1, 3, size, small_volume(size));
-    while (g.snapshots(3).size() != 2)
-        g.run(1'000'000);
+    g.run_until_two_snapshots(3);
     g.run(20'000'000); // Its log now takes the room of a third snapshot.
     g.stop(3);
     REQUIRE(g.snapshots(3).size() == 2);
@@ -311,8 +318,8 @@ TEST_CASE(
     "small volume: members with enough room keep their older snapshot, and entries for others")
 {
     busy_group g(1, 3, 12'000'000, 1'000'000'000);
-    while (g.snapshots(1).size() != 2 || g.snapshots(2).size() != 2 || g.snapshots(3).size() != 2)
-        g.run(1'000'000);
+    for (auto const& m : g.listed)
+        g.run_until_two_snapshots(m.id);
     g.stop(3);
     auto const before = g.snapshots(3);
     g.run(30'000'000);
