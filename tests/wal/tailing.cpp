@@ -349,6 +349,11 @@ TEST_CASE("tailer: only the records of a busy log gather", "[wal][sim]")
     CHECK(reads >= 64 + 9);
     CHECK(reads <= 64 + 12);
     CHECK(write(3, 50ms, false) == 0);
+
+    int late = 0; // A few slow syncs do not end a streak.
+    for (int i = 0; i != 5; ++i)
+        late += write(19, 250us, false) + write(1, 3ms, false);
+    CHECK(late != 0);
 }
 
 TEST_CASE("tailer: names the positions that were trimmed, or never written", "[wal][sim]")

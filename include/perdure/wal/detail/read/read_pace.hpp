@@ -37,7 +37,10 @@ public:
         if (!is_at_end)
             return;
         auto const n = std::exchange(groups_, 0);
-        bool const is_fast = now - milliseconds(static_cast<std::int64_t>(n)) <= caught_up_;
+        // Fast writes earn some slack, or a single slow sync would end each streak before 64.
+        auto const due = due_ + milliseconds(static_cast<std::int64_t>(n));
+        bool const is_fast = now <= due;
+        due_ = is_fast ? (std::min)(due, now + slack_max) : now;
         streak_ = is_fast ? streak_ + n : 0;
         is_gathering_ = streak_ >= 64;
         caught_up_ = now;
@@ -48,7 +51,10 @@ public:
     time_point next_read() const { return caught_up_ + pause_; }
 
 private:
+    static constexpr milliseconds slack_max{5};
+
     milliseconds pause_;
+    time_point due_ = (time_point::min)(); // The groups so far would have taken until then.
     time_point caught_up_ = (time_point::min)();
     std::uint64_t groups_ = 0; // Since caught_up_.
     std::uint64_t streak_ = 0;
