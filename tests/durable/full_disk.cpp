@@ -8,6 +8,7 @@
 #include "support/seeds.hpp"
 #include <perdure/durable/durable.hpp>
 #include <perdure/simulation/cluster.hpp>
+#include <perdure/wal/log_consumer.hpp>
 
 #include <algorithm>
 #include <array>
@@ -397,4 +398,35 @@ TEST_CASE("full disk: a state frees its own log, unless it takes no snapshots", 
         REQUIRE(!c.execute(100'000) == takes_snapshots);
         CHECK(c.process.lock()->problems().empty() == takes_snapshots);
     }
+}
+
+TEST_CASE("full disk: a state names a stuck consumer before its log fills the disk",
+          "[durable][sim]")
+{
+    std::vector<perdure::health_event> events;
+    perdure::durable_options o;
+    o.log.consumers = {{.name = "mailer"}, {.name = "patient", .stuck_after = 0ms}};
+    o.on_health = [&events](perdure::health_event const& e) { events.push_back(e); };
+    lone_counter c(100'000'000, o);
+    REQUIRE(!c.execute(10));
+    c.cluster.run_for(4min);
+    CHECK(events.empty());
+    c.cluster.run_for(2min);
+    REQUIRE(events.size() == 1);
+    CHECK(events[0].problem.kind == perdure::problem_kind::consumer_stuck);
+    CHECK(events[0].problem.text.ends_with(": 'mailer'"));
+
+    perdure::basic_log_consumer<simulation::world> mailer(
+        c.cluster.world_of("a"), {.directory = "state/log", .name = "mailer"});
+    auto const run = [&c](auto start) {
+        start([](error_code ec, auto const&...) { REQUIRE(!ec); });
+        c.cluster.run_for(2s);
+    };
+    run([&](auto done) { mailer.async_open(done); });
+    run([&](auto done) { mailer.async_next(done); });
+    run([&](auto done) { mailer.async_commit(done); });
+    REQUIRE(!c.execute(10));
+    c.cluster.run_for(1s);
+    REQUIRE(events.size() == 2);
+    CHECK(events[1].kind == perdure::health_event_kind::problem_ended);
 }

@@ -142,7 +142,8 @@ private:
             // for health must continue.
             bool const is_note = p.kind == backup_shortened || p.kind == backup_unfenced ||
                                  p.kind == participant_away || p.kind == keys_run_out ||
-                                 p.kind == process_paused || p.kind == sql_refused;
+                                 p.kind == process_paused || p.kind == sql_refused ||
+                                 p.kind == consumer_stuck;
             if (!is_shown)
                 (is_note ? notes_ : problems_)
                     .push_back(member_name(r.status.self) + ' ' + perdure::detail::problem_line(p));

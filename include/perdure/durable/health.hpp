@@ -60,6 +60,8 @@ enum class problem_kind : std::uint8_t {
     outvoted,
     /// The group has outgrown this member's list of members, and it lacks replicated_options::joins.
     unsafe_founder,
+    /// A log_consumer of the state's log makes no progress, so the log grows. The text names it.
+    consumer_stuck,
 };
 
 /// The enumerator's name, which is also its label in metrics. Empty for any other value.
@@ -120,6 +122,8 @@ constexpr std::string_view to_string(problem_kind k) noexcept
         return "outvoted";
     case problem_kind::unsafe_founder:
         return "unsafe_founder";
+    case problem_kind::consumer_stuck:
+        return "consumer_stuck";
     }
     return {};
 }

@@ -69,6 +69,19 @@ inline health_problem disk_problem(wal_event const& trouble)
     return p;
 }
 
+/// Adds one problem for all these consumers, if there are any.
+inline void add_stuck_consumers(std::vector<std::string> const& names,
+                                std::vector<health_problem>& to)
+{
+    std::string list;
+    for (auto const& name : names)
+        list += (list.empty() ? "'" : ", '") + name + '\'';
+    if (!names.empty())
+        to.push_back(make_problem(problem_kind::consumer_stuck,
+                                  "keeps its log for a stuck consumer: " + list,
+                                  "start it, or remove it with perdure-inspect consumers"));
+}
+
 inline health_problem snapshot_problem(error_code const& cause)
 {
     return make_problem(problem_kind::snapshot_failed,

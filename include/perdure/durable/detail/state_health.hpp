@@ -74,12 +74,14 @@ public:
         return problems_.all();
     }
 
-    /// A log reports no event when it has space again, so a full disk always needs another look.
+    /// A log reports no event when it has space again or a consumer resumes, so these problems
+    /// always need another look.
     bool is_outdated() const
     {
         return checked_faults_ != own_faults() ||
                ((parts_.options.on_health || prints_) && have_keys_changed()) ||
-               find_problem(problems_.all(), problem_kind::disk_full) != nullptr;
+               find_problem(problems_.all(), problem_kind::disk_full) != nullptr ||
+               find_problem(problems_.all(), problem_kind::consumer_stuck) != nullptr;
     }
 
 private:

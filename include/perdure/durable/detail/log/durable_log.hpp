@@ -26,6 +26,7 @@
 #include <optional>
 #include <set>
 #include <span>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -82,6 +83,7 @@ public:
     virtual position durable_position() const { return 0; }
     /// See log_engine::trouble.
     virtual std::optional<wal_event> trouble() const { return std::nullopt; }
+    virtual std::vector<std::string> stuck_consumers() const { return {}; }
     /// Whether it has failed for good.
     virtual bool has_failed() const { return false; }
     /// Whether it has dropped a damaged tail that the report of open() does not show. Note that on
@@ -183,6 +185,7 @@ public:
     bool is_full() const override { return engine().is_full(); }
     position durable_position() const override { return engine().durable(); }
     std::optional<wal_event> trouble() const override { return engine().trouble(); }
+    std::vector<std::string> stuck_consumers() const override { return engine().stuck_consumers(); }
     bool has_failed() const override { return engine().failure().failed(); }
     latency_histogram sync_times() const override { return engine().sync_times(); }
     std::set<std::uint32_t> needed_keys() const override { return engine().needed_keys(); }

@@ -101,6 +101,15 @@ public:
         return out;
     }
 
+    std::vector<std::string> stuck() const
+    {
+        std::vector<std::string> names;
+        for (std::size_t i = 0; i != stored_.size(); ++i)
+            if (progress_[i].is_stuck)
+                names.push_back(stored_[i].name);
+        return names;
+    }
+
 private:
     static constexpr char const* unknown = "*";
 

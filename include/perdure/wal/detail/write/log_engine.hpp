@@ -124,6 +124,8 @@ public:
     virtual bool is_full() const = 0;
     /// The event that still holds, if any: `failed`, `no_space` or `disk_stalled`.
     virtual std::optional<wal_event> trouble() const = 0;
+    /// Their names, as of the last look.
+    virtual std::vector<std::string> stuck_consumers() const = 0;
     /// Frees the space of the segment that was made in advance. No thread may be in a blocking append.
     virtual void release_spare() = 0;
     /// The owner trims only after a snapshot, so the log leaves the last space of a disk to that.

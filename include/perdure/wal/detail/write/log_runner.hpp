@@ -335,6 +335,10 @@ public:
     }
     error_code failure() const override { return locked()->cause(); }
     std::optional<wal_event> trouble() const override { return locked()->trouble(world_.now()); }
+    std::vector<std::string> stuck_consumers() const override
+    {
+        return locked()->consumers().stuck();
+    }
     position trim_wanted() const override { return locked()->keeping().wanted(); }
     bool is_full() const override { return locked()->space().is_waiting(); }
 

@@ -102,6 +102,8 @@ private:
         else if (core_.takes_part() &&
                  core_.consensus().is_stalled()) // The log may be more patient.
             found.problems.push_back(disk_problem({.kind = wal_event_kind::disk_stalled}));
+        if (parts_.log)
+            add_stuck_consumers(parts_.log->stuck_consumers(), found.problems);
         certificates_.update(parts_.options.network, parts_.options.storage, now);
         certificates_.report(found.problems);
         if (core_.takes_part())
