@@ -6,7 +6,7 @@
  *   delivery   from the end of a synced append to the consumer, a record every 250 ms. Floor: a second
  *              small write after a raw sync, for which inotify wakes another process.
  *              Then the idle consumer's share of a core. Floor: that other process.
- *   rate       the writer's, by turns alone and with a consumer that commits each batch.
+ *   rate       the writer's, by turns alone and with a consumer that commits each batch, or every 100 ms.
  *   bare       its floor: a raw writer beside a raw reader that syncs its place.
  *   blocks     a raw write and sync into new blocks, beside one that overwrites.
  *   memory     async_append with durability::memory, one at a time and 64 in flight. Floor: a post.
@@ -91,24 +91,28 @@ private:
 };
 
 asio::awaitable<void> consume(perdure::log_consumer& orders, std::function<void()> const& report,
-                              bool reports_records)
+                              bool reports_records, std::chrono::milliseconds commits_every)
 {
     co_await orders.async_open(asio::use_awaitable);
     report();
-    for (;;) {
+    for (auto commit_at = steady::now();;) {
         co_await orders.async_next(asio::use_awaitable);
         if (reports_records)
             report();
+        if (steady::now() < commit_at)
+            continue;
+        commit_at = steady::now() + commits_every;
         co_await orders.async_commit(asio::use_awaitable);
     }
 }
 
-reader start_consumer(std::string const& directory, bool reports_records)
+reader start_consumer(std::string const& directory, bool reports_records,
+                      std::chrono::milliseconds commits_every = {})
 {
     return reader([&](auto const& report) {
         asio::io_context io(1);
         perdure::log_consumer orders(io, {.directory = directory, .name = "benchmark"});
-        asio::co_spawn(io, consume(orders, report, reports_records), asio::detached);
+        asio::co_spawn(io, consume(orders, report, reports_records, commits_every), asio::detached);
         io.run();
     });
 }
@@ -176,7 +180,7 @@ void compare_rates(plan const& p, std::string const& measure, double seconds,
                    std::function<double(double)> const& alone)
 {
     samples with_rates, alone_rates, ratios;
-    for (int turn = 0; turn != p.turns(7); ++turn) {
+    for (int turn = 0; turn != p.turns(15); ++turn) {
         auto const a = alone(p.seconds(seconds));
         auto const w = with(p.seconds(seconds));
         alone_rates.add(a);
@@ -187,10 +191,10 @@ void compare_rates(plan const& p, std::string const& measure, double seconds,
                text("alone %.1f k/s", alone_rates.median() / 1e3), text("%.2fx", ratios.median()));
 }
 
-void measure_rate(plan const& p)
+void measure_rate(plan const& p, std::chrono::milliseconds commits_every)
 {
     auto const directory = p.make("log");
-    auto const consumer = start_consumer(directory, false);
+    auto const consumer = start_consumer(directory, false, commits_every);
     consumer.await();
     asio::io_context io(1);
     perdure::wal followed(io, options_in(directory)), alone(io, options_in(p.make("log")));
@@ -199,9 +203,18 @@ void measure_rate(plan const& p)
     clients with(io, followed), without(io, alone);
     for (int const n : {1, 256})
         compare_rates(
-            p, "the writer's rate with a consumer, " + std::to_string(n) + " in flight", 0.4,
+            p,
+            text("the writer's rate with a consumer, %.0f in flight, %.0f ms between commits", n,
+                 static_cast<double>(commits_every.count())),
+            0.4,
             [&](double seconds) { return with.by_callback(n, durability::disk, seconds); },
             [&](double seconds) { return without.by_callback(n, durability::disk, seconds); });
+}
+
+void measure_rates(plan const& p)
+{
+    for (auto const commits_every : {0ms, 100ms})
+        measure_rate(p, commits_every);
 }
 
 /// A bare writer notes its end after each sync. A bare reader reads up to there, syncs its place, and pauses.
@@ -369,7 +382,7 @@ int main(int argc, char** argv)
     std::printf("| measure | perdure | compared with | ratio |\n|---|---|---|---|\n");
     std::fflush(stdout);
     for (auto const& [name, measure] :
-         {std::pair("delivery", &measure_delivery), std::pair("rate", &measure_rate),
+         {std::pair("delivery", &measure_delivery), std::pair("rate", &measure_rates),
           std::pair("bare", &measure_bare_rates), std::pair("blocks", &measure_new_blocks),
           std::pair("memory", &measure_memory), std::pair("last", &measure_last_records)})
         if (only.empty() || only == name)
