@@ -51,6 +51,7 @@ class busy_group : public simulated_group<> {
 public:
     std::map<member_id, int> drops; ///< Of the older snapshot.
     int faults_after_drop = 0;      ///< They have left only one snapshot.
+    int failed_commands = 0;
 
     busy_group(std::uint64_t seed, member_id count, std::size_t size, std::uint64_t capacity)
         : simulated_group(seed, {.disk = {.capacity = capacity}}), random_(seed)
@@ -201,8 +202,10 @@ private:
         ++members_[id].in_flight;
         auto const answered = [this, id, number = sent_, bytes = text.size()](error_code ec) {
             --members_[id].in_flight;
-            if (ec)
+            if (ec) {
+                ++failed_commands;
                 return back_off();
+            }
             acknowledged_.insert(number);
             acknowledged_bytes_ += bytes;
             progress_at_ = machines.now();
@@ -295,6 +298,19 @@ TEST_CASE("small volume: a member keeps up with a flood that the others have roo
     g.set_load(200'000, 200);
     g.run(120'000'000);
     g.check_members();
+}
+
+TEST_CASE("small volume: a member notices that others have freed its volume")
+{
+    constexpr std::uint64_t capacity = 200'000'000;
+    busy_group g(1, 1, 100'000, capacity);
+    g.limit(1, 10'000'000);
+    g.machines.run_for(5s);
+    g.limit(1, capacity);
+    g.machines.run_for(5s);
+    g.set_load(100'000, 50);
+    g.run(5'000'000);
+    CHECK(g.failed_commands == 0);
 }
 
 TEST_CASE("small volume: a member that was away makes room for the snapshot that it fetches")

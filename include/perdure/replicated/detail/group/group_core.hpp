@@ -344,6 +344,7 @@ public:
     {
         backlog_max_ = (std::max)(bytes / 16, std::uint64_t{1} << 20);
     }
+    bool has_small_volume() const { return backlog_max_ < options_.consensus.bytes_waiting_max; }
     void on_durable(position last) { writer_.note_durable(last); }
     /// A shared log cannot read this member's older records, and so cannot move them.
     void on_unreadable()

@@ -148,14 +148,11 @@ public:
         if (!parts_.log)
             return;
         parts_.log->share_volume(first_recent_, snapshot_bytes);
-        if (snapshot_bytes)
-            parts_.world.file_job(
-                [directory = state_directory(parts_.options.directory)](
-                    any_files& files, error_code&) { return directory.free_space(files); },
-                this->on_loop([this, snapshot_bytes](error_code ec, std::uint64_t free) {
-                    if (!ec) // An unlimited volume reports the largest number.
-                        core_.on_volume((std::max)(free, free + *snapshot_bytes));
-                }));
+        if (!snapshot_bytes)
+            return;
+        snapshot_bytes_ = *snapshot_bytes;
+        volume_bytes_ = 0;
+        measure_volume();
     }
     void trim_to(std::span<log_index const> kept, command_log::done_function const& done)
     {
@@ -214,6 +211,8 @@ private:
             recall_commit();
             if (core_.consensus().is_heartbeat_due(now))
                 report_progress(now);
+            if (now >= next_volume_check_)
+                measure_volume();
         }
         auto const is_full = parts_.disk_is_full();
         if (is_full)
@@ -322,6 +321,25 @@ private:
             return;
         parts_.log->use_last_space(); // It must write that beginning before it can be trimmed.
         awaits_retry_ = parts_.reads_entries();
+    }
+
+    /// Others may have filled the volume only for a moment, so a small one is measured repeatedly.
+    void measure_volume()
+    {
+        next_volume_check_ = (time_point::max)();
+        parts_.world.file_job(
+            [directory = state_directory(parts_.options.directory)](any_files& files, error_code&) {
+                return directory.free_space(files);
+            },
+            this->on_loop([this](error_code ec, std::uint64_t free) {
+                if (ec)
+                    return;
+                // An unlimited volume reports the largest number.
+                volume_bytes_ = (std::max)({volume_bytes_, free, free + snapshot_bytes_});
+                core_.on_volume(volume_bytes_);
+                if (core_.has_small_volume())
+                    next_volume_check_ = parts_.now() + std::chrono::seconds(1);
+            }));
     }
 
     void store_verdict(std::vector<std::byte> const& file)
@@ -637,6 +655,9 @@ private:
     typename World::timer linger_; ///< No alarm, because it also acts when it is cancelled.
     command_log::done_function closed_;
     command_log::done_function trimmed_; ///< See trim_to().
+    std::uint64_t snapshot_bytes_ = 0;   ///< See share_volume().
+    std::uint64_t volume_bytes_ = 0;     ///< The most since then, because the log takes room too.
+    time_point next_volume_check_ = (time_point::max)();
     position first_recent_ = 1; ///< The newest snapshot replaces the records before this one.
     bool awaits_retry_ = false; ///< The log was full before that snapshot, and has not tried since.
     bool may_save_last_ = false; ///< may_save() held until the member left its group.
