@@ -561,7 +561,9 @@ TEST_CASE("slow links: a leader without a quorum holds back no follower that sti
           "[replicated][sim]")
 {
     // Only member 2 has a quorum.
-    uneven_group g(5);
+    auto const lease = GENERATE(0ms, 250ms);
+    CAPTURE(lease.count());
+    uneven_group g(5, lease);
     for (member_id const a : {1U, 3U, 4U, 5U})
         for (member_id const b : {1U, 3U, 4U, 5U})
             if (a != b)

@@ -161,10 +161,12 @@ public:
 
     /// Raft: CheckQuorum. After one timeout a leader takes no commands, and others may campaign. It
     /// steps down only later, because followers that wait behind a burst would elect nobody meanwhile.
+    /// With read leases it cannot wait, because its heartbeats keep followers from voting.
     static void check_quorum(replica_state& s, time_point now)
     {
+        auto const timeouts = s.options.read_lease.count() != 0 ? 1 : burst_patience;
         if (s.role.leading() &&
-            now >= s.election.last_seen() + burst_patience * s.options.election_timeout)
+            now >= s.election.last_seen() + timeouts * s.options.election_timeout)
             s.step_down();
     }
 
