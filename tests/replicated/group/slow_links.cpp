@@ -572,6 +572,14 @@ TEST_CASE("slow links: a leader without a quorum holds back no follower that sti
     CHECK(g.at(2).status().leader == 2);
 }
 
+TEST_CASE("slow links: a leader without a quorum takes no commands", "[replicated][sim]")
+{
+    uneven_group g;
+    g.machines.isolate(g.name(1));
+    g.machines.run_for(500ms);
+    CHECK(g.error_of(g.at(1).async_execute(std::string("x"))) == errc::unavailable);
+}
+
 TEST_CASE("slow links: a distant member keeps no frozen leader for the others", "[replicated][sim]")
 {
     uneven_group g(5);

@@ -64,6 +64,9 @@ public:
     /// leader has changed, all commands in flight are sent again.
     member_id route(member_view const& me, command_queue& commands, time_point now)
     {
+        // In the log of a leader without a quorum, a command's outcome would be unknown.
+        if (me.role.leading() && !me.election_timer.led(now))
+            return 0;
         auto const to = me.role.leading() ? me.options.self : leader_or_relay(me, now);
         // If the same leader returns, its connection has lost nothing meanwhile.
         if (to == 0 && me.connections.is_connected(last_route_.second))
