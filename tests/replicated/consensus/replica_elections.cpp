@@ -42,13 +42,15 @@ TEST_CASE(
     CHECK(g.core(leader).lead().leading());
     CHECK(g.works(leader));
 
-    // With the third gone it gives up within an election timeout and a pulse.
+    // With the third gone it names no leader after one timeout, and steps down after four.
     for (auto const& [id, n] : g.nodes())
         if (id != leader && n.core) {
             g.crash(id);
             break;
         }
     g.run_for(timeout * 3 / 2);
+    CHECK(g.core(leader).leader(g.clock(g.nodes().at(leader))) == 0);
+    g.run_for(3 * timeout);
     CHECK_FALSE(g.core(leader).lead().leading());
     CHECK_FALSE(g.works(leader, 1s));
     for (auto const& [id, n] : g.nodes())
