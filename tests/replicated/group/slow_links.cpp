@@ -561,13 +561,23 @@ TEST_CASE("slow links: a leader without a quorum holds back no follower that sti
           "[replicated][sim]")
 {
     // Only member 2 has a quorum.
-    uneven_group g(5);
+    auto const lease = GENERATE(0ms, 250ms);
+    CAPTURE(lease.count());
+    uneven_group g(5, lease);
     for (member_id const a : {1U, 3U, 4U, 5U})
         for (member_id const b : {1U, 3U, 4U, 5U})
             if (a != b)
                 g.machines.block(g.name(a), g.name(b));
     g.machines.run_for(1200ms);
     CHECK(g.at(2).status().leader == 2);
+}
+
+TEST_CASE("slow links: a leader without a quorum takes no commands", "[replicated][sim]")
+{
+    uneven_group g;
+    g.machines.isolate(g.name(1));
+    g.machines.run_for(500ms);
+    CHECK(g.error_of(g.at(1).async_execute(std::string("x"))) == errc::unavailable);
 }
 
 TEST_CASE("slow links: a distant member keeps no frozen leader for the others", "[replicated][sim]")
