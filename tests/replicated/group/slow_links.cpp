@@ -717,7 +717,7 @@ TEST_CASE("slow links: a client leaves a leader that was replaced for its link",
         g.machines.world_of("client"), {.members = g.listed});
     g.load(c, 10'000, 20ms);
     g.machines.run_for(1s);
-    g.limit(1, GENERATE(125'000U, 20'000U)); // The second delivers its old answers for long.
+    g.limit(1, GENERATE(125'000U, 20'000U));
     g.machines.run_for(7s);
     CHECK(g.calls.failed == 0);
     CHECK(g.calls_within(3s).slowest < 30ms);
