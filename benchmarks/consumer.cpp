@@ -206,8 +206,7 @@ void measure_rate(plan const& p, std::chrono::milliseconds commits_every)
             p,
             text("the writer's rate with a consumer, %.0f in flight, %.0f ms between commits", n,
                  static_cast<double>(commits_every.count())),
-            0.4,
-            [&](double seconds) { return with.by_callback(n, durability::disk, seconds); },
+            0.4, [&](double seconds) { return with.by_callback(n, durability::disk, seconds); },
             [&](double seconds) { return without.by_callback(n, durability::disk, seconds); });
 }
 

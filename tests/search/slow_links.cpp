@@ -209,7 +209,7 @@ private:
                                            : members_.size(),
                            1, size, end);
         if (random.chance(0.3))
-            return starve_followers(random, end);
+            return starve_followers(random, end, *where == 'l');
         while (simulator_.now() < end)
             pass();
         await_commands(); // All callers' commands may end at once, so no fixed time can count them.
@@ -232,10 +232,12 @@ private:
         require_quick_commands("a group does not recover from full links");
     }
 
-    void starve_followers(random_stream& random, duration end)
+    /// @param is_announced  The burst begins at once. Before it, a silent leader must be replaced.
+    void starve_followers(random_stream& random, duration end, bool is_announced)
     {
         // A moment outlasts a burst's usual patience, and ends before TCP's third repetition.
-        bool const is_moment = members_.size() > 3 && random.chance(0.5);
+        bool const is_moment =
+            is_announced && members_.size() > 3 && round_trip() < 100ms && random.chance(0.7);
         simulator_.run_for(100ms * static_cast<int>(1 + random.below(is_moment ? 10 : 100)));
         reached(is_moment ? "starved majority" : "starved follower");
         for (std::size_t i = 0; i != (is_moment ? members_.size() - 2 : 1); ++i) {

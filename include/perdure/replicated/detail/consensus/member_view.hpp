@@ -81,13 +81,13 @@ struct member_view {
         return is_strained() && election_timer.led(now) && !unreachable_leader();
     }
 
-    /// Whether a member that responds within the shortest timeout still waits for the leader. Its
-    /// own link cannot explain that patience, so the leader's link must be full.
+    /// Whether a member that responds soon still waits for the leader. Its own link cannot explain
+    /// that patience, so the leader's link must be full. The limit allows for that member's filler.
     bool neighbour_keeps_leader(time_point now) const
     {
         return std::ranges::any_of(heartbeats.reports(), [&](member_report const& r) {
             return r.keeps_leader && r.id != election_timer.leader().member &&
-                   r.asked >= now - connections.shortest_timeout();
+                   r.asked >= now - 2 * connections.shortest_timeout();
         });
     }
 
