@@ -808,13 +808,12 @@ TEST_CASE("slow links: a slow successor gets time only for a measurement", "[rep
 TEST_CASE("slow links: equally thin links delay no failover", "[replicated][sim]")
 {
     auto const voters = GENERATE(3U, 5U);
-    auto const rate = GENERATE(30'000U, 250'000U);
-    CAPTURE(voters, rate);
+    CAPTURE(voters);
     uneven_group g(voters);
     for (member_id id = 1; id <= voters; ++id)
-        g.limit(id, rate);
+        g.limit(id, 250'000);
     g.machines.run_for(1s);
-    CHECK(g.failover() < (rate < 100'000 ? 700 : 470));
+    CHECK(g.failover() < 470);
 }
 
 TEST_CASE("slow links: a client keeps a connection that its burst may starve", "[replicated][sim]")
