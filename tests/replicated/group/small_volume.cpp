@@ -336,8 +336,10 @@ TEST_CASE(
     busy_group g(1, 3, 12'000'000, 1'000'000'000);
     for (auto const& m : g.listed)
         g.run_until_two_snapshots(m.id);
+    g.machines.run_for(5s); // A power cut would lose a name that is not synced yet.
     g.stop(3);
     auto const before = g.snapshots(3);
+    REQUIRE(before.size() == 2);
     g.run(30'000'000);
 
     g.start(3);
