@@ -77,9 +77,6 @@ inline void availability_chains(benchmark::settings const& s, benchmark::summary
         auto const down = model.where([n](auto const& state) { return !cluster::minimum(state, n); });
         auto const states = std::to_string(model.chain.size());
         // In turns, ours and the peer.
-        double const ours = benchmark::time_each(few, 1, [&](std::size_t) {
-            keep(stationary(model.chain).back());
-        });
         double const peer = benchmark::time_each(few, 1, [&](std::size_t) {
             keep(chains::textbook(model.chain, down));
         });
@@ -91,14 +88,12 @@ inline void availability_chains(benchmark::settings const& s, benchmark::summary
         double const swept = benchmark::time_each(few, 1, [&](std::size_t) {
             keep(long_run(model.chain, down, sweep).value);
         });
-        benchmark::print_row("GTH, " + states + " states", ours / 1e6, "ms", peer / 1e6,
-                             "full matrix");
         benchmark::print_row("U with its bound by GTH, " + states + " states", certified / 1e6,
-                             "ms");
+                             "ms", peer / 1e6, "full matrix");
         benchmark::print_row("U with its bound by sweeps, " + states + " states", swept / 1e6,
                              "ms");
         if (!s.smoke) {
-            totals.add("GTH, " + states + " states: full matrix / ours", peer / ours, "times");
+            totals.add("GTH, " + states + " states: full matrix / ours", peer / certified, "times");
         }
     }
 

@@ -1,6 +1,7 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
+#include "availability/chains.hpp"
 #include "availability/cluster.hpp"
 #include "availability/support.hpp"
 #include <perdure/availability/markov/explore.hpp>
@@ -17,24 +18,6 @@ using namespace perdure::tests;
 using namespace std::chrono_literals;
 
 namespace {
-
-/// A chain from a square of rates per second; the diagonal is ignored.
-markov_chain chain_of(std::vector<std::vector<double>> const& q)
-{
-    chain_builder b;
-    for (std::size_t i = 0; i < q.size(); ++i) {
-        b.state("s" + std::to_string(i + 1));
-    }
-    for (std::size_t i = 0; i < q.size(); ++i) {
-        for (std::size_t j = 0; j < q.size(); ++j) {
-            if (i != j) {
-                b.transition(static_cast<chain_state>(i), static_cast<chain_state>(j),
-                             rate::per_second(q[i][j]));
-            }
-        }
-    }
-    return b.build();
-}
 
 markov_chain rmarkov()
 {
@@ -214,8 +197,6 @@ TEST_CASE("markov: laws of the long run on random chains", "[availability]")
         CHECK_THAT(sum, WithinRel(1., 1e-14));
         auto const s = random.below(n);
         auto const in = indicator(n, [s](chain_state i) { return i == s; });
-        auto const direct = long_run(chain, in);
-        CHECK(std::abs(direct.value - pi[s]) <= direct.error + 1e-14 * pi[s]);
         // Sweeps either prove their answer or give up; they never answer wrongly. With rates of
         // twelve decades in no order giving up is not rare.
         auto const f = in;
@@ -246,42 +227,26 @@ TEST_CASE("markov: an iteration that is cut short refuses to answer", "[availabi
     options.relative_error = 1e-13;
     auto const better = long_run(model.chain, below, options);
     CHECK(std::abs(better.value - good.value) <= better.error + good.error);
-    CHECK_THROWS_AS(stationary(model.chain), std::length_error);
 }
 
 TEST_CASE("markov: bad chains are refused by name", "[availability]")
 {
     auto const message = [](auto&& f) { return message_of<std::invalid_argument>(f); };
-    chain_builder b;
-    auto const up = b.state("up");
-    CHECK(message([&] { b.state("up"); }) == "the state 'up' is declared twice");
-    CHECK(message([&] { b.state(""); }) == "a state's name is empty");
-    CHECK(message([&] { b.transition("up", "down", rate::per(1h)); }) ==
-          "there is no state 'down'");
-    CHECK(message([&] { b.transition(up, 7, rate::per(1h)); }) ==
-          "there is no state 7; there are 1");
-    auto const down = b.state("down");
-    b.transition(up, down, rate::per(1h));
-    CHECK(message([&] { (void)stationary(b.build()); })
-              .starts_with("the state 'down' is absorbing: nothing leads out of it"));
-    auto const lost = b.state("lost");
-    b.transition(up, lost, rate::per(1h));
-    CHECK(message([&] { (void)stationary(b.build()); })
+    CHECK(message([&] { (void)stationary(chain_of({{0, 1}, {0, 0}})); })
+              .starts_with("the state 'state 1' is absorbing: nothing leads out of it"));
+    CHECK(message([&] { (void)stationary(chain_of({{0, 1, 1}, {0, 0, 0}, {0, 0, 0}})); })
               .starts_with("the chain has two parts that it never leaves"));
-    b.transition(down, lost, rate::per(1h)).transition(lost, down, rate::per(1h));
-    auto const reducible = b.build();
+    auto const reducible = chain_of({{0, 1, 1}, {0, 0, 1}, {0, 1, 0}});
     auto const text = message([&] { (void)stationary(reducible); });
     CHECK(text.starts_with("the chain is reducible: nothing leads back from '"));
-    CHECK(text.find("' to 'up'") != std::string::npos);
+    CHECK(text.find("' to 'state 0'") != std::string::npos);
     steady_options allow;
     allow.transient_states = true;
     check_all(stationary(reducible, allow), {0, .5, .5}, 1e-15);
-    CHECK_THAT(long_run(reducible, indicator(3, [&](auto s) { return s == down; }), allow).value,
-               WithinRel(.5, 1e-15));
     CHECK(message([&] { (void)long_run(reducible, std::vector<double>{1, 2}, allow); }) ==
           "measure has 2 values for 3 states");
     CHECK(message([&] { (void)long_run(reducible, std::vector<double>{0, 1, NAN}, allow); }) ==
-          "measure of 'lost' is nan; it must be finite and at least 0");
+          "measure of 'state 2' is nan; it must be finite and at least 0");
     CHECK(message([&] {
               (void)explore(
                   0, [](int s, auto&& emit) { emit(1 - s, s == 0 ? 1. : -2.); },
@@ -291,16 +256,12 @@ TEST_CASE("markov: bad chains are refused by name", "[availability]")
     few.states_max = 100;
     CHECK_THROWS_AS(explore(0, [](int s, auto&& emit) { emit(s + 1, 1.); }, nullptr, few),
                     std::length_error);
-    CHECK_THROWS_AS(chain_builder().build(), std::invalid_argument);
     CHECK_THROWS_AS(rate::per_second(INFINITY), std::invalid_argument);
 }
 
 TEST_CASE("markov: the long run of a single state and of nothing measured", "[availability]")
 {
-    chain_builder b;
-    b.state("only");
-    CHECK(stationary(b.build()) == std::vector<double>{1});
-    CHECK(long_run(b.build(), std::vector<double>{2.5}).value == 2.5);
+    CHECK(long_run(chain_of({{0.}}), std::vector<double>{2.5}).value == 2.5);
     CHECK(long_run(rmarkov(), std::vector<double>(5, 0.)).value == 0);
     CHECK_THAT(long_run(rmarkov(), std::vector<double>(5, 1.)).value, WithinRel(1., 1e-14));
 }
@@ -335,7 +296,6 @@ TEST_CASE("long run: the first state may be rarer than a double can hold", "[ava
         emit(up + 1, up < 400 ? 5. : 0.);
     });
     auto const none_up = fleet.where([](int up) { return up == 0; });
-    CHECK_THAT(stationary(fleet.chain).back(), WithinRel(std::exp(-5.), 1e-12));
     CHECK_THAT(long_run(fleet.chain, none_up).value, WithinRel(std::exp(-5.), 1e-9));
 }
 

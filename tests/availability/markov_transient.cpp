@@ -1,6 +1,7 @@
 // Copyright (c) 2026 The perdure authors
 // SPDX-License-Identifier: BSL-1.0
 
+#include "availability/chains.hpp"
 #include "availability/cluster.hpp"
 #include "availability/support.hpp"
 #include <perdure/availability/markov/passage.hpp>
@@ -196,17 +197,8 @@ TEST_CASE("markov T-J4, T-I7: an embedded controller with rates from 30 s to a y
 
 TEST_CASE("markov T-J5: RMarkov's chain at t = 1", "[availability]")
 {
-    chain_builder b;
-    double const q[5][5] = {{0, 2, 3, 0, 0}, {1, 0, 3, 0, 0}, {0, 2, 0, 1, 0}, {0, 0, 1, 0, 1}, {0, 0, 1, 4, 0}};
-    for (char const* name : {"1", "2", "3", "4", "5"}) {
-        b.state(name);
-    }
-    for (chain_state i = 0; i < 5; ++i) {
-        for (chain_state j = 0; j < 5; ++j) {
-            b.transition(i, j, rate::per_second(q[i][j]));
-        }
-    }
-    auto const chain = b.build();
+    auto const chain = chain_of(
+        {{0, 2, 3, 0, 0}, {1, 0, 3, 0, 0}, {0, 2, 0, 1, 0}, {0, 0, 1, 0, 1}, {0, 0, 1, 4, 0}});
     transient const x(chain);
     auto const start = started_in(chain, 0);
     double const at[] = {.0601138876002, .259080380873, .425333922177, .218758458482,
@@ -225,13 +217,7 @@ TEST_CASE("markov T-J5: RMarkov's chain at t = 1", "[availability]")
 
 TEST_CASE("markov T-J6: rewards of PRISM's four states and Storm's one", "[availability]")
 {
-    chain_builder b;
-    for (char const* name : {"0", "1", "2", "3"}) {
-        b.state(name);
-    }
-    b.transition(0, 1, rate::per_second(5)).transition(1, 2, rate::per_second(7));
-    b.transition(2, 3, rate::per_second(11));
-    auto const chain = b.build();
+    auto const chain = chain_of({{0, 5, 0, 0}, {0, 0, 7, 0}, {0, 0, 0, 11}, {0, 0, 0, 0}});
     // A reward of 3 for the transition from 0 is 3 * 5 a second there, and so on.
     std::vector<double> const reward{2 + 3 * 5, 5 + 7 * 7, 11, 0};
     auto const start = started_in(chain, 0);
@@ -242,11 +228,7 @@ TEST_CASE("markov T-J6: rewards of PRISM's four states and Storm's one", "[avail
     first_passage const end(chain, started_in(chain, 3));
     CHECK_THAT(end.collected(start, reward), WithinRel(424. / 35, 1e-15));
 
-    chain_builder one;
-    one.state("here");
-    one.state("gone");
-    one.transition("here", "gone", rate::per_second(6));
-    auto const simple = one.build();
+    auto const simple = chain_of({{0, 6}, {0, 0}});
     auto const here = started_in(simple, 0);
     CHECK_THAT(transient(simple).at(here, started_in(simple, 1), duration(.5)),
                WithinRel(.950212931632136, 1e-13));
@@ -257,11 +239,7 @@ TEST_CASE("markov T-J6: rewards of PRISM's four states and Storm's one", "[avail
 TEST_CASE("markov T-J7: a million jumps are made and not given up silently", "[availability]")
 {
     two_state const unit(rate::per_second(1), rate::per_second(9999));
-    chain_builder b;
-    b.state("up");
-    b.state("down");
-    b.transition("up", "down", unit.failures()).transition("down", "up", unit.repairs());
-    auto const chain = b.build();
+    auto const chain = chain_of({{0, unit.failures().per_second()}, {unit.repairs().per_second(), 0}});
     auto const start = started_in(chain, 0);
     for (double t : {1e-5, 1e-3, 1., 100.}) {
         CAPTURE(t);

@@ -13,8 +13,6 @@
 #include <span>
 #include <stdexcept>
 #include <string>
-#include <string_view>
-#include <unordered_map>
 #include <utility>
 #include <vector>
 
@@ -26,8 +24,7 @@ using chain_state = std::uint32_t;
 /** A Markov chain in continuous time: from each state it moves to others at constant rates.
  *
  *  What repair crews, spares and priorities do is a chain and not a formula over independent
- *  parts. Made by chain_builder from named states, or by explore() from a function that says what
- *  can happen next.
+ *  parts. explore() makes one from a function that says what can happen next.
  *
  *  @par Memory         12 bytes a transition and 16 a state.
  *  @par Thread safety  const members may be called at once.
@@ -157,85 +154,6 @@ inline void check_chain_rate(double per_second, std::string const& from, std::st
 }
 
 } // namespace detail
-
-/** A chain written down state by state.
- *
- *  @code
- *      chain_builder b;
- *      auto const both = b.state("both up"), one = b.state("one up"), none = b.state("none up");
- *      b.transition(both, one, rate::per(720h, 2)).transition(one, both, rate::per(1h));
- *      b.transition("one up", "none up", rate::per(720h)).transition(none, one, rate::per(1h));
- *      markov_chain const chain = b.build();
- *  @endcode
- *
- *  @par Thread safety  Distinct objects: safe. Shared objects: unsafe.
- */
-class chain_builder {
-public:
-    /// @throws std::invalid_argument if the name is empty or already given.
-    chain_state state(std::string name)
-    {
-        if (name.empty()) {
-            throw std::invalid_argument("a state's name is empty");
-        }
-        auto const index = static_cast<chain_state>(rows_.size());
-        if (!index_.emplace(name, index).second) {
-            throw std::invalid_argument("the state '" + name + "' is declared twice");
-        }
-        names_.push_back(std::move(name));
-        rows_.emplace_back();
-        return index;
-    }
-    /// Parallel transitions add up. A transition from a state to itself changes nothing.
-    chain_builder& transition(chain_state from, chain_state to, rate r)
-    {
-        check(from);
-        check(to);
-        rows_[from].emplace_back(to, r.per_second());
-        return *this;
-    }
-    /// @throws std::invalid_argument naming a state that was not declared
-    chain_builder& transition(std::string_view from, std::string_view to, rate r)
-    {
-        return transition(find(from), find(to), r);
-    }
-    /// @throws std::invalid_argument naming it, if there is no such state
-    [[nodiscard]] chain_state find(std::string_view name) const
-    {
-        auto const found = index_.find(std::string(name));
-        if (found == index_.end()) {
-            throw std::invalid_argument("there is no state '" + std::string(name) + "'");
-        }
-        return found->second;
-    }
-    [[nodiscard]] std::size_t size() const { return rows_.size(); }
-
-    /// @throws std::invalid_argument without states
-    [[nodiscard]] markov_chain build() const
-    {
-        if (rows_.empty()) {
-            throw std::invalid_argument("a chain without states");
-        }
-        markov_chain::assembler assembler;
-        for (auto row : rows_) {
-            assembler.add_row(row);
-        }
-        return assembler.finish([names = names_](chain_state s) { return names[s]; });
-    }
-
-private:
-    void check(chain_state s) const
-    {
-        if (s >= rows_.size()) {
-            throw std::invalid_argument("there is no state " + std::to_string(s) + "; there are " +
-                                        std::to_string(rows_.size()));
-        }
-    }
-
-    std::vector<std::string> names_;
-    std::unordered_map<std::string, chain_state> index_;
-    std::vector<std::vector<std::pair<chain_state, double>>> rows_;
-};
 
 /// The numbers by state that make `is_so(state)` a measure: 1 where it holds, else 0.
 template <class Predicate>

@@ -229,44 +229,6 @@ inline std::optional<certified> long_run_directly(markov_chain const& chain,
 
 } // namespace detail
 
-/** The probability of each state in the long run.
- *
- *  @par Method     elimination without subtractions (Grassmann, Taksar, Heyman 1985), sparse, in the
- *                  order of least fill.
- *  @par Accuracy   each probability to about 1e-14 relative, however small it is and however stiff
- *                  the rates.
- *  @par Complexity for chains of components and crews about states^1.5 to states^2 operations; full
- *                  chains states^3 / 3.
- *  @throws std::invalid_argument naming the states, if the chain has an absorbing state or parts
- *          that cannot reach each other; std::length_error beyond 20 000 states or what
- *          elimination can hold: ask long_run() for one measure instead
- */
-inline std::vector<double> stationary(markov_chain const& chain, steady_options const& options = {})
-{
-    auto const home = detail::recurrent_state(chain, options.transient_states);
-    auto const refuse = [&] {
-        throw std::length_error("a chain of " + std::to_string(chain.size()) +
-                                " states is too large for all of its probabilities at once; ask "
-                                "long_run() for a measure");
-    };
-    if (chain.size() > detail::direct_states_limit) {
-        refuse();
-    }
-    auto const solved = detail::solve_from_best_home(chain, home);
-    if (!solved) {
-        refuse();
-    }
-    auto x = solved.value().weights;
-    detail::careful_sum total;
-    for (double w : x) {
-        total.add(w);
-    }
-    for (double& w : x) {
-        w /= total.value();
-    }
-    return x;
-}
-
 /** The long-run average of a measure: with an indicator() of the states that are down, the
  *  unavailability; with a cost by state, the mean cost.
  *
@@ -278,7 +240,8 @@ inline std::vector<double> stationary(markov_chain const& chain, steady_options 
  *  @par Accuracy       the answer carries a bound: that of elimination (states^3 roundings), or one
  *                      computed from the residual (detail/certify.hpp has the proof), if need be with
  *                      twice the digits; about 1e-14 relative when solved directly. A bound above options.relative_error is refused.
- *  @throws not_converged with the bound that was reached; std::invalid_argument as stationary()
+ *  @throws not_converged with the bound that was reached; std::invalid_argument naming the states,
+ *          if the chain has an absorbing state or parts that cannot reach each other
  */
 inline certified long_run(markov_chain const& chain, std::span<double const> measure,
                           steady_options const& options = {})
