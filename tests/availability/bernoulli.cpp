@@ -124,25 +124,6 @@ TEST_CASE("faults_in_time: Poisson", "[availability]")
                WithinRel(1e-20, 1e-14));
 }
 
-TEST_CASE("trials_without_fault: Boost.Math's table", "[availability]")
-{
-    // boostorg/math, doc/distributions/binomial_example.qbk: largest number of trials without an
-    // occurrence.
-    struct row {
-        double p;
-        std::uint64_t trials[8];
-    };
-    row const rows[] = {{1e-3, {692, 287, 105, 51, 10, 1, 0, 0}},
-                        {1e-6, {693146, 287681, 105360, 51293, 10050, 1000, 100, 10}}};
-    for (auto const& r : rows) {
-        for (int i = 0; i < 8; ++i) {
-            CAPTURE(r.p, confidences[i]);
-            CHECK(trials_without_fault(probability(r.p), confidences[i]) == r.trials[i]);
-        }
-    }
-    CHECK_THROWS_AS(trials_without_fault(probability(0), 0.5), std::invalid_argument);
-}
-
 TEST_CASE("trials_to_fault: Boost.Math's table, which counts more than it says", "[availability]")
 {
     // boostorg/math, doc/distributions/negative_binomial_example.qbk, "at least 5 failures": its

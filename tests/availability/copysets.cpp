@@ -4,6 +4,7 @@
 #include "availability/support.hpp"
 #include <perdure/availability/copysets.hpp>
 
+#include <algorithm>
 #include <array>
 #include <cmath>
 #include <string>
@@ -37,9 +38,6 @@ TEST_CASE("copysets: counts those of an actual placement", "[availability]")
     CHECK(placement.scatter_width("b") == 3);
     CHECK(placement.scatter_width("x") == 0);
     CHECK_THAT(placement.mean_scatter_width(), WithinRel(2.5, 1e-15));
-    CHECK(placement.lost_with(std::array{"a", "b", "c"}) == 1);
-    CHECK(placement.lost_with(std::array{"a", "b"}) == 0);
-    CHECK(placement.lost_with(std::array{"a", "b", "c", "d"}) == 2);
     CHECK_THROWS_AS(placement.add(std::vector<std::string>{}), std::invalid_argument);
     CHECK(copysets<int>{}.mean_scatter_width() == 0);
     CHECK(copysets<int>{}.loss(5, 2) == 0);
@@ -57,7 +55,6 @@ TEST_CASE("copysets: loss is near the truth while rare, by counting every failur
     CHECK(ring.scatter_width(5) == 4);
     for (int failed = 3; failed <= 5; ++failed) {
         int all = 0, lost = 0;
-        double sets = 0;
         for (unsigned state = 0; state < 1U << 12; ++state) {
             std::vector<int> down;
             for (int i = 0; i < 12; ++i) {
@@ -69,21 +66,15 @@ TEST_CASE("copysets: loss is near the truth while rare, by counting every failur
                 continue;
             }
             ++all;
-            auto const count = ring.lost_with(down);
-            lost += count > 0 ? 1 : 0;
-            sets += static_cast<double>(count);
+            auto const is_lost = [&](auto const& set) { return std::ranges::includes(down, set); };
+            lost += std::ranges::any_of(ring.sets(), is_lost) ? 1 : 0;
         }
         CAPTURE(failed);
         auto const f = static_cast<std::uint64_t>(failed);
-        CHECK_THAT(ring.expected_losses(12, f), WithinRel(sets / all, 1e-12));
         double const truth = lost / double(all);
         double const assumed = ring.loss(12, f).value();
         // Neighbours' copysets overlap, so that independence is a rough guess in so small a ring.
         CHECK(assumed > 0.8 * truth);
         CHECK(assumed < 1.6 * truth);
-        CHECK(ring.expected_losses(12, f) >= truth);
-        if (failed == 3) {
-            CHECK_THAT(ring.expected_losses(12, f), WithinRel(truth, 1e-12));
-        }
     }
 }

@@ -15,10 +15,8 @@ TEST_CASE("exponential: published values", "[availability]")
     // fiabilipy documentation, tutorial/system.rst
     auto const r = rate::per_hour(1e-4);
     CHECK_THAT(mtbf_of(r).in(hours(1)), WithinRel(10000, 1e-15));
-    CHECK_THAT(probability_of_none(r, 1000h).value(), WithinRel(0.904837418035960, 1e-14));
-    CHECK_THAT(probability_of_none(r, 100h).value(), WithinRel(0.990049833749168, 1e-14));
-    CHECK_THAT(mttf_of_series({rate::per_hour(1e-6), rate::per_hour(1e-3)}).in(hours(1)),
-               WithinRel(1000000. / 1001, 1e-14));
+    CHECK_THAT(1 - probability_within(r, 1000h).value(), WithinRel(0.904837418035960, 1e-14));
+    CHECK_THAT(1 - probability_within(r, 100h).value(), WithinRel(0.990049833749168, 1e-14));
     // SCRAM tests/risk_analysis_tests.cc: rate 1e-5 at 24, 48, ... 120 h, to its tolerance of the
     // last digit.
     double const at[] = {2.399e-4, 4.7989e-4, 7.197e-4, 9.595e-4, 1.199e-3};
@@ -35,7 +33,6 @@ TEST_CASE("exponential: redundancy without repair", "[availability]")
     CHECK_THAT(mttf_of_k_of_n(2, 3, r).in(hours(1)), WithinRel(5 / 6., 1e-15));
     CHECK_THAT(mttf_of_k_of_n(3, 3, r).in(hours(1)), WithinRel(1 / 3., 1e-15));
     CHECK(mttf_of_k_of_n(1, 3, rate{}).is_infinite());
-    CHECK(mttf_of_series({}).is_infinite());
     CHECK_THROWS_AS(mttf_of_k_of_n(0, 3, r), std::invalid_argument);
     CHECK_THROWS_AS(mttf_of_k_of_n(4, 3, r), std::invalid_argument);
     static_assert(mttf_of_k_of_n(1, 2, rate::per_hour(1)) > mtbf(1.4999h));

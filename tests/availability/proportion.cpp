@@ -172,13 +172,6 @@ TEST_CASE("trials_to_show: is where the upper bound first falls to p", "[availab
     CHECK_THROWS_AS(trials_to_show(probability(0), 0.9), std::invalid_argument);
 }
 
-TEST_CASE("trials_to_estimate: the pollster's number", "[availability]")
-{
-    // 1.96^2 / 4 / 0.03^2: 1068 people for three points either way.
-    CHECK(trials_to_estimate(probability(0.5), 0.03, 0.95) == 1068);
-    CHECK_THROWS_AS(trials_to_estimate(probability(0.5), 0, 0.95), std::invalid_argument);
-}
-
 TEST_CASE("estimate_probability: refuses impossible counts", "[availability]")
 {
     CHECK_THROWS_AS(estimate_probability(0, 0, confidence::upper(0.9)), std::invalid_argument);

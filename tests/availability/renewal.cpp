@@ -34,8 +34,6 @@ TEST_CASE("renewal_unit: with exponential repair it is a two_state", "[availabil
         unavailability const target(r.target);
         CHECK_THAT(unit.meets(target, hours(r.window)).value(),
                    WithinRel(d.meets(target).value(), 1e-11));
-        CHECK_THAT(unit.more_down_than(target.downtime(hours(r.window)), hours(r.window)).value(),
-                   WithinRel(d.misses(target).value(), 1e-11));
     }
 }
 
@@ -89,22 +87,22 @@ TEST_CASE("renewal_unit: the same mean repair, another promise", "[availability]
 TEST_CASE("renewal_unit: edges", "[availability]")
 {
     renewal_unit const unit(rate::per(20h), phase_type::erlang(3, 1h));
-    CHECK(unit.more_down_than(100h, 100h) == 0);
     CHECK(unit.at_most_down(100h, 100h) == 1);
-    CHECK(unit.more_down_than(-1s, 100h) == 1);
+    CHECK(unit.at_most_down(-1s, 100h) == 0);
     CHECK_THAT(unit.at_most_down(0s, 100h).value(), WithinRel(std::exp(-5.), 1e-12));
     CHECK(unit.at(0s) == 0);
-    double sum = 0;
+    double before = 0;
     for (double x = 0; x < 40; x += 0.5) {
         double const below = unit.at_most_down(hours(x), 100h).value();
-        sum = below + unit.more_down_than(hours(x), 100h).value();
-        REQUIRE_THAT(sum, WithinRel(1, 1e-12));
+        REQUIRE(below >= before - 1e-12);
+        before = below;
     }
+    CHECK_THAT(before, WithinRel(1, 1e-9));
     renewal_unit const never(rate{}, phase_type::exponential(1h));
     CHECK(never.steady_state() == 0);
-    CHECK(never.more_down_than(1h, 100h) == 0);
-    CHECK_THROWS_AS(unit.more_down_than(1h, 0h), std::invalid_argument);
+    CHECK_THAT(never.at_most_down(1h, 100h).value(), WithinRel(1, 1e-12));
+    CHECK_THROWS_AS(unit.at_most_down(1h, 0h), std::invalid_argument);
     CHECK_THROWS_AS(unit.at(-1s), std::invalid_argument);
     renewal_unit const huge(rate::per(1s), phase_type::erlang(200, 1ms));
-    CHECK_THROWS_AS(huge.more_down_than(hours(10), hours(1000)), std::length_error);
+    CHECK_THROWS_AS(huge.at_most_down(hours(10), hours(1000)), std::length_error);
 }

@@ -27,7 +27,6 @@ TEST_CASE("rate: converts between periods, means, FIT and AFR", "[availability]"
     CHECK_THAT((rate::per_hour(2) * 30min), WithinRel(1, 1e-15));
     // 100 FIT are an MTBF of ten million hours.
     CHECK_THAT(mtbf_of(rate_of(fit(100))).in(hours(1)), WithinRel(1e7, 1e-14));
-    CHECK_THAT(fit_of(rate::per_hour(1e-7)).value(), WithinRel(100, 1e-14));
     CHECK_THAT(rate_of(mtbf(50h)) / rate_of(mttr(2h)), WithinRel(0.04, 1e-15));
 }
 
@@ -36,12 +35,11 @@ TEST_CASE("afr: is a probability, not the expected number of failures", "[availa
     // 10 % AFR: 0.10536 failures a year; as a ratio of hours the two readings differ by 5 %.
     auto const r = rate_of(afr(0.1), julian_calendar.year);
     CHECK_THAT(r.in(hours(8766)), WithinRel(0.105360515657826, 1e-14));
-    CHECK_THAT(afr_of(r, julian_calendar.year).value(), WithinRel(0.1, 1e-14));
     // The same MTBF gives another AFR in a year of 365 days.
-    auto const million = rate_of(mtbf(hours(1e6)));
-    CHECK_THAT(afr_of(million, julian_calendar.year).value(), WithinRel(0.008727691, 1e-7));
-    CHECK_THAT(afr_of(million, sre_calendar.year).value(), WithinRel(0.008721743, 1e-7));
-    CHECK_THAT(afr_of(rate_of(afr(1e-18))).value(), WithinRel(1e-18, 1e-14));
+    CHECK_THAT(mtbf_of(rate_of(afr(0.008727691), julian_calendar.year)).in(hours(1)),
+               WithinRel(1e6, 1e-7));
+    CHECK_THAT(mtbf_of(rate_of(afr(0.008721743))).in(hours(1)), WithinRel(1e6, 1e-7));
+    CHECK_THAT(rate_of(afr(1e-18)).in(sre_calendar.year), WithinRel(1e-18, 1e-14));
 }
 
 TEST_CASE("mean_time: infinite is an answer, and a rate of 0 has it", "[availability]")
@@ -64,7 +62,6 @@ TEST_CASE("units refuse what has no meaning, naming value and rule", "[availabil
     CHECK(refused([] { mttr(duration(not_a_number)); }).find("mttr is nan") == 0);
     CHECK(refused([] { fit(-1); }).find("fit is -1") == 0);
     CHECK(refused([] { afr(1); }).find("afr is 1;") == 0);
-    CHECK_FALSE(refused([] { afr_of(rate::per_second(1)); }).empty());
 }
 
 TEST_CASE("units compute in constant expressions", "[availability]")

@@ -11,6 +11,7 @@
 // year, a rate: with few drive days its upper bound may pass 100 %.
 
 #include <perdure/availability/comparison.hpp>
+#include <perdure/availability/exponential.hpp>
 #include <perdure/availability/observed.hpp>
 
 #include <cstdio>
@@ -65,8 +66,9 @@ int main()
     auto const fleet = estimate_mtbf(all, ended::at_time, sure);
     auto const r = rate_of(fleet.value);
     std::printf("all together %15.2f %%, an MTBF of %.0f hours, %.0f FIT\n", 100 * r.in(year),
-                fleet.value.in(hours(1)), fit_of(r).value());
-    std::printf("A single drive fails within a year with probability %.4f.\n", afr_of(r).value());
+                fleet.value.in(hours(1)), r.in(hours(1e9)));
+    std::printf("A single drive fails within a year with probability %.4f.\n",
+                probability_within(r, sre_calendar.year).value());
     std::puts("Two models had no failure. Only drive days tell how much that says:");
     for (auto const& m : table) {
         if (m.failures == 0) {

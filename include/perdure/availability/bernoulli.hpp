@@ -240,18 +240,6 @@ private:
     probability p_;
 };
 
-/// The largest number of trials that pass without any fault with probability `sure` at least.
-inline std::uint64_t trials_without_fault(probability p, double sure)
-{
-    detail::require(sure > 0 && sure < 1, "confidence", sure, "it must lie between 0 and 1");
-    detail::require(p > 0, "probability of a fault in a trial", p.value(),
-                    "it must be more than 0, or no fault ever comes");
-    double const n = std::log(sure) / std::log1p(-p.value());
-    detail::require(n < 0x1p62, "probability of a fault in a trial", p.value(),
-                    "more than 2^62 trials would be needed");
-    return static_cast<std::uint64_t>(n);
-}
-
 /// The time until the `k`-th fault at a constant rate: Erlang. k >= 1, rate > 0.
 /// @par Thread safety  Distinct objects: safe. Shared objects: unsafe.
 class time_to_fault {

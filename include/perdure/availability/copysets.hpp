@@ -92,28 +92,6 @@ public:
         }
         return neighbours_.empty() ? 0 : sum / static_cast<double>(neighbours_.size());
     }
-    /// Copysets of which every node is in `failed` (any range of nodes): what a given loss of
-    /// nodes takes along.
-    template <std::ranges::input_range Failed>
-    [[nodiscard]] std::size_t lost_with(Failed const& failed) const
-    {
-        std::set<Node> const gone(std::ranges::begin(failed), std::ranges::end(failed));
-        return static_cast<std::size_t>(
-            std::count_if(sets_.begin(), sets_.end(), [&](auto const& set) {
-                return std::all_of(set.begin(), set.end(),
-                                   [&](Node const& node) { return gone.contains(node); });
-            }));
-    }
-    /// Copysets expected to be lost when `failed` of `nodes` fail at once. Exact, whatever they
-    /// share.
-    [[nodiscard]] double expected_losses(std::uint64_t nodes, std::uint64_t failed) const
-    {
-        double sum = 0;
-        for (auto const& set : sets_) {
-            sum += detail::copyset_hit(nodes, failed, set.size()).value();
-        }
-        return sum;
-    }
     /// P(some copyset is lost) when `failed` of `nodes` fail at once, taking the copysets as
     /// independent.
     [[nodiscard]] probability loss(std::uint64_t nodes, std::uint64_t failed) const

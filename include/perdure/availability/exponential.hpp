@@ -7,8 +7,6 @@
 #include <perdure/availability/unavailability.hpp>
 
 #include <cstddef>
-#include <initializer_list>
-#include <span>
 
 // Failures without memory: what has survived until now is as good as new.
 namespace perdure::availability {
@@ -22,12 +20,6 @@ constexpr probability probability_within(rate events, duration t)
     detail::require(t.count() >= 0, "t", t.count(), "seconds must be at least 0");
     return probability(-detail::expm1(-events.in(t)));
 }
-/// P(no event within `t`): e^{-rate t}, the reliability of a mission.
-constexpr probability probability_of_none(rate events, duration t)
-{
-    detail::require(t.count() >= 0, "t", t.count(), "seconds must be at least 0");
-    return probability(detail::exp(-events.in(t)));
-}
 
 /** The rate at which something happens within `t` with probability `p`: -ln(1 - p) / t.
  *
@@ -39,21 +31,6 @@ constexpr rate rate_of(probability p, duration t)
     detail::require(p < 1, "probability of a fault in a trial", p.value(),
                     "a rate exists only below 1");
     return rate::per(t, -detail::log1p(-p.value()));
-}
-
-/// Mean time to the first failure of any of the components: 1 / sum of the rates. Infinite without
-/// components.
-constexpr mtbf mttf_of_series(std::span<rate const> components)
-{
-    rate sum;
-    for (auto r : components) {
-        sum = sum + r;
-    }
-    return mtbf_of(sum);
-}
-constexpr mtbf mttf_of_series(std::initializer_list<rate> components)
-{
-    return mttf_of_series(std::span(components.begin(), components.size()));
 }
 
 /** Mean time until fewer than `k` of `n` equal components are left, without repair: sum of 1 / (i

@@ -125,19 +125,6 @@ inline std::uint64_t trials_to_show(probability p, double sure, std::uint64_t al
     return high;
 }
 
-/** The number of trials after which a two-sided interval for a probability near `p` is about `p`
- *  -+ `half_width`: z^2 p (1 - p) / half_width^2 (normal approximation; sensible while n p > 5).
- */
-inline std::uint64_t trials_to_estimate(probability p, double half_width, double sure)
-{
-    detail::require(half_width > 0 && half_width < 1, "half_width", half_width,
-                    "it must lie between 0 and 1");
-    double const z = detail::normal_quantile_above(confidence::two_sided(sure).above());
-    double const n = std::ceil(z * z * p.value() * (1 - p.value()) / (half_width * half_width));
-    detail::require(n < 0x1p63, "half_width", half_width, "more than 2^63 trials would be needed");
-    return static_cast<std::uint64_t>(n);
-}
-
 } // namespace perdure::availability
 
 #endif

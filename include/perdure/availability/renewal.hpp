@@ -63,36 +63,20 @@ public:
         return unavailability((std::min)(down, 1.));
     }
 
-    /** P(time down within `window` exceeds `x`), started up.
+    /** P(time down within `window` is at most `x`), started up.
      *
-     *  @par Formula    as for exponential repair, P(N > M): N Poisson with mean l (window - x),
+     *  @par Formula    as for exponential repair, P(N <= M): N Poisson with mean l (window - x),
      *                  and M the repairs completed in x of repairing, counted over the
      *                  uniformised phases.
      *  @par Complexity O(q x * expected failures * phases^2) with the fastest phase's rate q;
      *                  refused with std::length_error beyond 10^9.
      */
-    [[nodiscard]] probability more_down_than(duration x, duration window) const
-    {
-        return side(x, window, true);
-    }
-    /// P(time down within `window` is at most `x`), started up, with its own digits.
     [[nodiscard]] probability at_most_down(duration x, duration window) const
-    {
-        return side(x, window, false);
-    }
-    /// P(the target is met in a window), started up.
-    [[nodiscard]] probability meets(unavailability target, duration window) const
-    {
-        return at_most_down(target.downtime(window), window);
-    }
-
-private:
-    [[nodiscard]] probability side(duration x, duration window, bool more) const
     {
         detail::require(window.count() > 0 && window.count() < detail::infinity, "window",
                         window.count(), "seconds must be more than 0 and finite");
         if (!(x.count() >= 0) || x >= window) {
-            return probability((x.count() >= 0) == more ? 0 : 1);
+            return probability(x.count() >= 0 ? 1 : 0);
         }
         double const a = failures_.in(window - x);
         auto const n = repair_.size();
@@ -146,27 +130,22 @@ private:
             }
             state.swap(next);
         }
-        // P(N > m) from the top down, P(N <= m) from the bottom up: each a sum of positive terms.
+        // P(N <= m) from the bottom up, as a sum of positive terms.
         double sum = 0;
-        if (more) {
-            double beyond = 0;
-            for (auto m = 2 * counts + 60; m > counts; --m) {
-                beyond += detail::poisson(m, a);
-            }
-            for (auto m = counts + 1; m-- > 0;) {
-                sum += done[m] * beyond;
-                beyond += detail::poisson(m, a);
-            }
-        } else {
-            double at_most = 0;
-            for (std::size_t m = 0; m <= counts; ++m) {
-                at_most += detail::poisson(m, a);
-                sum += done[m] * (m == counts ? 1 : at_most);
-            }
+        double at_most = 0;
+        for (std::size_t m = 0; m <= counts; ++m) {
+            at_most += detail::poisson(m, a);
+            sum += done[m] * (m == counts ? 1 : at_most);
         }
         return probability((std::min)(sum, 1.));
     }
+    /// P(the target is met in a window), started up.
+    [[nodiscard]] probability meets(unavailability target, duration window) const
+    {
+        return at_most_down(target.downtime(window), window);
+    }
 
+private:
     rate failures_;
     phase_type repair_;
 };

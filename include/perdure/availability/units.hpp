@@ -176,11 +176,6 @@ constexpr rate rate_of(fit f)
 {
     return rate::per(hours(1e9), f.value());
 }
-/// A rate in FIT: failures in 10^9 hours.
-constexpr fit fit_of(rate failures)
-{
-    return fit(failures.in(hours(1e9)));
-}
 
 /** Annualised failure rate: the probability that a unit that runs all year fails within it, 1 -
  *  exp(-rate * year).
@@ -210,11 +205,6 @@ private:
 constexpr rate rate_of(afr a, duration year = sre_calendar.year)
 {
     return rate::per(year, -detail::log1p(-a.value()));
-}
-/// 1 - exp(-rate year), by expm1; a rate so high that this rounds to 1 is refused.
-constexpr afr afr_of(rate failures, duration year = sre_calendar.year)
-{
-    return afr(-detail::expm1(-failures.in(year)));
 }
 
 } // namespace perdure::availability
