@@ -370,7 +370,6 @@ TEST_CASE("movement_queue: an estimate, and abandoning", "[placement]")
     CHECK_FALSE(queue.start());
     CHECK(queue.finish(*first, true));
     CHECK(queue.finished());
-    CHECK(queue.bytes_done() == 1 << 20);
 }
 
 TEST_CASE("plan_repair: from what nodes really have", "[placement]")

@@ -311,10 +311,6 @@ TEST_CASE("envoy_ring: the rings and the choices of its tests", "[ring][core][fo
     CHECK(ring.index_for(key_hash{3551244743356806947u}) == 5); // a point owns its own hash
     CHECK(ring.index_for(key_hash{3551244743356806948u}) == 3);
     CHECK(ring.index_for(key_hash{16117243373044804880u}) == 0);
-    std::uint32_t const attempts[] = {4, 2, 0};
-    for (std::uint64_t a = 0; a != 3; ++a)
-        CHECK(ring.index_for_attempt(key_hash{0}, a) == attempts[a]);
-    CHECK(ring.index_for_attempt(key_hash{0}, 13) == 2);
     CHECK(ring.index_for("x") == ring.index_for(key_hash{perdure::xxh64("x", 1)}));
 
     perdure::envoy_ring const named(local(90, 6, ""), {.minimum_ring_size = 12});
@@ -372,7 +368,7 @@ TEST_CASE("envoy_maglev: the tables and the choices of its tests", "[ring][core]
         CHECK(other.node_for(key_hash{k}) == h.node_for(key_hash{k}));
     std::uint32_t const attempts[] = {1, 0, 5}; // from hash 10: ports 91, 90, 95
     for (std::uint64_t a = 0; a != 3; ++a)
-        CHECK(h.index_for_attempt(key_hash{10}, a) == attempts[a]);
+        CHECK(h.locate_attempt(10, a) == attempts[a]);
     perdure::envoy_maglev const two{{"one", 1}, {"two", 2}};
     CHECK(std::count(two.entries().begin(), two.entries().end(), 0) == 21846);
     perdure::envoy_maglev const least(local(90, 1), {.table_size = 2});
@@ -410,7 +406,6 @@ TEMPLATE_TEST_CASE("compatible hashes have the lookups of all hashes", "[ring][c
     std::uint64_t sum = 0;
     std::string const key = "user:1";
     sum += h.index_for("user:1") + h.index_for(key) + h.template indexes_for<3>(key)[2];
-    sum += h.index_for_attempt(key, 5);
     for (auto const& node : h.ranked(key))
         sum += node.size();
     CHECK(allocations == before);
@@ -420,7 +415,6 @@ TEMPLATE_TEST_CASE("compatible hashes have the lookups of all hashes", "[ring][c
     TestType grown;
     CHECK(grown.empty());
     CHECK(grown.index_for("k") == perdure::no_node);
-    CHECK(grown.index_for_attempt("k", 3) == perdure::no_node);
     CHECK_THROWS_AS(grown.node_for("k"), std::out_of_range);
     for (auto const& s : ketama_servers())
         grown.add(s.name, 1);

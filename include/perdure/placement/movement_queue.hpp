@@ -94,12 +94,8 @@ public:
         states_[i] = done ? state::done : defer ? state::deferred : state::waiting;
         count(plan_.moves[i], -1);
         --under_way_;
-        if (done) {
+        if (done)
             ++done_;
-            bytes_done_ += plan_.moves[i].bytes;
-        } else {
-            ++failures_;
-        }
         while (first_ < states_.size() &&
                (states_[first_] == state::done || states_[first_] == state::deferred))
             ++first_;
@@ -114,10 +110,6 @@ public:
     std::size_t done_count() const noexcept { return done_; }
     /// Moves begun and not finished.
     std::size_t under_way_count() const noexcept { return under_way_; }
-    /// How many tries failed; a move that fails may be tried again.
-    std::size_t failures_count() const noexcept { return failures_; }
-    /// Of the moves that finished well; 0 if the plan has no sizes.
-    std::uint64_t bytes_done() const noexcept { return bytes_done_; }
     /// Nothing waits and nothing is under way.
     bool finished() const noexcept
     {
@@ -182,8 +174,7 @@ private:
     std::size_t zones_ = 0;
     std::size_t first_ = 0; // all before are done or were deferred
     std::size_t next_ = 0;  // all before are done, deferred, under way, or wait for busy nodes
-    std::size_t under_way_ = 0, done_ = 0, failures_ = 0;
-    std::uint64_t bytes_done_ = 0;
+    std::size_t under_way_ = 0, done_ = 0;
     bool abandoned_ = false;
 };
 

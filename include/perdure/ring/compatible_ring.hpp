@@ -200,19 +200,6 @@ public:
         return std::span(points_.all).subspan(points_.begins[n], points_of(n));
     }
 
-    /// The node of the `attempt`-th point after the key's own, around the end: the same node may
-    /// come again. It is what Envoy does when a request is tried again. O(attempt).
-    template <class Key>
-    node_index index_for_attempt(Key const& key, std::uint64_t attempt) const noexcept
-    {
-        if (this->empty())
-            return no_node;
-        detail::point_walk walk(table_, points_, this->hash_of(key));
-        for (attempt %= points_.all.size(); attempt != 0; --attempt)
-            ++walk;
-        return *walk;
-    }
-
     /// Bytes held, the names' own heap memory left out.
     std::size_t memory() const noexcept
     {

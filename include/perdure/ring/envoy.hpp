@@ -199,13 +199,8 @@ public:
 
     /// The index of the node of a hash. Precondition: there are nodes.
     node_index locate(std::uint64_t hash) const noexcept { return table_[hash % table_.size()]; }
-    /// The node that Envoy chooses in its attempt number `attempt`, 0 the first; it may come again.
-    template <class Key>
-    node_index index_for_attempt(Key const& key, std::uint64_t attempt) const noexcept
-    {
-        return empty() ? no_node : locate_attempt(hash_of(key), attempt);
-    }
-    /// index_for_attempt of a hash. Precondition: there are hosts.
+    /// The node that Envoy chooses for a hash in its attempt number `attempt`, 0 the first; it may
+    /// come again. Precondition: there are hosts.
     node_index locate_attempt(std::uint64_t hash, std::uint64_t attempt) const noexcept
     {
         return locate(attempt == 0 ? hash : hash ^ (0 - attempt));
