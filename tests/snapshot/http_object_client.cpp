@@ -3,8 +3,8 @@
 
 #include "support/catch.hpp"
 #include "support/http_object_server.hpp"
+#include "support/plain_object_client.hpp"
 #include "support/scripted_http_server.hpp"
-#include <perdure/snapshot/detail/objects/http_object_client.hpp>
 
 #include <boost/asio/co_spawn.hpp>
 #include <boost/asio/io_context.hpp>
@@ -27,12 +27,11 @@
 namespace {
 
 using perdure::error_code;
-using perdure::detail::http_object_client;
 using perdure::detail::http_object_options;
 using test::reply;
 using namespace std::string_literals;
 
-using call = std::function<std::string(perdure::detail::http_object_client&)>;
+using call = std::function<std::string(test::plain_object_client&)>;
 
 std::string text(std::vector<std::byte> const& bytes)
 {
@@ -46,7 +45,7 @@ std::string text(perdure::put_outcome const& outcome, error_code ec)
 // Each call, and what it came to as text.
 call get(std::string const& key = "k")
 {
-    return [=](perdure::detail::http_object_client& c) {
+    return [=](test::plain_object_client& c) {
         error_code ec;
         std::string tag;
         auto const bytes = c.get(key, tag, ec);
@@ -55,7 +54,7 @@ call get(std::string const& key = "k")
 }
 call get_range(std::uint64_t offset, std::size_t size)
 {
-    return [=](perdure::detail::http_object_client& c) {
+    return [=](test::plain_object_client& c) {
         error_code ec;
         std::vector<std::byte> bytes(size);
         bytes.resize(c.get_range("k", offset, bytes, ec));
@@ -65,7 +64,7 @@ call get_range(std::uint64_t offset, std::size_t size)
 // Three bytes, three more, and the rest of ten.
 call read_on(call const& meanwhile = {})
 {
-    return [=](perdure::detail::http_object_client& c) {
+    return [=](test::plain_object_client& c) {
         error_code ec;
         std::string all;
         for (auto const& [offset, size] : {std::pair(0, 3), {3, 3}, {6, 4}}) {
@@ -80,7 +79,7 @@ call read_on(call const& meanwhile = {})
 }
 call put_new(std::size_t size = 3)
 {
-    return [=](perdure::detail::http_object_client& c) {
+    return [=](test::plain_object_client& c) {
         error_code ec;
         auto const outcome = c.put_new("k", std::vector<std::byte>(size, std::byte('x')), ec);
         return text(outcome, ec);
@@ -88,7 +87,7 @@ call put_new(std::size_t size = 3)
 }
 call put_if(std::string const& tag)
 {
-    return [=](perdure::detail::http_object_client& c) {
+    return [=](test::plain_object_client& c) {
         error_code ec;
         auto const outcome = c.put_if("k", tag, std::as_bytes(std::span("new", 3)), ec);
         return text(outcome, ec);
@@ -96,7 +95,7 @@ call put_if(std::string const& tag)
 }
 call remove()
 {
-    return [](perdure::detail::http_object_client& c) {
+    return [](test::plain_object_client& c) {
         error_code ec;
         c.remove("k", ec);
         return ec ? "error: " + ec.message() : "removed"s;
@@ -104,7 +103,7 @@ call remove()
 }
 call both(call const& first, call const& second)
 {
-    return [=](perdure::detail::http_object_client& c) {
+    return [=](test::plain_object_client& c) {
         auto const result = first(c) + ", ";
         return result + second(c);
     };
@@ -245,7 +244,7 @@ TEST_CASE("HTTP object client: what servers say is understood", "[snapshot][asio
         options.call_timeout = std::chrono::seconds(60);
         std::string told;
         options.on_failure = [&](std::string_view line) { told += std::string(line) + '\n'; };
-        perdure::detail::http_object_client client(options);
+        test::plain_object_client client(options);
         auto const result = e.make(client);
         CHECK(result.substr(0, e.result.size()) == e.result);
         CHECK(result.empty() == e.result.empty());
@@ -264,7 +263,7 @@ TEST_CASE("HTTP object client: an error has the server's words", "[snapshot][asi
     test::scripted_http_server server(
         {answer("403 Forbidden", {}, "<Error><Code>QuotaExceeded</Code><Message>too\nmuch")});
     error_code ec;
-    perdure::detail::http_object_client(options_for(server)).remove("k", ec);
+    test::plain_object_client(options_for(server)).remove("k", ec);
     CHECK(ec == boost::system::errc::permission_denied);
     CHECK(contains(ec.what(), "403, QuotaExceeded, too much"));
 }
@@ -274,7 +273,7 @@ TEST_CASE("HTTP object client: a connection is kept while it can be trusted",
 {
     auto const connections = [](std::string const& first) {
         test::scripted_http_server server({first, found});
-        perdure::detail::http_object_client client(options_for(server));
+        test::plain_object_client client(options_for(server));
         CHECK(contains(both(get(), get())(client), ", 0123456789"));
         return server.connections();
     };
@@ -288,11 +287,10 @@ TEST_CASE("HTTP object client: every wait ends", "[snapshot][asio][threads]")
     using std::chrono::steady_clock;
     auto const timed = [](std::string const& port, call const& make, int call_timeout = 300) {
         auto const begin = steady_clock::now();
-        perdure::detail::http_object_client client(
-            {.host = "127.0.0.1",
-             .port = port,
-             .timeout = std::chrono::seconds(1),
-             .call_timeout = std::chrono::seconds(call_timeout)});
+        test::plain_object_client client({.host = "127.0.0.1",
+                                          .port = port,
+                                          .timeout = std::chrono::seconds(1),
+                                          .call_timeout = std::chrono::seconds(call_timeout)});
         CHECK(make(client) == "error: no answer came in time");
         CHECK(steady_clock::now() - begin >= std::chrono::milliseconds(990));
         // A busy machine may take long, but not as long as the 300 s of the whole call.
@@ -319,7 +317,7 @@ TEST_CASE("HTTP object client: every wait ends", "[snapshot][asio][threads]")
         test::loopback_listener const server;
         timed(server.port(), put_new(32 << 20));
         // Its queue is full by now: two connections that it has not taken.
-        perdure::detail::http_object_client second(
+        test::plain_object_client second(
             {.host = "127.0.0.1", .port = server.port(), .timeout = std::chrono::seconds(1)});
         get()(second);
         timed(server.port(), get());
@@ -348,7 +346,7 @@ TEST_CASE("HTTP object client: a slow network is no silent one", "[snapshot][asi
         ::close(connection);
     });
     {
-        perdure::detail::http_object_client client(
+        test::plain_object_client client(
             {.host = "127.0.0.1", .port = server.port(), .timeout = std::chrono::seconds(1)});
         CHECK(put_new(size)(client) == "stored as \"2\"");
     }
@@ -365,7 +363,7 @@ TEST_CASE("HTTP object client: a forked child makes its own connection",
             ++connections;
             s.serve(socket);
         });
-    perdure::detail::http_object_client client({.host = "127.0.0.1", .port = server.port()});
+    test::plain_object_client client({.host = "127.0.0.1", .port = server.port()});
     CHECK(put_new()(client) == "stored as \"1\"");
     auto const child = ::fork();
     if (child == 0)
@@ -382,7 +380,7 @@ TEST_CASE("HTTP object client: the host is named as servers expect it", "[snapsh
     for (std::string const host : {"localhost", "::1", "[::1]"}) {
         CAPTURE(host);
         test::scripted_http_server server({found}, host != "localhost");
-        perdure::detail::http_object_client client({.host = host, .port = server.port()});
+        test::plain_object_client client({.host = host, .port = server.port()});
         CHECK(contains(get()(client), "0123456789"));
         CHECK(contains(server.requests().at(0), "Host: " + (host == "localhost" ? host : "[::1]") +
                                                     ':' + server.port() + "\r\n"));
@@ -394,7 +392,7 @@ TEST_CASE("HTTP object client: options of which no request can be made are refus
 {
     auto const refused_with = [](perdure::detail::http_object_options options) {
         try {
-            perdure::detail::http_object_client client(std::move(options));
+            test::plain_object_client client(std::move(options));
         } catch (std::invalid_argument const& e) {
             return std::string(e.what());
         }
@@ -403,11 +401,7 @@ TEST_CASE("HTTP object client: options of which no request can be made are refus
     CHECK(contains(refused_with({.host = "http://store"}),
                    "http_object_options.host is 'http://store'"));
     CHECK(contains(refused_with({.host = "store:9000"}), "host is 'store:9000'"));
-    auto const secret = refused_with({.headers = {{"Authorization", "secret\n"}}});
-    CHECK(contains(secret, "http_object_options.headers has a value for 'Authorization'"));
-    CHECK(!contains(secret, "secret"));
-    CHECK(contains(refused_with({.headers = {{"X:", "1"}}}), "the name 'X:'"));
-    CHECK(refused_with({.host = "::1", .headers = {{"Authorization", "Bearer a b"}}}) == "taken");
+    CHECK(refused_with({.host = "::1"}) == "taken");
 }
 
 namespace {

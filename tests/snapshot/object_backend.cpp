@@ -4,8 +4,8 @@
 #include "support/catch.hpp"
 #include "support/http_object_server.hpp"
 #include "support/local_objects.hpp"
+#include "support/plain_object_client.hpp"
 #include <perdure/snapshot/conformance.hpp>
-#include <perdure/snapshot/detail/objects/http_object_client.hpp>
 #include <perdure/snapshot/object_backend.hpp>
 
 #include <map>
@@ -70,8 +70,8 @@ TEST_CASE("object back end: conforms with conditional puts alone, over HTTP and 
 
     test::http_object_server server;
     auto const remote = perdure::check_snapshot_backend([&] {
-        return perdure::object_backend<perdure::detail::http_object_client>(
-            perdure::detail::http_object_client({.host = "127.0.0.1", .port = server.port(), .path = "/b/"}),
+        return perdure::object_backend<test::plain_object_client>(
+            test::plain_object_client({.host = "127.0.0.1", .port = server.port(), .path = "/b/"}),
             {.prefix = "s/", .part_bytes = 1 << 20});
     });
     CHECK(text(remote) == std::to_string(local.checks) + " checks");
@@ -396,8 +396,8 @@ TEST_CASE("object back end: a lost answer of the server is found out about", "[s
 {
     test::http_object_server server;
     auto const make = [&](bool take_over) {
-        return perdure::detail::snapshot_catalogue<perdure::object_backend<perdure::detail::http_object_client>>(
-            {perdure::detail::http_object_client({.host = "127.0.0.1", .port = server.port()}),
+        return perdure::detail::snapshot_catalogue<perdure::object_backend<test::plain_object_client>>(
+            {test::plain_object_client({.host = "127.0.0.1", .port = server.port()}),
              {.take_over = take_over}},
             {});
     };
@@ -427,9 +427,9 @@ TEST_CASE("object back end: a server that does not say the tags of what it store
 {
     test::http_object_server server;
     server.hide_tags();
-    using http_backend = perdure::object_backend<perdure::detail::http_object_client>;
+    using http_backend = perdure::object_backend<test::plain_object_client>;
     auto const make = [&] {
-        return http_backend(perdure::detail::http_object_client({.host = "127.0.0.1", .port = server.port()}));
+        return http_backend(test::plain_object_client({.host = "127.0.0.1", .port = server.port()}));
     };
     error_code ec;
     {

@@ -118,7 +118,7 @@ inline s3_options s3_options_from_environment()
  *  understand. A server that does not answer is asked again, five times a call; if an answer is
  *  lost, the client checks the request's outcome before it reports one.
  *
- *  Attempts, keys and errors otherwise as http_object_client; errors of TLS are OpenSSL's.
+ *  Attempts, keys and errors otherwise as its base class; errors of TLS are OpenSSL's.
  *
  *  @par Permissions
  *  - `s3:GetObject` under your prefix, for everything. It is enough to restore.

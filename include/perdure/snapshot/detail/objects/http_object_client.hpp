@@ -23,13 +23,12 @@
 #include <stdexcept>
 #include <string>
 #include <string_view>
-#include <type_traits>
 #include <utility>
 #include <vector>
 
 namespace perdure::detail {
 
-/// Where the store answers, and what every request carries.
+/// Where the store answers, and the limits of a call.
 struct http_object_options {
     /// A name or an address.
     std::string host = "localhost";
@@ -38,8 +37,6 @@ struct http_object_options {
     std::string path = "/"; ///< Before every key, as in a URL: "/bucket/".
     /// For connecting, and for each sign of life after that; 0: no limit.
     std::chrono::seconds timeout{30};
-    /// Sent with every request, such as an authorization.
-    std::vector<std::pair<std::string, std::string>> headers{};
     std::size_t body_bytes_max = std::size_t{64} << 20; ///< Longer answers are refused.
     /// For a whole call, with its repetitions and the pauses between them; 0: no limit.
     std::chrono::seconds call_timeout{300};
@@ -49,43 +46,10 @@ struct http_object_options {
     std::function<void(std::string_view)> on_failure{};
 };
 
-/* What basic_http_object_client leaves to others: how bytes come to the server, and what a request needs beside them. */
-struct plain_http {
-    static constexpr std::string_view scheme = "http";
-    static constexpr std::string_view port = "80"; // Not named in requests.
-    // Whether a server that takes no connection or says nothing is asked again.
-    static constexpr bool is_patient = false;
-
-    static blocking_http make_connection() { return blocking_http(); }
-    static std::string escaped(std::string const& path, std::string const& key)
-    {
-        return escaped_path(path, "?+") + escaped_path(key);
-    }
-    // Gets ready for the next request. What stands in its way; empty: nothing.
-    static std::string prepare() { return {}; }
-    // What an answer means, as a status.
-    static unsigned status_of(http::verb /* method */, http_answer const& answer)
-    {
-        return answer.result_int();
-    }
-    // Whether the same request may do after an answer of that status.
-    static bool is_try_again(http::verb /* method */, http_answer const& /* answer */, unsigned status)
-    {
-        return detail::is_try_again(status);
-    }
-    // What the answer alone does not say to a person.
-    static std::string advice(http::verb /* method */, http_answer const& /* answer */) { return {}; }
-    // Adds headers that depend on the others, or on the time.
-    void complete(std::string_view /* method */, std::string_view /* target */,
-                  std::span<std::byte const> /* body */, http::fields& /* headers */) const
-    {
-    }
-};
-
 /** Objects over HTTP/1.1: GET with Range, PUT with If-None-Match and If-Match, DELETE; models `object_client`.
  *
- *  Blocking, one connection that is kept and opened again where it broke. For S3, which wants signed requests, there is
- *  s3_client. docs/formats/object_store.md shows the exchange.
+ *  Blocking, one connection that is kept and opened again where it broke. `Protocol`, such as s3_protocol, makes the
+ *  connection and completes each request. docs/formats/object_store.md shows the exchange.
  *
  *  A server that is busy, or that ends the connection without an answer, is asked again: at most five requests a call.
  *  Redirects are not followed: nobody but the host of the options gets a request.
@@ -321,13 +285,6 @@ protected:
     }
 
 private:
-    // See object_storage::leave().
-    friend bool is_self_contained(basic_http_object_client const& c,
-                                  std::type_identity<basic_http_object_client>)
-    {
-        return std::is_same_v<Protocol, detail::plain_http> && !c.options_.on_failure;
-    }
-
     // See object_storage::obey().
     friend detail::call_cancellation& cancellation_of(basic_http_object_client& c)
     {
@@ -366,18 +323,6 @@ private:
                    "option of its own");
         if (!o.path.starts_with('/') && o.path.find("://") == std::string::npos)
             o.path.insert(0, 1, '/');
-        for (auto const& [name, value] : o.headers) {
-            auto const control = [](char c) {
-                return (c >= 0 && c < ' ' && c != '\t') || c == 127;
-            };
-            if (name.empty() || name.find_first_of(": \t") != std::string::npos ||
-                std::any_of(name.begin(), name.end(), control))
-                refuse("headers has the name '" + name + "'; it takes letters, digits and '-'");
-            // The value may be a secret.
-            if (std::any_of(value.begin(), value.end(), control))
-                refuse("headers has a value for '" + name +
-                       "' with a line break or another control character");
-        }
     }
 
     // At least a byte, or none at the end.
@@ -485,8 +430,6 @@ private:
         detail::http::fields fields;
         fields.set(field::host, authority());
         fields.set(field::accept_encoding, "identity");
-        for (auto const& [name, value] : options_.headers)
-            fields.set(name, value);
         if (!asked.name.empty())
             fields.set(asked.name, asked.value);
         if (asked.method == verb::put || asked.method == verb::post)
@@ -555,26 +498,6 @@ private:
     std::string reading_{};  // The object that is read on,
     std::uint64_t next_ = 0; // from there on,
     std::size_t ahead_ = 0;  // and how much was asked for at once.
-};
-
-/// The client for servers that take requests as they are.
-/// @par Thread safety  Distinct objects: safe. Shared objects: unsafe.
-class http_object_client : public basic_http_object_client<detail::plain_http> {
-public:
-    /// Connects when it is first used.
-    /// @throws std::invalid_argument naming the option with which no request can be made.
-    explicit http_object_client(http_object_options options)
-        : basic_http_object_client(std::move(options))
-    {
-    }
-
-private:
-    // See object_storage::renewer().
-    friend basic_http_object_client<detail::plain_http>
-    sibling_of(http_object_client& c, std::type_identity<http_object_client>)
-    {
-        return c.sibling();
-    }
 };
 
 } // namespace perdure::detail
