@@ -18,6 +18,7 @@ inline availability::markov_chain chain_of(std::vector<std::vector<double>> cons
     availability::markov_chain::assembler assembler;
     for (auto const& from : rates) {
         std::vector<std::pair<availability::chain_state, double>> row;
+        row.reserve(from.size());
         for (double const per_second : from) {
             row.emplace_back(static_cast<availability::chain_state>(row.size()), per_second);
         }
