@@ -93,6 +93,7 @@ class PerdureConan(ConanFile):
             "replicated": (None, ["durable"], False),
             "replicated_tls": ("with_openssl", ["replicated", "secret", "openssl::ssl", "openssl::crypto"], False),
             "replicated_etcd": ("with_json", ["replicated", "boost::json"], False),
+            "sharded": (None, ["replicated", "placement", "backup"], False),
             "standby": (None, ["replicated"], False),
             "workflow": (None, ["replicated", "retry"], False),
             "transaction": (None, ["replicated"], False),

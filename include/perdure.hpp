@@ -18,6 +18,7 @@
 #include <perdure/replicated.hpp>
 #include <perdure/retry.hpp>
 #include <perdure/ring.hpp>
+#include <perdure/sharded.hpp>
 #include <perdure/simulation.hpp>
 #include <perdure/snapshot.hpp>
 #include <perdure/standby.hpp>

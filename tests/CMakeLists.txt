@@ -50,7 +50,7 @@ function(perdure_share_program name)
 endfunction()
 
 # Ninja starts them in this order, so the slowest comes first.
-perdure_share_program(groups replicated backup standby transaction workflow evidence)
+perdure_share_program(groups replicated sharded backup standby transaction workflow evidence)
 perdure_share_program(storage wal snapshot durable headers)
 perdure_share_program(search search)
 perdure_share_program(loop world simulation detector retry metrics)

@@ -52,7 +52,7 @@ endfunction()
 
 perdure_tool(perdure-inspect SOURCES inspect/main.cpp inspect/from_s3.cpp
   PARTS wal wal_aes_gcm wal_lz4 snapshot snapshot_lz4 snapshot_zstd snapshot_s3 backup standby)
-perdure_tool(perdure-ctl SOURCES ctl/main.cpp ctl/backups.cpp PARTS replicated_tls backup standby snapshot_s3 wal_aes_gcm)
+perdure_tool(perdure-ctl SOURCES ctl/main.cpp ctl/backups.cpp PARTS replicated_tls backup sharded standby snapshot_s3 wal_aes_gcm)
 perdure_tool(perdure-watch SOURCES watch/main.cpp PARTS detector)
 perdure_tool(perdure-availability SOURCES availability/main.cpp PARTS availability_open_psa)
 

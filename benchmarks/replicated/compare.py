@@ -36,6 +36,7 @@ def tuned_go(program: str, settings: str = "") -> list[Contender]:
 # All libraries have an election timeout of one second, so that a busy machine does not replace the leader.
 PERDURE = Contender("perdure", "ELECTION_MS=1000")
 ON_THE_LOOP = Contender("perdure", "ELECTION_MS=1000 FILE_THREADS=0")  # The event loop itself waits for the disk.
+SHARDED = Contender("sharded", "ELECTION_MS=1000")
 ONE_GROUP = {
     "perdure": [PERDURE],
     "perdure, sync on the loop": [ON_THE_LOOP],
@@ -206,6 +207,52 @@ class Comparison:
                 print_row(name, str(members.status().with_leader), 100 * share, str(members.descriptors()), members.disk_mb(),
                           members.memory_mb("VmRSS"))
 
+    def sharded(self) -> None:
+        self.compare_shards("64 shards, calls on all nodes", 64, [64, 1024],
+                            {"sharded": [SHARDED], "dragonboat": tuned_go("dragonboat", "WORKERS=1")})
+        self.compare_shards("one shard, calls on its leader", 1, [64, 1024], {"sharded": [SHARDED], "replicated": [PERDURE]})
+
+    def compare_shards(self, title: str, groups: int, in_flight: list[int], shown: dict[str, list[Contender]]) -> None:
+        def measure() -> Runs:
+            runs: Runs = defaultdict(list)
+            with ExitStack() as cleanup:
+                running = {c: cleanup.enter_context(started(c, groups, 256, self.directory, self.build)) for cs in shown.values() for c in cs}
+                for members in running.values():
+                    members.run_on(members.leaders(), 64, 3)  # To warm up, while the leaders spread.
+                for n in in_flight:
+                    for _ in range(self.turns):
+                        for contender, members in random.sample(list(running.items()), len(running)):
+                            callers = [0, 1, 2] if groups > 1 else members.leaders()
+                            runs[contender, groups, n].append(members.run_on(callers, n, self.seconds / 4))
+            return runs
+
+        runs = retried(measure)
+        print_header(f"{title}, 256 bytes: in flight on each", "measure", *shown, "ratio (quartiles)")
+        for n in in_flight:
+            for m in MEASURES[:4]:
+                ours, theirs = (m.best(runs[contender, groups, n] for contender in settings) for settings in shown.values())
+                print_row(str(n), m.name, m.median(ours), m.median(theirs), m.ratio(ours, theirs))
+
+    def idle_shards(self) -> None:
+        print_header("idle shards, in each process", "% of a core", "descriptors", "disk, MB", "memory, MB")
+        with started(Contender("sharded"), 256, 256, self.directory, self.build) as members:
+            members.leaders()
+            time.sleep(20)
+            before = members.processor_seconds()
+            time.sleep(20)
+            share = (members.processor_seconds() - before) / 20 / len(members.processes)
+            print_row("256", 100 * share, str(members.descriptors()), members.disk_mb(), members.memory_mb("VmRSS"))
+
+    def moves(self) -> None:
+        print_header("64 shards of 1 MB, 16 calls in flight", "seconds", "failed calls", "p99 latency, ms", "moved copies", "an even share")
+        with started(Contender("sharded"), 64, 256, self.directory, self.build, count=5) as members:
+            members.leaders()
+            time.sleep(5)
+            figures = [float(word) for word in members.ask("moves 16 10", member=2)]
+        for phase, name in enumerate(("3 nodes", "3 become 5", "5 become 3")):
+            seconds, failed, tail, moved = figures[4 * phase:4 * phase + 4]
+            print_row(name, seconds, failed, 1e3 * tail, moved, 64 * 3 * 2 / 5 if phase else 0)
+
     def failover(self) -> None:
         print_header("the leader of 1 000 idle groups is killed", "seconds until all have committed, median of 5", "worst")
         took = [retried(self.one_failover) for _ in range(5)]
@@ -226,14 +273,15 @@ class Comparison:
 
 def main() -> None:
     tables = {"one": Comparison.one_group, "secret": Comparison.with_secret, "many": Comparison.many_groups, "idle": Comparison.idle,
-              "failover": Comparison.failover, "memory": Comparison.memory}
+              "failover": Comparison.failover, "memory": Comparison.memory, "sharded": Comparison.sharded,
+              "idle-shards": Comparison.idle_shards, "moves": Comparison.moves}
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--only", choices=tables, help="print just this table")
     parser.add_argument("--rows", nargs="+", choices=ROWS, default=list(ROWS), help="of one group: bytes x commands in flight (all)")
     parser.add_argument("--brief", action="store_true", help="of one group: only perdure's defaults, the peers and the floor with direct I/O")
     parser.add_argument("--against", nargs="+", type=Path, default=[], metavar="BUILD",
                         help="instead of the tables, compare one group with the perdure_member of each of these directories")
-    parser.add_argument("--turns", type=int, default=5, help="of the tables one, secret and many (5)")
+    parser.add_argument("--turns", type=int, default=5, help="of the tables one, secret, many and sharded (5)")
     parser.add_argument("--seconds", type=float, default=10, help="a turn ends after this time, or after 256 MiB of commands (10)")
     parser.add_argument("--build", type=Path, default=BUILD, help="the directory of the members' programs (the one that compare.sh fills)")
     parser.add_argument("--directory", type=Path, default=BUILD, help="on the disk to measure, with 5 GB free (the build directory)")

@@ -17,7 +17,7 @@ build=$PWD/build/benchmarks
     need_go
     say "building the members"
     cmake -S . -B "$build" -G Ninja -DCMAKE_BUILD_TYPE=Release -DPERDURE_BUILD_BENCHMARKS=ON >/dev/null
-    cmake --build "$build" --target perdure_member floor_member
+    cmake --build "$build" --target perdure_member sharded_member floor_member
     for peer in dragonboat hashicorp; do
         CGO_ENABLED=0 go build -C benchmarks/replicated/peers -buildvcs=false -o "$build/benchmarks/${peer}_member" "./$peer"
     done

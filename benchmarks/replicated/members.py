@@ -78,6 +78,9 @@ class Members:
 
     def ask(self, order: str, member: int = 0) -> list[str]:
         self.tell(order, member)
+        return self.answer(order, member)
+
+    def answer(self, order: str, member: int) -> list[str]:
         process = self.processes[member]
         assert process.stdout
         if select.select([process.stdout], [], [], 120)[0] and (answer := process.stdout.readline()):
@@ -102,6 +105,25 @@ class Members:
             raise Disturbed(f"a follower of {self.name} did not apply every command")
         wait_until(lambda: not self.hold_removed_files(), 5, 0.02)  # Freeing them would slow the next contender's disk.
         return Run(1e6 * (self.processor_seconds() - before) / count, count / took, 1e6 * latency, 1e6 * tail, 1e3 * pause)
+
+    def run_on(self, members: list[int], in_flight: int, seconds: float) -> Run:
+        """Commands enter at each of these members, whoever leads. The latencies are those of the slowest one."""
+        before = self.processor_seconds()
+        order = f"run {in_flight} {seconds} {1 << 40}"
+        for member in members:
+            self.tell(order, member)
+        counts, times, latencies, tails, pauses = zip(*(map(float, self.answer(order, member)) for member in members))
+        if not wait_until(lambda: len({self.status(member).applied for member in range(3)}) == 1, 5, 0.02):
+            raise Disturbed(f"a member of {self.name} did not apply every command")
+        wait_until(lambda: not self.hold_removed_files(), 5, 0.02)
+        return Run(1e6 * (self.processor_seconds() - before) / sum(counts), sum(counts) / max(times), 1e6 * max(latencies),
+                   1e6 * max(tails), 1e3 * max(pauses))
+
+    def leaders(self) -> list[int]:
+        """Waits until each group has a leader. Returns the members that lead."""
+        if not wait_until(lambda: sum(self.status(member).led for member in range(3)) == self.groups, 60, 0.2):
+            raise Disturbed(f"a group of {self.name} has no leader")
+        return [member for member in range(3) if self.status(member).led]
 
     def hold_removed_files(self) -> bool:
         for link in (link for process in self.processes for link in Path(f"/proc/{process.pid}/fd").iterdir()):
@@ -136,21 +158,22 @@ class Members:
         return int(du.stdout.split()[0]) / 1e6
 
 
-def free_ports() -> list[str]:
+def free_ports(count: int) -> list[str]:
     with ExitStack() as taken:
-        return [str(taken.enter_context(socket.create_server(("127.0.0.1", 0))).getsockname()[1]) for _ in range(3)]
+        return [str(taken.enter_context(socket.create_server(("127.0.0.1", 0))).getsockname()[1]) for _ in range(count)]
 
 
 @contextmanager
-def started(contender: Contender, groups: int, command_bytes: int, under: Path, build: Path = BUILD) -> Iterator[Members]:
+def started(contender: Contender, groups: int, command_bytes: int, under: Path, build: Path = BUILD, count: int = 3) -> Iterator[Members]:
     environment = os.environ | dict(setting.split("=") for setting in contender.settings.split())
     program = (contender.build or build).resolve() / f"{contender.program}_member"
-    ports = free_ports()
+    ports = free_ports(count)
+    environment["MORE_PORTS"] = ",".join(ports[3:])
     with ExitStack() as cleanup:
         directory = Path(cleanup.enter_context(tempfile.TemporaryDirectory(dir=under)))
         processes = []
-        for member in ("1", "2", "3"):
-            command = [str(program), member, str(directory / member), str(groups), str(command_bytes), *ports]
+        for member in map(str, range(1, count + 1)):
+            command = [str(program), member, str(directory / member), str(groups), str(command_bytes), *ports[:3]]
             process = subprocess.Popen(command, env=environment, stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0)
             processes.append(cleanup.enter_context(process))
         for process in processes:

@@ -61,6 +61,7 @@ nav:
       - When types change: docs/types.md
       - Large states: docs/large_states.md
       - Replicated state: docs/replicated.md
+      - Sharded state: docs/sharded.md
       - SQLite and RocksDB: docs/databases.md
       - Backup: docs/backup.md
       - Retry: docs/retry.md
@@ -129,6 +130,7 @@ nav:
       - Peer link: docs/formats/peer_link.md
       - Replicated group: docs/formats/replicated.md
       - Shared log: docs/formats/shared_log.md
+      - Sharded state: docs/formats/sharded.md
       - Admin: docs/formats/admin.md
       - Standby: docs/formats/standby.md
       - Repair: docs/formats/repair.md

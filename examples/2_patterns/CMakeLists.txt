@@ -63,6 +63,10 @@ endforeach()
 add_test(NAME example/2_patterns/replicated_upgrade
   COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/replicated_upgrade.sh $<TARGET_FILE:example_2_patterns_replicated_upgrade_1> $<TARGET_FILE:example_2_patterns_replicated_upgrade_2>)
 set_tests_properties(example/2_patterns/replicated_upgrade PROPERTIES LABELS "example" TIMEOUT 240)
+perdure_program(example_2_patterns_sharded_meters SOURCES sharded_meters.cpp PARTS sharded secret)
+add_test(NAME example/2_patterns/sharded_meters
+  COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/sharded_meters.py $<TARGET_FILE:example_2_patterns_sharded_meters> $<TARGET_FILE:perdure-ctl>)
+set_tests_properties(example/2_patterns/sharded_meters PROPERTIES LABELS "example;tutorial" TIMEOUT 400)
 perdure_example(coordination_lock.cpp PARTS replicated EXPECT "first holder: 1.*second holder: 1.*first holder, late: 0")
 perdure_example(coordination_settings.cpp PARTS replicated EXPECT "settings/colour = green.*settings/limit = 200")
 perdure_program(example_2_patterns_coordination_etcd SOURCES coordination_etcd.cpp PARTS standby replicated_etcd)

@@ -115,6 +115,16 @@ template <class World = system_world>
 class basic_etcd;
 using etcd = basic_etcd<>;
 
+// sharded: a state on many groups
+template <class State, class Command, class World = system_world,
+          class Codec = archive_command_codec<Command>>
+class basic_sharded;
+template <class State, class Command>
+using sharded = basic_sharded<State, Command>;
+template <class World = system_world>
+class basic_sharded_backup;
+using sharded_backup = basic_sharded_backup<>;
+
 // standby: a second copy that takes over
 template <class World = system_world>
 class basic_primary;

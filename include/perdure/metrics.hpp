@@ -11,6 +11,7 @@
 #include <perdure/durable/metrics.hpp>
 #include <perdure/replicated/metrics.hpp>
 #include <perdure/retry/metrics.hpp>
+#include <perdure/sharded/metrics.hpp>
 #include <perdure/standby/metrics.hpp>
 #include <perdure/transaction/metrics.hpp>
 #include <perdure/wal/metrics.hpp>

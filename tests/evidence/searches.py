@@ -4,7 +4,7 @@
 from dataclasses import dataclass
 
 # The parts of src.hpp that each source file compiles.
-ENGINES = [("WORLD", "WAL", "SNAPSHOT"), ("DURABLE", "BACKUP", "STANDBY"), ("LINK", "REPLICATED"), ("WORKFLOW", "RETRY"), ("DETECTOR",)]
+ENGINES = [("WORLD", "WAL", "SNAPSHOT"), ("DURABLE", "BACKUP", "STANDBY"), ("LINK", "REPLICATED"), ("WORKFLOW", "RETRY"), ("DETECTOR",), ("SHARDED",)]
 
 
 @dataclass(frozen=True)
@@ -24,7 +24,8 @@ class Search:
         return self.source.removesuffix(".cpp").replace("/", "_")
 
 
-SERVICES = {"log": 1, "durable": 3, "standby": 3, "group": 3, "database": 3, "linearizability": 3, "coordination": 3, "transaction": 3, "workflow": 4}
+SERVICES = {"log": 1, "durable": 3, "standby": 3, "group": 3, "database": 3, "linearizability": 3, "coordination": 3, "transaction": 3, "workflow": 4,
+            "sharded": 6}
 
 SEARCHES = {
     **{f"search/{name}": Search(f"search/{name}.cpp", "search: *", engines) for name, engines in SERVICES.items()},

@@ -32,6 +32,6 @@ if(PERDURE_BUILD_EXAMPLES)
     COMMAND ${CMAKE_OBJCOPY} --redefine-sym main=store_main $<TARGET_OBJECTS:store_object> store_main.o
     DEPENDS store_object $<TARGET_OBJECTS:store_object>)
   perdure_program(test_programs_store SOURCES store.cpp ${CMAKE_CURRENT_BINARY_DIR}/store_main.o
-    PARTS simulation replicated ring secret transaction LINK test_programs_kernel)
+    PARTS simulation sharded secret transaction LINK test_programs_kernel)
   perdure_same_traces(store test_programs_store)
 endif()

@@ -12,6 +12,7 @@ perdure_test(database.cpp PARTS backup replicated standby ${packing} LABELS sim 
 perdure_test(skips.cpp PARTS backup replicated standby simulation LABELS sim search address)
 perdure_test(linearizability.cpp PARTS replicated ${packing} LABELS sim search address)
 perdure_test(coordination.cpp PARTS replicated ${packing} LABELS sim search address)
+perdure_test(sharded.cpp PARTS sharded simulation LABELS sim extended) # Its seeds are too slow for the label `search`.
 perdure_test(workflow.cpp PARTS workflow ${packing} LABELS sim search address)
 perdure_test(transaction.cpp PARTS transaction ${packing} LABELS sim search address)
 

@@ -46,7 +46,7 @@ UNITS = [
     Unit("renamed library", r"tests/placement/owners_fast\.cpp"),
     Unit("FUSE", r"tests/system/power_cuts/recorder\.cpp"),  # Its macro must precede its includes.
     Unit("library", r"include/|cmake/", ("perdure/src.hpp",)),  # That header instantiates the engines.
-    Unit("tests of groups", r"tests/(backup|evidence|replicated|standby|transaction)/"),
+    Unit("tests of groups", r"tests/(backup|evidence|replicated|sharded|standby|transaction)/"),
     Unit("tests of headers and tools", r"tests/(headers|tools)/", starts_first=True),
     Unit("other libraries", r"tests/(types|databases)/|examples/3_advanced/grpc/"),
     Unit("the search", r"tests/search/"),

@@ -28,7 +28,7 @@ namespace ctl {
 
 inline constexpr char usage[] = R"(perdure-ctl --at ADDRESS[,ADDRESS...] COMMAND [OPTION...]
 
-Operates a running group over its members' port. Their program must set replicated_options::remote_admin.
+Operates a running group or sharded state over its members' port. Their program must set the option remote_admin.
 
   status [--watch]                leader, roles, lag, versions, disks, snapshots, and what is wrong
   health                          tests the group; prints what is wrong, with an exit code for scripts
@@ -36,6 +36,9 @@ Operates a running group over its members' port. Their program must set replicat
   member add ID ADDRESS           adds a running member, and waits until it votes; --observer: it never votes
   member update ID [ADDRESS]      gives a member another address, or another role: --observer, --voter
   member remove ID                removes a member, unless that would cost the majority
+  node add ID ADDRESS             adds a node to a sharded state, or replaces its address, --zone NAME and --weight NUMBER
+  node weight ID NUMBER           changes a node's share of the copies
+  node drain ID                   moves all copies off a node, and waits until it may be switched off
   hand-over [ID]                  lets this voter lead, or any other that has caught up
   snapshot [ID]                   takes a snapshot on this member, or on each in turn
   backup OUT                      copies all states to a new directory, or to s3://BUCKET/PREFIX; needs remote_backup too
@@ -50,14 +53,15 @@ Operates a running group over its members' port. Their program must set replicat
   times BACKUP                    the histories, positions and times that can be restored; takes --log-keys
 
   --at ADDRESSES                  some members, as host:port; they name the others
-  --group NAME                    the group, if several share the port
+  --group NAME                    the group, if several share the port, such as shard-7
+  --cluster NAME                  the sharded_options::name, if it is set
   --secret FILE                   the group's secret; PERDURE_SECRET_FILE stands in for it
   --certificate FILE --key FILE --authorities FILE     in place of a secret, in PEM
   --admit-missing-role            accepts members whose certificates have no role
-  --timeout SECONDS               300 for member add and update, snapshot, --wait and each step of backup, else 30
+  --timeout SECONDS               300 for member add and update, node drain, snapshot, --wait and each step of backup, else 30
   --json                          one JSON object a line
 
-PERDURE_CTL_AT, _GROUP, _CERTIFICATE, _KEY and _AUTHORITIES stand in for the options of these names. S3 takes the usual
+PERDURE_CTL_AT, _GROUP, _CLUSTER, _CERTIFICATE, _KEY and _AUTHORITIES stand in for the options of these names. S3 takes the usual
 AWS_... variables, or the credential_process of AWS's profile.
 
 Examples:
@@ -82,7 +86,8 @@ struct failure : std::runtime_error {
 struct arguments {
     std::string command; ///< Such as "status" or "member add".
     perdure::member_id id = 0;
-    std::string address;
+    std::string address, zone, cluster;
+    double weight = 1;
     std::vector<std::string> at;
     std::string backup, directory, time, log_keys, type;
     std::optional<std::uint64_t> position;
@@ -110,6 +115,9 @@ inline constexpr command_form commands[] = {
     {"member add", "ID ADDRESS", 2, 2, " --json --observer "},
     {"member update", "ID [ADDRESS]", 1, 2, " --json --observer --voter "},
     {"member remove", "ID", 1, 1, " --json "},
+    {"node add", "ID ADDRESS", 2, 2, " --json "},
+    {"node weight", "ID NUMBER", 2, 2, " --json "},
+    {"node drain", "ID", 1, 1, " --json "},
     {"hand-over", "[ID]", 0, 1, " --json "},
     {"snapshot", "[ID]", 0, 1, " --json "},
     {"backup", "OUT", 1, 1, " --json "},
@@ -133,6 +141,13 @@ Number positive_number(std::string const& name, std::string const& text)
     return n;
 }
 
+inline double weight_in(std::string const& name, std::string const& text)
+{
+    auto const weight = ::tool::detail::number_in<double>(text).value_or(0);
+    require(weight > 0, name + " is '" + text + "', but must be a positive number, such as 1.5");
+    return weight;
+}
+
 inline std::string checked_address(std::string const& name, std::string const& text)
 {
     require(text.size() <= 255 && text.find('=') == std::string::npos &&
@@ -147,7 +162,8 @@ try {
             {"--json", "--watch", "--wait", "--observer", "--voter", "--continue-backup",
              "--admit-missing-role"},
             {"--at", "--group", "--secret", "--certificate", "--key", "--authorities", "--timeout",
-             "--time", "--position", "--history", "--type", "--log-keys"}};
+             "--time", "--position", "--history", "--type", "--log-keys", "--cluster", "--zone",
+             "--weight"}};
 } catch (::tool::wrong_usage const& e) {
     throw failure(exit_code::wrong_usage, e.what() + std::string("; see perdure-ctl --help"));
 }
@@ -157,7 +173,8 @@ inline void parse_command(::tool::command_line const& given, arguments& a)
 {
     auto const& words = given.operands;
     require(!words.empty(), "name a command, such as status");
-    std::size_t const first = words[0] == "member" && words.size() > 1 ? 2 : 1;
+    std::size_t const first =
+        (words[0] == "member" || words[0] == "node") && words.size() > 1 ? 2 : 1;
     a.command = first == 2 ? words[0] + ' ' + words[1] : words[0];
     auto const* const form = std::ranges::find(commands, a.command, &command_form::name);
     require(form != std::end(commands), "there is no command '" + a.command + "'");
@@ -180,8 +197,16 @@ inline void parse_command(::tool::command_line const& given, arguments& a)
                 inspect::url_refusal(a.directory));
     } else if (count >= 1) {
         a.id = positive_number("ID", words[first]);
-        a.address = count == 2 ? checked_address("ADDRESS", words[first + 1]) : "";
+        if (a.command == "node weight")
+            a.weight = weight_in("NUMBER", words.back());
+        else if (count == 2)
+            a.address = checked_address("ADDRESS", words.back());
     }
+    require(a.command == "node add" || (!given.has("--zone") && !given.has("--weight")),
+            "only node add has --zone and --weight");
+    a.zone = given.value("--zone");
+    if (given.has("--weight"))
+        a.weight = weight_in("--weight", given.value("--weight"));
     a.json = given.has("--json");
     a.watch = given.has("--watch");
     a.wait = given.has("--wait");
@@ -222,6 +247,9 @@ inline arguments parse(std::vector<std::string> const& words)
     require(!a.at.empty(), "name a member with --at or PERDURE_CTL_AT, such as --at 10.0.0.1:7001");
     a.group = value_or_variable("--group", "PERDURE_CTL_GROUP");
     require(a.group.size() <= 255, "--group has more than 255 bytes");
+    a.cluster = value_or_variable("--cluster", "PERDURE_CTL_CLUSTER");
+    require(a.cluster.size() <= 200, "--cluster has more than 200 bytes");
+    require(a.group.empty() || !a.command.starts_with("node "), a.command + " takes no --group");
     a.certificate = value_or_variable("--certificate", "PERDURE_CTL_CERTIFICATE");
     a.key = value_or_variable("--key", "PERDURE_CTL_KEY");
     a.authorities = value_or_variable("--authorities", "PERDURE_CTL_AUTHORITIES");
@@ -232,7 +260,8 @@ inline arguments parse(std::vector<std::string> const& words)
             "give either a secret (--secret, PERDURE_SECRET_FILE) or certificates, not both");
     a.admits_missing_role = given.has("--admit-missing-role");
     bool const is_slow = a.wait || a.command == "member add" || a.command == "member update" ||
-                         a.command == "snapshot" || a.command == "backup";
+                         a.command == "snapshot" || a.command == "backup" ||
+                         a.command == "node drain";
     a.timeout = std::chrono::seconds(
         positive_number("--timeout", given.value("--timeout", is_slow ? "300" : "30")));
     return a;

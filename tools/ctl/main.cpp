@@ -7,6 +7,7 @@
 #include "backups.hpp"
 #include "overview.hpp"
 #include "session.hpp"
+#include "sharded_tool.hpp"
 
 #include <algorithm>
 #include <cstddef>
@@ -25,18 +26,6 @@ using admin::command;
 using admin::outcome;
 using perdure::member_role;
 
-/// The outcome of a command that prints no status.
-std::string result_json(exit_code code, std::string const& text)
-{
-    return json_line({{"exit_code", static_cast<int>(code)}, {"message", text}}) + '\n';
-}
-
-exit_code succeed(arguments const& a, std::string const& text)
-{
-    std::cout << (a.json ? result_json(exit_code::yes, text) : printable(text) + '\n');
-    return exit_code::yes;
-}
-
 class tool final : backup_source {
 public:
     explicit tool(arguments const& a)
@@ -46,8 +35,20 @@ public:
 
     /// @throws failure
     exit_code run()
+    try {
+        return run_on_group();
+    } catch (shared_port const& found) {
+        return sharded_tool(arguments_, session_, found).run();
+    }
+
+private:
+    exit_code run_on_group()
     {
         auto const& name = arguments_.command;
+        if (name.starts_with("node ")) {
+            session_.look();
+            require(false, "this group is no sharded state, so change it with `member`");
+        }
         if (arguments_.watch)
             return watch();
         if (name == "health")
@@ -67,7 +68,6 @@ public:
         return succeed(arguments_, text);
     }
 
-private:
     std::string view(overview const& o, bool with_members) const
     {
         return arguments_.json ? o.json(with_members) : o.text(with_members);

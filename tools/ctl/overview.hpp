@@ -15,9 +15,11 @@
 #include <algorithm>
 #include <chrono>
 #include <cstddef>
+#include <iostream>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 // What `status` and `health` print, for people and as JSON.
@@ -35,6 +37,44 @@ inline std::string printable(std::string_view text)
 inline std::string no_leader(perdure::replicated_status const& s)
 {
     return member_name(s.self) + " knows no leader: " + s.why_no_leader;
+}
+
+/// The group and its backup still work, or this is a forecast. Scripts that wait for health must continue.
+inline bool is_note(perdure::problem_kind kind)
+{
+    using enum perdure::problem_kind;
+    return kind == backup_shortened || kind == backup_unfenced || kind == participant_away ||
+           kind == keys_run_out || kind == process_paused || kind == sql_refused ||
+           kind == consumer_stuck;
+}
+
+/// The first row has the headings. Shorter rows end with dashes.
+inline std::string table_text(std::vector<std::vector<std::string>> rows)
+{
+    std::vector<std::size_t> widths(rows.front().size());
+    for (auto& row : rows) {
+        row.resize(widths.size(), "-");
+        for (std::size_t i = 0; i != row.size(); ++i)
+            widths[i] = (std::max)(widths[i], row[i].size());
+    }
+    std::string out;
+    for (auto const& row : rows)
+        for (std::size_t i = 0; i != row.size(); ++i)
+            out += row[i] +
+                   (i + 1 == row.size() ? "\n" : std::string(widths[i] + 2 - row[i].size(), ' '));
+    return out;
+}
+
+/// The outcome of a command that prints no status.
+inline std::string result_json(exit_code code, std::string const& text)
+{
+    return json_line({{"exit_code", static_cast<int>(code)}, {"message", text}}) + '\n';
+}
+
+inline exit_code succeed(arguments const& a, std::string const& text)
+{
+    std::cout << (a.json ? result_json(exit_code::yes, text) : printable(text) + '\n');
+    return exit_code::yes;
 }
 
 /// A group at the session's last look.
@@ -138,14 +178,8 @@ private:
                 (p.kind == no_progress && r.status.self != group_.self) ||
                 (p.kind == member_unreachable && (other == nullptr || !other->reachable)) ||
                 (p.kind == member_differs && r.status.self == group_.self);
-            // The group and its backup still work, or this is a forecast. Scripts that wait
-            // for health must continue.
-            bool const is_note = p.kind == backup_shortened || p.kind == backup_unfenced ||
-                                 p.kind == participant_away || p.kind == keys_run_out ||
-                                 p.kind == process_paused || p.kind == sql_refused ||
-                                 p.kind == consumer_stuck;
             if (!is_shown)
-                (is_note ? notes_ : problems_)
+                (is_note(p.kind) ? notes_ : problems_)
                     .push_back(member_name(r.status.self) + ' ' + perdure::detail::problem_line(p));
         }
         if (r.needed_keys.size() > 1) // Only during a rotation is there a key to drop.
@@ -249,21 +283,9 @@ private:
         std::vector<std::vector<std::string>> rows{{"ID", "ADDRESS", "ROLE", "STATE", "LAG",
                                                     "CAN-STOP", "APPLIED", "SNAPSHOT", "DISK",
                                                     "PERDURE", "APPLY-VERSION"}};
-        std::vector<std::size_t> widths(rows.front().size());
         for (auto const& m : group_.members)
             rows.push_back(row_of(m));
-        for (auto& row : rows) {
-            row.resize(widths.size(), "-");
-            for (std::size_t i = 0; i != row.size(); ++i)
-                widths[i] = (std::max)(widths[i], row[i].size());
-        }
-        std::string out;
-        for (auto const& row : rows)
-            for (std::size_t i = 0; i != row.size(); ++i)
-                out +=
-                    row[i] +
-                    (i + 1 == row.size() ? "\n" : std::string(widths[i] + 2 - row[i].size(), ' '));
-        return out;
+        return table_text(std::move(rows));
     }
 
     boost::json::object json_of(perdure::member_status const& m) const

@@ -61,6 +61,19 @@ inline bool is_of_tls(perdure::error_code const& ec)
     return ec.category() == boost::asio::error::get_ssl_category();
 }
 
+/// The addresses belong to several groups, perhaps those of a sharded state.
+struct shared_port : failure {
+    explicit shared_port(std::vector<perdure::member_address> found)
+        : failure(exit_code::wrong_usage,
+                  "several groups share " + found.front().address +
+                      ", so name one with --group, or a named sharded state with --cluster; see "
+                      "perdure-ctl --help"),
+          processes(std::move(found))
+    {
+    }
+    std::vector<perdure::member_address> processes; ///< Those of --at that answer.
+};
+
 /// The last report of a member about itself.
 struct contact {
     std::string address{};
@@ -176,6 +189,9 @@ public:
 
     void pause(clock::duration time) { io_.run_for(time); }
 
+    perdure::detail::any_world const& world() const { return world_; }
+    std::shared_ptr<perdure::stream_security const> const& security() const { return security_; }
+
 private:
     static std::shared_ptr<perdure::stream_security const> security_of(arguments const& a)
     {
@@ -276,8 +292,13 @@ private:
         auto const found = probe_addresses();
         cluster_ = found.front()->cluster;
         bool const is_shared = cluster_ == perdure::detail::shared_cluster_name;
-        require(!is_shared || !arguments_.group.empty(),
-                "several groups share " + found.front()->address + ", so name one with --group");
+        if (is_shared && arguments_.group.empty()) {
+            std::vector<perdure::member_address> all;
+            all.reserve(found.size());
+            for (auto const& p : found)
+                all.push_back({p->id, p->address});
+            throw shared_port(std::move(all));
+        }
         perdure::replicated_options o{
             .self = self_, .group = arguments_.group.empty() ? cluster_ : arguments_.group};
         for (auto const& p : found) {

@@ -62,6 +62,8 @@ enum class problem_kind : std::uint8_t {
     unsafe_founder,
     /// A log_consumer of the state's log makes no progress, so the log grows. The text names it.
     consumer_stuck,
+    /// A node of a sharded state cannot confirm its map, so no shard moves. Calls continue.
+    map_unavailable,
 };
 
 /// The enumerator's name, which is also its label in metrics. Empty for any other value.
@@ -124,6 +126,8 @@ constexpr std::string_view to_string(problem_kind k) noexcept
         return "unsafe_founder";
     case problem_kind::consumer_stuck:
         return "consumer_stuck";
+    case problem_kind::map_unavailable:
+        return "map_unavailable";
     }
     return {};
 }

@@ -13,6 +13,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <string>
+#include <vector>
 
 namespace perdure {
 
@@ -24,6 +25,18 @@ template <class Access = durable_access>
 auto const& engine_of_durable(auto const& state)
 {
     return *Access::engine(state);
+}
+
+inline void collect_problems(metric_set& m, std::vector<health_problem> const& problems,
+                             std::string const& name)
+{
+    for (std::uint8_t k = 0; !to_string(problem_kind{k}).empty(); ++k) {
+        std::size_t count = 0;
+        for (auto const& p : problems)
+            count += p.kind == problem_kind{k};
+        m.gauge("perdure_problems", "The present problems of this kind.", count,
+                {{"name", name}, {"kind", std::string(to_string(problem_kind{k}))}});
+    }
 }
 
 /// States in one group share their log and their commands, so only the first one adds them. @param e  state_engine
@@ -53,14 +66,7 @@ void collect_state(metric_set& m, auto const& e, std::string const& name)
             status.snapshot_error.failed(), l);
     m.gauge("perdure_state_disk_full", "1 if the log waits for disk space.", measured.log.is_full,
             l);
-    auto const problems = e.check_health();
-    for (std::uint8_t k = 0; !to_string(problem_kind{k}).empty(); ++k) {
-        std::size_t count = 0;
-        for (auto const& p : problems)
-            count += p.kind == problem_kind{k};
-        m.gauge("perdure_problems", "The present problems of this kind.", count,
-                {{"name", name}, {"kind", std::string(to_string(problem_kind{k}))}});
-    }
+    collect_problems(m, e.check_health(), name);
 }
 
 } // namespace detail

@@ -251,6 +251,12 @@ public:
     /// The default time to live of leases.
     static constexpr std::chrono::nanoseconds default_time = std::chrono::seconds(10);
 
+    /// Gives the engine to a sharded state that keeps its map here.
+    friend std::shared_ptr<service> service_of(any_coordination const& c)
+    {
+        return c.service_.shared();
+    }
+
 protected:
     /// Takes the service that a derived class has made.
     explicit any_coordination(std::shared_ptr<service> s) : service_(std::move(s)) {}

@@ -9,13 +9,11 @@
 
 #include <perdure/durable/archive_command_codec.hpp>
 #include <perdure/durable/commands.hpp>
-#include <perdure/durable/detail/commands/listed_queries.hpp>
-#include <perdure/durable/detail/thrown.hpp>
 #include <perdure/error.hpp>
 #include <perdure/fwd.hpp>
 #include <perdure/replicated/client_options.hpp>
 #include <perdure/replicated/detail/clients/client_engine.hpp>
-#include <perdure/snapshot/codec.hpp>
+#include <perdure/replicated/detail/clients/encoded_query.hpp>
 #include <perdure/world/detail/any_world.hpp>
 #include <perdure/world/detail/ask.hpp>
 #include <perdure/world/detail/last_token.hpp>
@@ -25,9 +23,8 @@
 
 #include <concepts>
 #include <cstddef>
+#include <cstdint>
 #include <span>
-#include <stdexcept>
-#include <type_traits>
 #include <utility>
 #include <vector>
 
@@ -96,22 +93,12 @@ public:
     template <class Query, class... Args>
     [[nodiscard]] auto async_query(Query query, Args&&... args)
     {
-        constexpr bool listed = has_queries<State> && std::is_member_function_pointer_v<Query>;
-        static_assert(listed,
-                      "a client cannot send code: pass a const member function that the state "
-                      "lists, as in `static constexpr std::tuple queries{&shop::left};`");
-        static_assert((detail::safe_in_co_await<Args> && ...),
-                      "this compiler destroys an aggregate twice that is made inside a co_await "
-                      "expression: give it a name in a line of its own, and pass that");
-        if constexpr (listed) {
-            using types = detail::query_types<Query>;
-            constexpr bool fits = std::is_invocable_v<Query, State const&, Args...>;
-            static_assert(fits,
-                          "async_query(query, args...): the query does not take these arguments");
-            if constexpr (fits)
-                return ask<typename types::result>(
-                    query, typename types::arguments(std::forward<Args>(args)...));
-        }
+        return detail::with_encoded_query<State>(
+            [this](auto result, std::uint32_t number, std::vector<std::byte> arguments) {
+                return this->template ask<typename decltype(result)::type>(number,
+                                                                           std::move(arguments));
+            },
+            query, std::forward<Args>(args)...);
     }
 
     /// The same with a completion token after the arguments.
@@ -134,27 +121,17 @@ public:
     }
 
 private:
-    template <class Result, class Query, class Arguments>
-    auto ask(Query query, Arguments const& arguments)
+    template <class Result>
+    auto ask(std::uint32_t number, std::vector<std::byte> arguments)
     {
-        auto const number = detail::number_of_query<State>(query);
-        if (!number)
-            throw std::invalid_argument("replicated_client::async_query: State::queries does not "
-                                        "list this member function");
-        memory_sink sink;
-        portable_codec{}.encode(arguments, sink);
         return detail::ask<Result>(
             this->engine(),
-            [number = *number, bytes = sink.release()](detail::client_engine& e, auto who) mutable {
+            [number, bytes = std::move(arguments)](detail::client_engine& e, auto who) mutable {
                 e.query(
                     number, std::move(bytes),
                     [who](error_code ec, std::span<std::byte const> answer) {
-                        Result result{};
-                        memory_source source(answer);
-                        if (!ec)
-                            detail::translate_decode(
-                                [&] { portable_codec{}.decode(source, result); }, ec);
-                        who->complete_all(ec, ec ? Result() : std::move(result));
+                        auto result = detail::decode_query_result<Result>(answer, ec);
+                        who->complete_all(ec, std::move(result));
                     },
                     [who] { return !who->empty(); });
             },
@@ -165,6 +142,7 @@ private:
 } // namespace perdure
 
 #if !defined(PERDURE_SEPARATE_COMPILATION)
+#include <perdure/replicated/detail/clients/encoded_query.hpp>
 #include <perdure/replicated/detail/clients/make_client_engine.hpp>
 #include <perdure/world/detail/make_system_world.hpp>
 #endif

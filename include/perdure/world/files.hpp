@@ -121,6 +121,7 @@ concept world_file = std::movable<F> && std::default_initializable<F> &&
  *                                new directories are open to their owner alone, and existing ones
  *                                keep their modes
  *      fs.sync_directory(path, ec)      makes creations, renames and removals in it durable
+ *      fs.remove_directory(path, ec)    optional: removes an empty directory
  *      fs.absolute(path)         optional: a path that stays the same place when the working
  *                                directory changes; see absolute_path
  *      fs.free_space(path)       optional: the bytes that can still be written in a directory; the

@@ -436,6 +436,11 @@ public:
         detail::report(remover_ ? remover_->unlink(path) : calls_.unlink(path.c_str()), ec);
     }
 
+    void remove_directory(std::string const& path, error_code& ec)
+    {
+        detail::report(calls_.rmdir(path.c_str()), ec);
+    }
+
     std::vector<directory_entry> list(std::string const& path, error_code& ec)
     {
         std::vector<directory_entry> entries;

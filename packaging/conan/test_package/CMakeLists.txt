@@ -12,7 +12,7 @@ set(expected compiled_detector compiled_retry)
 if(TARGET perdure::snapshot) # The option with_serialization.
   target_link_libraries(test_package PRIVATE perdure::compiled_snapshot)
   target_compile_definitions(test_package PRIVATE WITH_SNAPSHOT)
-  list(APPEND expected compiled_durable compiled_backup compiled_replicated compiled_standby compiled_workflow compiled_transaction compiled)
+  list(APPEND expected compiled_durable compiled_backup compiled_replicated compiled_sharded compiled_standby compiled_workflow compiled_transaction compiled)
 endif()
 
 # Building the other engines takes minutes, so only on request.

@@ -197,8 +197,6 @@ private:
     {
         if constexpr (requires { files_.remove_directory(path, ec); })
             files_.remove_directory(path, ec);
-        else if constexpr (std::same_as<Files, posix_files<>>)
-            report(posix_calls().rmdir(path.c_str()), ec);
         else
             ec = make_error_code(boost::system::errc::operation_not_supported);
     }

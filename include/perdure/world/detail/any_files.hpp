@@ -59,6 +59,7 @@ struct files_inside {
     virtual std::vector<directory_entry> list(std::string const&, error_code&) = 0;
     virtual void create_directories(std::string const&, error_code&) = 0;
     virtual void sync_directory(std::string const&, error_code&) = 0;
+    virtual void remove_directory(std::string const&, error_code&) = 0;
     virtual std::string absolute(std::string const&) = 0;
     virtual std::uint64_t free_space(std::string const&) = 0;
     virtual directory_lock::held lock_directory(std::string const&, directory_use, error_code&) = 0;
@@ -182,6 +183,13 @@ struct files_adapter final : files_inside {
             return files.absolute(path);
         else
             return path;
+    }
+    void remove_directory(std::string const& path, error_code& ec) override
+    {
+        if constexpr (requires { files.remove_directory(path, ec); })
+            files.remove_directory(path, ec);
+        else
+            ec = make_error_code(boost::system::errc::operation_not_supported);
     }
     std::uint64_t free_space(std::string const& path) override
     {
@@ -343,6 +351,10 @@ public:
     void sync_directory(std::string const& path, error_code& ec)
     {
         inside_->sync_directory(path, ec);
+    }
+    void remove_directory(std::string const& path, error_code& ec)
+    {
+        inside_->remove_directory(path, ec);
     }
     std::string absolute(std::string const& path) { return inside_->absolute(path); }
     /// See world_file_operations.

@@ -40,6 +40,11 @@ public:
     virtual void query(std::uint32_t number, std::vector<std::byte> arguments, answer_function,
                        std::function<bool()> is_wanted) = 0;
     virtual std::vector<peer_link_status> status() const = 0;
+    /// Replaces replicated_client_options::members, because all of those may have left.
+    /// @param alternatives  other addresses of the same members
+    virtual void set_members(std::vector<member_address>,
+                             std::vector<member_address> const& alternatives) = 0;
+    virtual bool has_calls() const noexcept = 0;
     virtual void abandon() = 0;
 };
 

@@ -85,6 +85,15 @@ public:
     asio::any_io_executor const& executor() const noexcept override { return executor_; }
     std::vector<peer_link_status> status() const override { return peers_->status(); }
     bool has_ended() const noexcept { return ended_; }
+    bool has_calls() const noexcept override { return !requests_.empty(); }
+
+    void set_members(std::vector<member_address> members,
+                     std::vector<member_address> const& alternatives) override
+    {
+        listed_ = std::move(members);
+        for (auto const& m : alternatives)
+            dial(m);
+    }
 
     void execute(waiting_operation& who, any_command& command, client_command const* from) override
     {
@@ -445,7 +454,10 @@ private:
         if (w.configuration.index < newest_configuration_)
             return;
         newest_configuration_ = w.configuration.index;
-        newest_members_ = w.members;
+        // A removed member never learns the outcome of the calls that it has forwarded.
+        for (auto const& m : std::exchange(newest_members_, w.members))
+            if (std::ranges::count(w.members, m.id, &member_address::id) == 0)
+                calls_.disconnected(m.id);
         for (auto const& m : w.members)
             dial(m);
     }
@@ -519,7 +531,7 @@ private:
 
     named_types const type_;
     command_forms const forms_;
-    std::vector<member_address> const listed_;
+    std::vector<member_address> listed_;
     std::uint64_t newest_configuration_ = 0; ///< The index of the one whose addresses are dialled.
     std::vector<member_address> newest_members_; ///< The members of that configuration.
     /// The members in the last welcome of each member that gets requests.

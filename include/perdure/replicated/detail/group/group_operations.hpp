@@ -55,6 +55,10 @@ public:
     asio::any_io_executor const& executor() const noexcept override { return executor_; }
     std::string address() const override { return parts_.peers->address(); }
     std::uint64_t identity() const override { return parts_.core.identity(); }
+    log_index configuration_index() const override
+    {
+        return parts_.core.consensus().known_members().index;
+    }
     log_index newest_snapshot() const override { return parts_.core.snapshots().newest(); }
     replicated_options const& options() const noexcept override { return parts_.options; }
     any_world const& world() const noexcept override { return parts_.world; }

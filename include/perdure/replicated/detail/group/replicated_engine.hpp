@@ -41,6 +41,8 @@ public:
     virtual std::string address() const = 0;
     /// As configuration::group. It is final once the group has answered a command or a query.
     virtual std::uint64_t identity() const = 0;
+    /// The entry of the committed configuration whose members status() lists; 0: there is none.
+    virtual log_index configuration_index() const = 0;
 
     // -- for named states in the same group
 

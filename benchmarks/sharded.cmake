@@ -1,0 +1,1 @@
+perdure_benchmark(sharded PARTS sharded simulation)

@@ -1,0 +1,106 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_SHARDED_DETAIL_MAP_STATUS_HPP
+#define PERDURE_SHARDED_DETAIL_MAP_STATUS_HPP
+
+#include <perdure/durable/detail/problem_list.hpp>
+#include <perdure/durable/health.hpp>
+#include <perdure/sharded/detail/node_request.hpp>
+#include <perdure/sharded/detail/shard_map.hpp>
+#include <perdure/sharded/status.hpp>
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <set>
+#include <string>
+#include <vector>
+
+// The status and the problems that the map alone shows. A node adds its own, and perdure-ctl does not.
+
+namespace perdure::detail {
+
+/// "3, 7, 12", or the first ten and the number of the others.
+inline std::string list_text(std::vector<std::uint32_t> const& numbers)
+{
+    constexpr std::size_t shown = 10;
+    std::string text;
+    for (std::size_t i = 0; i != (std::min)(numbers.size(), shown); ++i)
+        text += (i == 0 ? "" : ", ") + std::to_string(numbers[i]);
+    if (numbers.size() > shown)
+        text += " and " + std::to_string(numbers.size() - shown) + " more";
+    return text;
+}
+
+/// The nodes without which a group would have no working majority.
+inline std::set<member_id> needed_nodes(shard_map const& map)
+{
+    std::set<member_id> needed;
+    for (auto const n : map.groups()) {
+        auto const& g = *map.group(n);
+        auto const works = [&](member_id id) {
+            return g.leader != 0 && !has_node(g.lagging, id) && map.node(id) &&
+                   !map.node(id)->is_silent;
+        };
+        auto const working = static_cast<std::size_t>(std::ranges::count_if(g.voters, works));
+        for (auto const id : g.identity == 0 ? g.wanted : g.voters)
+            if (2 * (working - works(id)) <= g.voters.size())
+                needed.insert(id);
+    }
+    return needed;
+}
+
+inline sharded_status status_of(shard_map const& map, bool is_current)
+{
+    sharded_status s{.identity = map.identity, .current = is_current, .misplaced = map.misplaced};
+    auto const needed = needed_nodes(map);
+    for (auto const& n : map.nodes) {
+        s.nodes.push_back(
+            {n, !n.is_silent, n.is_draining, n.is_lost, is_current && !needed.contains(n.id)});
+        for (std::uint8_t k = 0; k != 64; ++k)
+            if ((n.facts.problems >> k & 1U) != 0)
+                s.nodes.back().problems.push_back(problem_kind{k});
+    }
+    auto const count = [&](member_id id, std::uint32_t sharded_node_status::*field) {
+        if (auto const* const n = map.node(id))
+            ++(s.nodes[static_cast<std::size_t>(n - map.nodes.data())].*field);
+    };
+    for (auto const& g : map.shards) {
+        s.shards.push_back({g.leader, g.voters, g.lagging, g.wanted});
+        s.moves += g.identity != 0 && !g.is_settled();
+        count(g.leader, &sharded_node_status::leads);
+        for (auto const id : g.voters)
+            count(id, &sharded_node_status::copies);
+    }
+    return s;
+}
+
+/// @param leaderless  the shards without a leader
+inline void add_map_problems(shard_map const& map, std::vector<std::uint32_t> const& leaderless,
+                             std::vector<health_problem>& to)
+{
+    if (!leaderless.empty()) {
+        node_ids holders;
+        for (auto const n : leaderless)
+            for (auto const id :
+                 map.shards[n].identity == 0 ? map.shards[n].wanted : map.shards[n].voters)
+                insert_node(holders, id);
+        to.push_back(make_problem(
+            problem_kind::no_leader, "knows no leader for shard " + list_text(leaderless),
+            "each needs a majority of its copies, which are on node " + list_text(holders)));
+    }
+    for (auto const& n : map.nodes) {
+        if (!n.is_silent)
+            continue;
+        to.push_back(make_problem(problem_kind::member_unreachable,
+                                  (n.is_lost ? "has given up " : "gets no report from ") +
+                                      node_name(n.id) + " at " + n.address,
+                                  "start it, or drain it if it is gone for good"));
+        to.back().member = n.id;
+    }
+}
+
+} // namespace perdure::detail
+
+#endif

@@ -1,0 +1,387 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_SHARDED_DETAIL_NODE_COPIES_HPP
+#define PERDURE_SHARDED_DETAIL_NODE_COPIES_HPP
+
+#include <perdure/detail/shared_function.hpp>
+#include <perdure/durable/detail/durable_types.hpp>
+#include <perdure/durable/detail/problem_list.hpp>
+#include <perdure/error.hpp>
+#include <perdure/replicated/detail/coordination/coordination_engine.hpp>
+#include <perdure/replicated/detail/group/replicated_engine.hpp>
+#include <perdure/replicated/options.hpp>
+#include <perdure/replicated/shared_connections.hpp>
+#include <perdure/replicated/shared_log.hpp>
+#include <perdure/sharded/detail/checked_options.hpp>
+#include <perdure/sharded/detail/copy_rules.hpp>
+#include <perdure/sharded/detail/node_directory.hpp>
+#include <perdure/sharded/detail/node_message.hpp>
+#include <perdure/sharded/detail/node_reports.hpp>
+#include <perdure/sharded/detail/shard_map.hpp>
+#include <perdure/sharded/detail/sharded_engine.hpp>
+#include <perdure/sharded/options.hpp>
+#include <perdure/time.hpp>
+#include <perdure/world/detail/driver.hpp>
+#include <perdure/world/detail/explained.hpp>
+#include <perdure/world/detail/waiter.hpp>
+
+#include <algorithm>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+namespace perdure::detail {
+
+/// A node's member of one group.
+struct shard_copy {
+    /// `closed` means that its directory may exist, and `busy` that it closes or is being deleted.
+    enum class phase : std::uint8_t { closed, opening, open, busy };
+
+    phase at = phase::closed;
+    replicated_engine engine{};
+    std::shared_ptr<coordination_engine> store{}; ///< Of the map's group.
+    std::size_t founders = 0;                     ///< If it was opened without `joins`.
+    replicated_status status{};                   ///< As of the last step.
+    log_index configuration = 0;                  ///< Of that status.
+    time_point led_since{};                       ///< By that status's leader.
+    std::optional<change_request::kind> change{}; ///< In flight.
+    bool serves = false;                          ///< See serves_calls.
+    bool is_observed = false;
+    std::optional<time_point> removed_since{};
+    error_code failure{}; ///< Of the last opening.
+    time_point retry_at{};
+};
+
+/* Opens, changes and deletes a node's copies as the map says. copy_rules.hpp has the decisions.
+ *
+ * Invariants:
+ * 1. A copy opens with `joins`, unless the map has no identity for its group and names it as a founder.
+ * 2. Only a current map causes a change of members, or a deletion.
+ * 3. The shared log is deleted only while no copy has a directory.
+ */
+template <class World>
+class node_copies final : public driver<node_copies<World>, World> {
+    using base = driver<node_copies, World>;
+    using base::executor_, base::on_loop, base::world_;
+    using phase = shard_copy::phase;
+
+public:
+    /// `options` outlive this object, or its abandon().
+    node_copies(World const& world, sharded_options const& options, durable_types types,
+                std::shared_ptr<shared_connections> connections, shared_function<void()> wake)
+        : base(world),
+          options_(options),
+          types_(std::move(types)),
+          connections_(std::move(connections)),
+          wake_(std::move(wake))
+    {
+    }
+
+    bool has_ended() const noexcept { return is_abandoned_; }
+    std::map<group_number, shard_copy> const& all() const noexcept { return all_; }
+    /// Whether a copy opens or closes, or files are being deleted.
+    bool is_busy() const
+    {
+        return is_deleting_log_ || std::ranges::any_of(all_, [](auto const& c) {
+                   return c.second.at == phase::opening || c.second.at == phase::busy;
+               });
+    }
+
+    /// Makes an engine without opening it, so that wrong options throw in the node's constructor.
+    void check_options()
+    {
+        make_log();
+        auto o = options_of(0, {}, nullptr);
+        make_replicated_engine(world_, o, types_).state->abandon();
+    }
+
+    /// Call it once the directory is known, with the copies that are in it.
+    void begin(std::vector<group_number> const& found)
+    {
+        make_log();
+        for (auto const n : found)
+            all_[n];
+    }
+    void observe(std::weak_ptr<copy_observer> observer)
+    {
+        observer_ = std::move(observer);
+        for (auto& [n, c] : all_)
+            c.is_observed = false;
+    }
+
+    /// Opens the map's group before there is a map. `first` is the one that the options would found.
+    void open_map_group(shard_map const& first)
+    {
+        if (auto& c = all_[map_group]; may_open(c))
+            open(map_group, c, first);
+    }
+
+    /// @param map  null if there is none yet
+    void step(shard_map const* map, bool is_current)
+    {
+        for (auto const n : map ? map->groups() : std::vector<group_number>())
+            if (needs_copy(*map, *map->group(n), n))
+                all_[n];
+        for (auto& [n, c] : all_) {
+            auto const* const g = map ? map->group(n) : nullptr;
+            if (g && may_open(c) && (g->identity != 0 || has_node(g->wanted, options_.self)))
+                open(n, c, *map);
+            if (c.at != phase::open)
+                continue;
+            auto const leader = std::exchange(c.status, c.engine.group->status()).leader;
+            if (leader != c.status.leader)
+                c.led_since = world_.now();
+            c.configuration = c.engine.group->configuration_index();
+            if (g)
+                follow(n, c, *g, *map, is_current);
+        }
+        if (has_unused_records_ && !is_busy())
+            free_log();
+    }
+
+    std::vector<copy_report> reports() const
+    {
+        std::vector<copy_report> all;
+        for (auto const& [n, c] : all_) {
+            if (c.at != phase::open || c.status.leader == 0)
+                continue;
+            all.push_back({n, c.status.leader});
+            if (c.status.leader != options_.self || c.change == change_request::kind::remove)
+                continue;
+            // A new leader has not heard yet what its followers have stored.
+            if (auto facts = facts_of(c.status, c.configuration);
+                facts.lagging.empty() || !has_new_leader(c))
+                all.back().facts = std::move(facts);
+        }
+        return all;
+    }
+
+    /// Closes the open copies. Call it until is_busy() is false afterwards.
+    void close_all()
+    {
+        for (auto& [n, c] : all_)
+            if (c.at == phase::open)
+                close(n, c, false);
+    }
+    void abandon()
+    {
+        is_abandoned_ = true;
+        for (auto& [n, c] : all_)
+            release(n, c);
+    }
+
+private:
+    static constexpr std::chrono::seconds retry_interval{5};
+
+    /// The first founder of a restored shard must not stand in for its lost directory.
+    bool needs_copy(shard_map const& map, mapped_group const& g, group_number n) const
+    {
+        return g.involves(options_.self) && !(map.is_restored && n != map_group &&
+                                              g.identity == 0 && g.wanted.front() == options_.self);
+    }
+    bool has_new_leader(shard_copy const& c) const
+    {
+        return world_.now() - c.led_since <= c.status.election_timeout;
+    }
+    bool may_open(shard_copy const& c) const
+    {
+        return c.at == phase::closed && !is_deleting_log_ && world_.now() >= c.retry_at;
+    }
+
+    void follow(group_number n, shard_copy& c, mapped_group const& g, shard_map const& map,
+                bool is_current)
+    {
+        // A group refuses to outgrow one or two founders that lack `joins`.
+        if (c.founders != 0 && g.identity != 0 &&
+            (c.founders <= 2 || c.status.identity != g.identity))
+            return close(n, c, false);
+        c.serves = serves_calls(c.status, g);
+        if (auto const o = observer_.lock();
+            o && n != map_group && g.identity != 0 && !std::exchange(c.is_observed, true))
+            o->on_copy(n, map.shard_count(), c.engine.state);
+
+        // The map lags behind the group by a moment, in which this node may have been added again.
+        if (!is_current || !is_removed(c.status, c.configuration, g))
+            c.removed_since.reset();
+        else if (!c.removed_since)
+            c.removed_since = world_.now();
+        else if (world_.now() - *c.removed_since >= report_lifetime)
+            return close(n, c, true);
+
+        if (c.change || g.identity == 0)
+            return;
+        auto request =
+            is_current ? next_change(c.status, g, map) : hand_over_if_unheard(c.status, map);
+        // The previous leader may still have calls of clients, which its removal would hold up.
+        if (!request || (request->what == change_request::kind::remove && has_new_leader(c)))
+            return;
+        c.change = request->what;
+        request->based_on = c.configuration;
+        auto done = on_loop([this, n](error_code ec) {
+            if (auto const at = all_.find(n); at != all_.end())
+                at->second.change.reset();
+            if (!ec) // A refused change would be repeated at once.
+                wake_();
+        });
+        c.engine.group->change(std::move(*request), make_arriving<>(std::move(done), executor_));
+    }
+
+    // -- opening and closing
+
+    void make_log()
+    {
+        auto log = options_.storage.log;
+        log.directory = options_.directory + '/' + node_directory::log_name;
+        log_ = std::make_shared<shared_log>(std::move(log));
+    }
+
+    replicated_options options_of(group_number n, mapped_group const& g, shard_map const* map)
+    {
+        auto o = member_options(options_, name_of_group(n));
+        auto others = g.identity == 0 ? g.wanted : g.voters;
+        std::erase(others, options_.self);
+        others.resize(std::min<std::size_t>(others.size(), shard_copies_max - 1));
+        if (map)
+            for (auto& m : as_listed(addresses_of(others, *map), options_))
+                o.members.push_back(std::move(m));
+        std::ranges::sort(o.members, {}, &member_address::id);
+        o.connections = connections_;
+        o.joins = g.identity;
+        o.log = log_;
+        o.memory = options_.memory;
+        o.network.on_event = nullptr; // The node's own link passes them on, once.
+        o.storage.on_health = [wake = wake_](health_event const&) { wake(); };
+        if (o.joins == 0 && o.members.size() <= 2) {
+            // These two only set how long a lone founder listens for its group. The node has done that.
+            o.network.retry_max = std::chrono::milliseconds(1);
+            o.network.silence_max = std::chrono::milliseconds(20);
+            o.storage.on_event = nullptr;
+        }
+        if (n == map_group) {
+            // The user's types, and the pace of their snapshots, do not apply to the map.
+            durable_options own{.snapshot_every_bytes = std::size_t{1} << 20};
+            if (o.storage.snapshot_every_bytes != 0)
+                own.snapshot_every_bytes =
+                    (std::min)(own.snapshot_every_bytes, o.storage.snapshot_every_bytes);
+            own.log = o.storage.log;
+            own.wall_clock = o.storage.wall_clock;
+            own.on_health = o.storage.on_health;
+            o.storage = std::move(own);
+            o.memory = nullptr; // An overload must not stop the planner.
+        }
+        return o;
+    }
+
+    void open(group_number n, shard_copy& c, shard_map const& map)
+    {
+        auto o = options_of(n, *map.group(n), &map);
+        c.founders = o.joins == 0 ? o.members.size() : 0;
+        if (n == map_group)
+            c.store = make_coordination_engine(world_, o);
+        c.engine = c.store ? c.store->group() : make_replicated_engine(world_, o, types_);
+        c.at = phase::opening;
+        auto done = on_loop([this, n](error_code ec, replicated_report const& report) {
+            auto& opened = all_.at(n);
+            opened.at = ec ? phase::closed : phase::open;
+            opened.failure = explanation_of(ec).empty()
+                                 ? explained(ec, name_of_group(n) + ": " + report.detail)
+                                 : ec;
+            if (ec) {
+                release(n, opened);
+                opened.retry_at = world_.now() + retry_interval;
+            }
+            wake_();
+        });
+        c.engine.group->open(*c.engine.state,
+                             make_arriving<replicated_report>(std::move(done), executor_));
+    }
+
+    void close(group_number n, shard_copy& c, bool deletes)
+    {
+        c.at = phase::busy;
+        c.serves = false;
+        auto done = on_loop([this, n, deletes](error_code) {
+            auto& closed = all_.at(n);
+            release(n, closed);
+            closed = {.at = deletes ? phase::busy : phase::closed};
+            if (deletes)
+                delete_directory(name_of_group(n), [this, n](error_code ec) {
+                    has_unused_records_ = true;
+                    if (ec)
+                        all_.at(n) = {.failure = ec, .retry_at = world_.now() + retry_interval};
+                    else
+                        all_.erase(n);
+                });
+            wake_();
+        });
+        c.engine.state->close(make_arriving<>(std::move(done), executor_));
+    }
+
+    void release(group_number n, shard_copy& c)
+    {
+        if (auto const o = observer_.lock(); o && std::exchange(c.is_observed, false))
+            o->on_copy(n, 0, nullptr);
+        auto const engine = std::exchange(c.engine, {});
+        if (auto const store = std::exchange(c.store, nullptr))
+            store->abandon();
+        else if (engine.state)
+            engine.state->abandon();
+    }
+
+    // -- freeing the disk
+
+    template <class F>
+    void delete_directory(std::string name, F then)
+    {
+        world_.apart().file_job(
+            [path = options_.directory, name = std::move(name),
+             unique = world_.entropy()](any_files& files, error_code& ec) {
+                node_directory::remove(files, path, name, unique, ec);
+            },
+            on_loop([this, then](error_code ec) {
+                then(ec);
+                wake_();
+            }));
+    }
+
+    /// Only an open log can forget records, and it closes with its last member.
+    void free_log()
+    {
+        if (all_.empty()) {
+            has_unused_records_ = false;
+            is_deleting_log_ = true;
+            return delete_directory(node_directory::log_name,
+                                    [this](error_code) { is_deleting_log_ = false; });
+        }
+        auto unused = log_->unused();
+        for (auto const& [n, c] : all_) {
+            if (c.at == phase::open)
+                has_unused_records_ = false;
+            else
+                std::erase(unused, name_within(options_, name_of_group(n)));
+        }
+        for (auto const& group : unused)
+            has_unused_records_ = !log_->forget(group) || has_unused_records_;
+    }
+
+    sharded_options const& options_;
+    durable_types types_;
+    std::shared_ptr<shared_connections> connections_;
+    shared_function<void()> wake_;
+    std::shared_ptr<shared_log> log_;
+    std::map<group_number, shard_copy> all_;
+    std::weak_ptr<copy_observer> observer_;
+    bool has_unused_records_ = true; ///< A crash may have followed a deletion.
+    bool is_deleting_log_ = false, is_abandoned_ = false;
+};
+
+} // namespace perdure::detail
+
+#endif

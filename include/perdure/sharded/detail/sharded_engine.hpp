@@ -1,0 +1,88 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_SHARDED_DETAIL_SHARDED_ENGINE_HPP
+#define PERDURE_SHARDED_DETAIL_SHARDED_ENGINE_HPP
+
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
+#include <perdure/durable/detail/commands/record.hpp>
+#include <perdure/durable/detail/durable_types.hpp>
+#include <perdure/durable/detail/state_engine.hpp>
+#include <perdure/error.hpp>
+#include <perdure/replicated/detail/clients/client_engine.hpp>
+#include <perdure/sharded/detail/node_request.hpp>
+#include <perdure/sharded/key.hpp>
+#include <perdure/sharded/options.hpp>
+#include <perdure/sharded/status.hpp>
+#include <perdure/world/detail/ask.hpp>
+#include <perdure/world/detail/call_target.hpp>
+#include <perdure/world/detail/waiter.hpp>
+
+#include <boost/asio/any_io_executor.hpp>
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+namespace perdure::detail {
+
+/// Follows the copies of one node, as a backup does.
+class copy_observer {
+public:
+    /// Gets each copy of a founded shard once it is open, and a null state when it has closed.
+    virtual void on_copy(std::uint32_t shard, std::uint32_t shards,
+                         std::shared_ptr<state_engine> const&) = 0;
+
+protected:
+    ~copy_observer() = default;
+};
+
+/// A query for one shard. See client_engine::query.
+struct shard_query {
+    std::uint32_t number = 0;
+    std::vector<std::byte> arguments{};
+    client_engine::answer_function answer{};
+    std::function<bool()> is_wanted{};
+};
+
+/// The engine of basic_sharded, whose functions document these.
+class sharded_engine : public call_target {
+public:
+    virtual ~sharded_engine() = default;
+
+    virtual asio::any_io_executor const& executor() const noexcept = 0;
+    virtual sharded_options const& options() const noexcept = 0;
+    virtual void open(waiting<>) = 0;
+    virtual void close(waiting<>) = 0;
+    virtual void abandon() = 0;
+
+    /// See state_engine::execute.
+    virtual void execute(waiting_operation&, any_command&, std::nullptr_t, shard_key) = 0;
+    virtual void query(shard_key, shard_query) = 0;
+    /// Calls `f` with the number of shards, as soon as that is known.
+    virtual void count_shards(std::function<void(error_code, std::uint32_t)> f) = 0;
+    virtual void change(node_request, waiting<>) = 0;
+
+    virtual sharded_status status() = 0;
+    virtual std::string address() const = 0;
+    virtual void observe(std::weak_ptr<copy_observer>) = 0;
+    /// Calls `f` for each open copy of a shard.
+    virtual void for_each_copy(std::function<void(state_engine const&)> const& f) const = 0;
+};
+
+/// Takes the options. @throws std::invalid_argument naming field, value and rule.
+template <class World>
+std::shared_ptr<sharded_engine> make_sharded_engine(World const&, sharded_options&,
+                                                    durable_types const&);
+
+} // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
+
+#endif

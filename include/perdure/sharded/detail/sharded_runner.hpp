@@ -1,0 +1,530 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_SHARDED_DETAIL_SHARDED_RUNNER_HPP
+#define PERDURE_SHARDED_DETAIL_SHARDED_RUNNER_HPP
+
+#include <perdure/detail/hide_qt_macros.hpp>
+// Qt's macros are hidden until the end of this file.
+
+#include <perdure/detail/life_cycle.hpp>
+#include <perdure/detail/new_shared.hpp>
+#include <perdure/durable/detail/problem_list.hpp>
+#include <perdure/error.hpp>
+#include <perdure/replicated/any_coordination.hpp>
+#include <perdure/replicated/memory_budget.hpp>
+#include <perdure/sharded/detail/checked_options.hpp>
+#include <perdure/sharded/detail/copy_rules.hpp>
+#include <perdure/sharded/detail/map_keeper.hpp>
+#include <perdure/sharded/detail/map_status.hpp>
+#include <perdure/sharded/detail/node_copies.hpp>
+#include <perdure/sharded/detail/node_directory.hpp>
+#include <perdure/sharded/detail/node_link.hpp>
+#include <perdure/sharded/detail/shard_placement.hpp>
+#include <perdure/sharded/detail/shard_planner.hpp>
+#include <perdure/sharded/detail/shard_router.hpp>
+#include <perdure/sharded/detail/sharded_engine.hpp>
+#include <perdure/time.hpp>
+#include <perdure/world/detail/alarm.hpp>
+#include <perdure/world/detail/driver.hpp>
+#include <perdure/world/detail/explained.hpp>
+#include <perdure/world/detail/print_problem.hpp>
+#include <perdure/world/detail/run_on.hpp>
+#include <perdure/world/detail/small_file.hpp>
+
+#if !defined(PERDURE_SEPARATE_COMPILATION)
+#include <perdure/replicated/detail/clients/make_client_engine.hpp>
+#include <perdure/replicated/detail/coordination/coordination_driver.hpp>
+#include <perdure/replicated/detail/group/make_replicated_engine.hpp>
+#endif
+
+#include <boost/asio/error.hpp>
+
+#include <algorithm>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+namespace perdure::detail {
+
+/* One node of a sharded state. Each step passes the newest map through its parts:
+ *
+ *     node_link -> node_copies -> shard_router
+ *         ^            |
+ *         '- map_keeper (with the shard_planner, on one node)
+ *
+ * Calls never wait for a step, once their shard has a route. No part calls the program's code.
+ */
+template <class World>
+class sharded_runner final : public sharded_engine,
+                             private node_listener,
+                             public driver<sharded_runner<World>, World> {
+    using base = driver<sharded_runner, World>;
+    using base::executor_, base::on_loop, base::world_;
+    using phase = life_cycle::phase;
+
+public:
+    sharded_runner(World const& world, sharded_options options, durable_types const& types)
+        : base(world),
+          options_(std::move(options)),
+          first_(first_map(options_)),
+          link_(world, options_, first_.keepers.wanted, *this),
+          router_(world, options_, types),
+          alarm_(world)
+    {
+    }
+
+    /// Completes the construction.
+    void begin(durable_types const& types)
+    {
+        shared_function<void()> const wake_up = on_loop([this] { wake(); });
+        keeper_ = new_shared<map_keeper<World>>(world_, options_, link_, wake_up);
+        copies_ =
+            new_shared<node_copies<World>>(world_, options_, types, link_.connections(), wake_up);
+        if (options_.self == 0)
+            return;
+        copies_->check_options();
+        if (options_.coordination)
+            users_store_ = service_of(*options_.coordination);
+        option_check{"sharded_options::"}(!users_store_ || users_store_->executor() == executor_,
+                                          "coordination", "on another executor",
+                                          "construct it with the node's");
+    }
+
+    bool has_ended() const noexcept { return life_.is(phase::closed); }
+    asio::any_io_executor const& executor() const noexcept override { return executor_; }
+    sharded_options const& options() const noexcept override { return options_; }
+    std::string address() const override { return link_.peers().address(); }
+
+    void open(waiting<> caller) override
+    {
+        if (auto const ec = life_.begin_opening())
+            return caller->complete_all(ec);
+        opener_ = std::move(caller);
+        router_.refuse({});
+        if (options_.self == 0)
+            return start({});
+        this->file_job(
+            [path = options_.directory, self = options_.self](any_files& files, error_code& ec) {
+                return node_directory::open(files, path, self, ec);
+            },
+            [this](error_code ec, node_directory::contents found) {
+                if (!ec)
+                    return start(std::move(found));
+                end(explanation_of(ec).empty()
+                        ? explained(ec, "the directory " + options_.directory)
+                        : ec);
+            });
+    }
+
+    void close(waiting<> caller) override
+    {
+        if (auto const ec = life_.begin_closing())
+            return caller->complete_all(ec);
+        closers_.push_back(std::move(caller));
+        router_.refuse(errc::closed);
+        wake();
+    }
+
+    void abandon() override { end(asio::error::operation_aborted); }
+
+    void execute(waiting_operation& who, any_command& command, std::nullptr_t,
+                 shard_key key) override
+    {
+        router_.execute(who, command, key);
+    }
+    void query(shard_key key, shard_query q) override { router_.query(key, std::move(q)); }
+    void count_shards(std::function<void(error_code, std::uint32_t)> f) override
+    {
+        router_.count_shards(std::move(f));
+    }
+    void change(node_request c, waiting<> caller) override
+    {
+        if (auto const ec = life_.refusal())
+            return caller->complete_all(ec);
+        link_.change(std::move(c), std::move(caller));
+    }
+
+    sharded_status status() override
+    {
+        auto s = link_.map() ? status_of(*link_.map(), link_.is_current()) : sharded_status();
+        s.self = options_.self;
+        if (life_.is(phase::open))
+            check_health();
+        if (life_.is(phase::open))
+            s.problems = problems_.all();
+        return s;
+    }
+    void observe(std::weak_ptr<copy_observer> observer) override
+    {
+        copies_->observe(std::move(observer));
+        wake();
+    }
+    void for_each_copy(std::function<void(state_engine const&)> const& f) const override
+    {
+        for (auto const& [n, c] : copies_->all())
+            if (n != map_group && c.at == shard_copy::phase::open)
+                f(*c.engine.state);
+    }
+
+private:
+    /// Events share a step, because each step visits all copies.
+    static constexpr std::chrono::milliseconds shortest_step{20}, busy_step{100};
+    /// The election of a planner takes less.
+    static constexpr std::chrono::seconds map_overdue{15};
+
+    // -- opening and closing
+
+    void start(node_directory::contents found)
+    {
+        if (found.is_restoring)
+            return end(explained(errc::acknowledged_data_lost,
+                                 "the directory " + options_.directory +
+                                     ", whose restore_shards() has not finished; repeat that"));
+        lock_ = std::move(found.lock);
+        if (options_.self != 0) {
+            options_.directory = found.path;
+            copies_->begin(found.copies);
+        }
+        has_shards_ = std::ranges::any_of(found.copies, [](auto n) { return n != map_group; });
+        first_.is_restored = found.is_restored;
+        founding_ = founding_digest(first_);
+        stored_version_ = found.map ? found.map->version : 0;
+        if (found.map && !link_.adopt(std::move(*found.map), true))
+            return end(explained(errc::wrong_cluster, "the directory " + options_.directory +
+                                                          ", whose cluster `joins` does not name"));
+        if (auto const ec = link_.open())
+            return end(ec);
+        started_at_ = world_.now();
+        step();
+    }
+
+    /// An opening fails if any copy does, because the cause may be a wrong program.
+    void complete_opening()
+    {
+        for (auto const& [n, c] : copies_->all())
+            if (c.failure && !opening_failure_)
+                opening_failure_ = c.failure;
+        if (opening_failure_)
+            return wake();
+        life_.opened();
+        std::exchange(opener_, nullptr)->complete_all({});
+        wake();
+    }
+
+    void step_towards_end()
+    {
+        router_.refuse(errc::closed);
+        keeper_->stop();
+        link_.step(report());
+        copies_->close_all();
+        if (copies_->is_busy() || is_storing_ || router_.has_remote_calls())
+            return schedule(shortest_step);
+        end(opening_failure_);
+    }
+
+    /// Releases everything, and completes the opening and the closes.
+    void end(error_code ec)
+    {
+        if (has_ended())
+            return;
+        life_.closed();
+        alarm_.cancel();
+        bool const is_abandoned = ec == asio::error::operation_aborted;
+        if (!is_abandoned)
+            router_.refuse(errc::closed);
+        router_.abandon();
+        keeper_->stop();
+        copies_->abandon();
+        link_.stop(is_abandoned ? ec : errc::closed);
+        lock_ = nullptr;
+        if (auto const caller = std::exchange(opener_, nullptr))
+            caller->complete_all(ec);
+        for (auto const& caller : std::exchange(closers_, {}))
+            caller->complete_all(is_abandoned ? ec : error_code());
+    }
+
+    // -- steps
+
+    void wake() override
+    {
+        if (started_at_)
+            schedule(
+                (std::max)(stepped_at_ + shortest_step - world_.now(), std::chrono::nanoseconds()));
+    }
+    void schedule(std::chrono::nanoseconds delay)
+    {
+        if (auto const at = world_.now() + delay; !has_ended() && !alarm_.rings_by(at))
+            alarm_.set(at, on_loop([this] { step(); }));
+    }
+    void on_report(member_id from, peer_rights rights, node_report const& r) override
+    {
+        if (!keeper_->has_ended())
+            keeper_->on_report(from, rights, r);
+    }
+    void on_left(member_id id) override { keeper_->on_left(id); }
+
+    void step()
+    {
+        stepped_at_ = world_.now();
+        if (life_.is(phase::closing) || opening_failure_)
+            return step_towards_end();
+        auto const map = link_.map();
+        bool const founds = !map && missing_founders().empty();
+        if (options_.self != 0) {
+            if (!map && !users_store_ &&
+                (copies_->all().contains(map_group) ||
+                 (founds && has_node(first_.keepers.wanted, options_.self))))
+                copies_->open_map_group(first_);
+            copies_->step(map.get(), link_.is_current());
+            store_map();
+        }
+        router_.step(map, copies_->all());
+        link_.step(report());
+        keeper_->step(store_to_plan_in(map.get(), founds), founds ? &first_ : nullptr);
+        if (life_.is(phase::opening) && !copies_->is_busy())
+            complete_opening();
+        if (life_.is(phase::open))
+            check_health();
+        bool const is_busy =
+            !map || link_.is_busy() || router_.has_waiting_calls() || has_unsettled_copy(*map);
+        schedule(is_busy ? busy_step : std::chrono::milliseconds(report_interval));
+    }
+
+    /// A copy reports no event when it or another member has caught up.
+    bool has_unsettled_copy(shard_map const& map) const
+    {
+        return std::ranges::any_of(copies_->all(), [&map](auto const& c) {
+            auto const* const g = map.group(c.first);
+            return g && c.second.status.leader != 0 && (!g->is_settled() || !c.second.serves);
+        });
+    }
+
+    node_report report() const
+    {
+        node_report r{.founding = may_found() ? founding_ : 0,
+                      .is_closing = life_.close_requested(),
+                      .facts = own_facts(),
+                      .copies = copies_->reports()};
+        for (auto const& p : copy_problems())
+            r.facts.problems |= bit_of(p.kind);
+        r.facts.problems &= ~bit_of(problem_kind::process_paused);
+        return r;
+    }
+    node_facts own_facts() const
+    {
+        bool const could_found = options_.joins == 0 && options_.nodes.size() <= 2;
+        return {.founders = static_cast<std::uint8_t>(could_found ? options_.nodes.size() : 0)};
+    }
+
+    // -- the map
+
+    /// A node that has lost its disk first gives its cluster the time to dial it again.
+    bool may_found() const
+    {
+        if (options_.self == 0 || options_.joins != 0 || link_.map() ||
+            (has_shards_ && !first_.is_restored))
+            return false;
+        return listed_node(options_, options_.self)->address.ends_with(":0") ||
+               world_.now() - link_.called_at() >=
+                   options_.network.retry_max + std::chrono::milliseconds(report_interval) / 2;
+    }
+    /// The first nodes that are not ready to found the same cluster as this one.
+    node_ids missing_founders() const
+    {
+        node_ids missing;
+        for (auto const& n : first_.nodes)
+            if (auto const* const r = keeper_->reports().of(n.id); !r || r->founding != founding_)
+                missing.push_back(n.id);
+        return missing;
+    }
+
+    /// Null if this node may not be the planner now.
+    std::shared_ptr<coordination_service> store_to_plan_in(shard_map const* map, bool founds) const
+    {
+        auto const self = options_.self;
+        auto const& keepers = (map ? *map : first_).keepers;
+        if (!(map ? *map : first_).has_own_group) {
+            bool const has_reason = map || founds || has_shards_ || options_.joins != 0;
+            return has_reason && has_node(keepers.wanted, self) ? users_store_ : nullptr;
+        }
+        auto const own = copies_->all().find(map_group);
+        if (own == copies_->all().end() || own->second.at != shard_copy::phase::open)
+            return nullptr;
+        auto const& s = own->second.status;
+        auto const votes = [&s](member_id id) {
+            return member_of(s, id) && member_of(s, id)->role == member_role::voter;
+        };
+        // A leaving keeper plans until another can, because no member changes without a planner.
+        auto const can_plan = [&s](member_id id) {
+            return member_of(s, id) && is_good_copy(*member_of(s, id));
+        };
+        bool const is_relieved =
+            !has_node(keepers.wanted, self) && std::ranges::any_of(keepers.wanted, can_plan);
+        return votes(self) && !is_relieved ? own->second.store : nullptr;
+    }
+
+    /// The file lets a restarted node serve while the map's store is away. If a write fails, the
+    /// next step tries again.
+    void store_map()
+    {
+        if (is_storing_ || !link_.map() || link_.map()->version == stored_version_ ||
+            world_.now() < next_store_)
+            return;
+        is_storing_ = true;
+        next_store_ = world_.now() + std::chrono::milliseconds(report_interval) / 4;
+        this->file_job(
+            [path = options_.directory, is_restored = first_.is_restored,
+             bytes = node_directory::encode_map_file(options_.self, link_.encoded_map())](
+                any_files& files, error_code& ec) {
+                write_small_file(files, path, node_directory::map_file, bytes, ec);
+                if (error_code gone; !ec && is_restored)
+                    files.remove(path + '/' + node_directory::restored_mark, gone);
+            },
+            [this, version = link_.map()->version](error_code ec) {
+                is_storing_ = false;
+                if (!ec)
+                    stored_version_ = version;
+            });
+    }
+
+    // -- problems
+
+    /// The map shows some kinds better. After a hand-over, a backup waits for the old leader's lock.
+    static bool concerns_node(health_problem const& p)
+    {
+        using enum problem_kind;
+        if (p.kind == backup_failed && p.cause == errc::locked)
+            return p.lasted >= std::chrono::seconds(10);
+        return p.kind != no_leader && p.kind != member_unreachable && p.kind != not_a_member &&
+               p.kind != unsafe_founder;
+    }
+    /// One for each kind, from the first copy that has it.
+    std::vector<health_problem> copy_problems() const
+    {
+        using enum problem_kind;
+        std::vector<health_problem> all;
+        for (auto const& [n, c] : copies_->all()) {
+            if (c.failure && !find_problem(all, stopped))
+                all.push_back(make_problem(
+                    stopped, "cannot open its copy " + name_of_group(n),
+                    "remove the cause, or delete that directory to fetch it again", c.failure));
+            if (c.at != shard_copy::phase::open)
+                continue;
+            for (auto const& p : c.status.problems)
+                if (concerns_node(p) && !find_problem(all, p.kind, p.member)) {
+                    all.push_back(p);
+                    all.back().text += ", in " + name_of_group(n);
+                }
+        }
+        return all;
+    }
+
+    health_problem lack_of_map() const
+    {
+        std::string why = "no node answers that has one";
+        if (may_found() && has_node(first_.keepers.wanted, options_.self))
+            why = missing_founders().empty()
+                      ? "the cluster is being founded"
+                      : "a founding waits for node " + list_text(missing_founders());
+        return make_problem(problem_kind::no_leader, "has no map, because " + why,
+                            "start the others; all first nodes need the same nodes, shards and "
+                            "copies, and all or none must be restored",
+                            keeper_->failure());
+    }
+
+    std::vector<health_problem> find_problems() const
+    {
+        auto all = copy_problems();
+        auto const* const map = link_.map().get();
+        if (!map) {
+            all.push_back(lack_of_map());
+            return all;
+        }
+        std::vector<std::uint32_t> leaderless;
+        for (group_number n = 0; n != map->shards.size(); ++n) {
+            auto const& g = map->shards[n];
+            auto const own = copies_->all().find(n);
+            bool const knows = own != copies_->all().end() && has_node(g.voters, options_.self) &&
+                               own->second.at == shard_copy::phase::open &&
+                               !find_problem(own->second.status.problems, problem_kind::stopped);
+            if (knows ? own->second.status.leader == 0 : g.leader == 0)
+                leaderless.push_back(n);
+        }
+        add_map_problems(*map, leaderless, all);
+        if ((std::max)(link_.confirmed_at(), *started_at_) < world_.now() - map_overdue)
+            all.push_back(make_problem(
+                problem_kind::map_unavailable, "cannot confirm its map, so no shard moves",
+                (map->has_own_group ? "check that it reaches a majority of node "
+                                    : "check the coordination, and that it reaches one of node ") +
+                    list_text(map->keepers.wanted),
+                keeper_->failure()));
+        if (options_.self != 0 && !map->node(options_.self))
+            all.push_back(make_problem(problem_kind::not_a_member,
+                                       "is drained or not added yet, so it acts as a client",
+                                       "stop it, or add it on a node or with perdure-ctl"));
+        else if (options_.self != 0 && is_outnumbered(own_facts(), map->nodes.size()))
+            all.push_back(make_problem(problem_kind::unsafe_founder,
+                                       "could found a second cluster if it lost its disk",
+                                       joins_remedy(*map, options_.self)));
+        return all;
+    }
+
+    void check_health()
+    {
+        auto const& hook = options_.storage.on_health;
+        for (auto& event : problems_.update({find_problems()}, world_.now()))
+            if (hook)
+                run_on(executor_, on_loop([&hook, event = std::move(event)] { hook(event); }));
+        if (!hook && prints_problems(world_))
+            for (auto const& line : problems_.take_lines())
+                print_problem(options_.self == 0 ? "a client" : options_.directory, line);
+    }
+
+    sharded_options options_;
+    shard_map first_;            ///< The map that the options would found.
+    std::uint64_t founding_ = 0; ///< Its digest.
+    node_link<World> link_;
+    shard_router<World> router_;
+    std::shared_ptr<map_keeper<World>> keeper_;
+    std::shared_ptr<node_copies<World>> copies_;
+    std::shared_ptr<coordination_service> users_store_;
+    problem_list problems_;
+
+    life_cycle life_;
+    waiting<> opener_;
+    std::vector<waiting<>> closers_;
+    error_code opening_failure_;
+    std::shared_ptr<any_files::file> lock_;
+    bool has_shards_ = false; ///< The directory had copies of shards at the opening.
+    bool is_storing_ = false;
+    std::uint64_t stored_version_ = 0; ///< Of the map in the directory.
+    time_point next_store_{};
+    std::optional<time_point> started_at_;
+    time_point stepped_at_{};
+    alarm<World> alarm_;
+};
+
+template <class World>
+std::shared_ptr<sharded_engine> make_sharded_engine(World const& world, sharded_options& options,
+                                                    durable_types const& types)
+{
+    validate(options);
+    if (!options.memory)
+        options.memory = std::make_shared<memory_budget>(std::size_t{256} << 20);
+    auto const made = new_shared<sharded_runner<World>>(world, std::move(options), types);
+    made->begin(types);
+    return made;
+}
+
+} // namespace perdure::detail
+
+#include <perdure/detail/restore_qt_macros.hpp>
+
+#endif

@@ -1,0 +1,78 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_SHARDED_OPTIONS_HPP
+#define PERDURE_SHARDED_OPTIONS_HPP
+
+#include <perdure/durable/options.hpp>
+#include <perdure/replicated/ballot.hpp>
+#include <perdure/replicated/memory_budget.hpp>
+#include <perdure/replicated/options.hpp>
+#include <perdure/replicated/peer_link_options.hpp>
+#include <perdure/replicated/replica_options.hpp>
+#include <perdure/sharded/node.hpp>
+
+#include <chrono>
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <vector>
+
+namespace perdure {
+
+class any_coordination;
+
+/// Options of one node of a sharded state.
+struct sharded_options {
+    /// This node's data directory. Only one object at a time can open it. Empty for a client.
+    std::string directory{};
+    /// This node's id, which must be in `nodes`. 0 makes a client, which has no disk and no port.
+    member_id self = 0;
+    /** The first nodes, which all have the same list. A later node lists itself and some others.
+     *
+     *  After the founding, the map names the nodes, their zones and their weights. This list then
+     *  only says where to fetch the map, and which other address to try for a node.
+     */
+    std::vector<sharded_node> nodes{};
+    /// The number of shards, from 1 to 8192. Only the founding uses it.
+    std::uint32_t shards = 64;
+    /// The copies of each shard, from 1 to 5. With fewer nodes, each node has one. Only the
+    /// founding uses it.
+    std::uint32_t copies = 3;
+    /// The cluster name, of at most 200 bytes. It begins the names of the groups, and the keys in
+    /// `coordination`. Nodes with different names do not talk to each other.
+    std::string name{};
+    std::string listen{}; ///< As replicated_options::listen.
+    /// The timeout of a call. One that first waits for the map may take twice as long.
+    std::chrono::nanoseconds patience = std::chrono::seconds(10);
+
+    /// As replicated_options::consensus, for each shard.
+    replica_options consensus = replicated_options().consensus;
+    /// As replicated_options::network. All shards share these connections.
+    peer_link_options network{};
+    /// As replicated_options::storage, for each shard. `log` is the log that they share, and
+    /// `on_health` gets the changes of the node's problems.
+    durable_options storage{};
+    /// The limit for the commands of all shards in memory. Empty: 256 MiB.
+    std::shared_ptr<memory_budget> memory{};
+    /// The sharded_status::identity of an existing cluster. With an empty directory, this node then
+    /// never founds or joins another. One or two first nodes need it before they are outnumbered.
+    std::uint64_t joins = 0;
+    /// If true, every process that has the secret may change the nodes, as `perdure-ctl` does.
+    /// Otherwise only nodes may. It also admits that tool to the group of each shard.
+    bool remote_admin = false;
+    /// Where the map lives, such as a perdure::etcd. Null: in a group of up to five nodes. All nodes
+    /// must choose alike. It must run on the node's executor, and be open before the node opens.
+    any_coordination const* coordination = nullptr;
+
+    /// The copies of a node are replaced after it has been silent for this long, or has had a failed
+    /// disk or a stopped copy. At least a second. The time does not run while a third of the nodes are away.
+    std::chrono::nanoseconds replace_after = std::chrono::minutes(5);
+    /// The most copies that one node sends and receives concurrently; at least 1. A node also begins
+    /// to receive at most four copies a second.
+    std::uint32_t moves_max = 2;
+};
+
+} // namespace perdure
+
+#endif

@@ -1,0 +1,69 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+#ifndef PERDURE_SHARDED_STATUS_HPP
+#define PERDURE_SHARDED_STATUS_HPP
+
+#include <perdure/durable/health.hpp>
+#include <perdure/replicated/ballot.hpp>
+#include <perdure/sharded/node.hpp>
+
+#include <cstdint>
+#include <ostream>
+#include <vector>
+
+namespace perdure {
+
+/// The state of one node of a sharded state.
+struct sharded_node_status : sharded_node {
+    bool reachable = false; ///< It has reported within the last three seconds.
+    bool draining = false;  ///< Its copies move away, and then it leaves the list.
+    bool lost = false; ///< It was away for sharded_options::replace_after, and is being replaced.
+    /// Each of its shards, and the map, keeps a working majority without it. A failure of the last
+    /// seconds may not count yet, so `perdure-ctl can-stop` waits for that long.
+    bool can_stop = false;
+    std::uint32_t copies = 0; ///< The shards in which it votes.
+    std::uint32_t leads = 0;  ///< The shards that it leads.
+    /// The kinds of problems that it has with its own copies. Its own status has the details.
+    std::vector<problem_kind> problems{};
+};
+
+/// The state of one shard. The lists have node ids in ascending order.
+struct shard_status {
+    member_id leader = 0;             ///< 0: none is known, so its calls wait.
+    std::vector<member_id> voters{};  ///< The nodes that have a copy with a vote.
+    std::vector<member_id> lagging{}; ///< The voters that do not answer, or have not caught up.
+    std::vector<member_id> wanted{};  ///< The voters after the present move; else as `voters`.
+};
+
+/// One node's view of a sharded state. It follows the facts within about a second while `current`.
+struct sharded_status {
+    member_id self = 0; ///< The reporting node; 0: a client.
+    /// The random number that identifies the cluster, for sharded_options::joins; 0: no map yet.
+    std::uint64_t identity = 0;
+    bool current = false; ///< The map was confirmed within the last three seconds.
+    std::vector<sharded_node_status> nodes{}; ///< In the order of their ids.
+    std::vector<shard_status> shards{};       ///< By their numbers. Empty until there is a map.
+    std::uint32_t moves = 0;                  ///< The shards that are moving now.
+    /// The shards that are not founded yet, are moving, or wait for a move. The group of the map
+    /// counts as one. 0: all copies are where they belong.
+    std::uint32_t misplaced = 0;
+    /// The faults that this node knows of, with causes and remedies.
+    std::vector<health_problem> problems{};
+};
+
+/// On one line, for people.
+inline std::ostream& operator<<(std::ostream& out, sharded_status const& s)
+{
+    out << s.shards.size() << " shards, " << s.moves << " moving, " << s.misplaced << " misplaced";
+    for (auto const& n : s.nodes)
+        out << "; node " << n.id << " has " << n.copies << " and leads " << n.leads
+            << (n.reachable ? "" : ", silent") << (n.draining ? ", draining" : "");
+    for (auto const& p : s.problems)
+        out << "; " << p;
+    return out;
+}
+
+} // namespace perdure
+
+#endif

@@ -1,0 +1,6 @@
+perdure_test(calls.cpp PARTS sharded simulation LABELS sim)
+perdure_test(moves.cpp PARTS sharded simulation LABELS sim)
+perdure_test(founding.cpp PARTS sharded simulation LABELS sim)
+perdure_test(real.cpp PARTS sharded LABELS asio address threads)
+perdure_test(planner.cpp PARTS sharded LABELS core)
+perdure_test(format.cpp PARTS sharded LABELS core format)
