@@ -27,7 +27,6 @@ struct plan {
     enum class target {
         keys,   ///< Each part to the shard of the key that is its second word.
         shards, ///< The one part to every shard.
-        shard,  ///< The one part to one shard, if this node has it: another node asks.
         nodes,  ///< To the node, which keeps the list of nodes.
         client, ///< To the connection that it came from.
     };
@@ -36,7 +35,6 @@ struct plan {
     target to = target::keys;
     joining join = joining::only;
     std::vector<redis::request> parts{};
-    std::size_t shard = 0;
 };
 
 /// A plan, or the reply to a request that needs no shard.
@@ -80,11 +78,6 @@ inline constexpr form simple[] = {
     {"UNWATCH", 1, 1, true, plan::target::client},
     {"QUIT", 1, any, true, plan::target::client},
 };
-/// The commands that nodes send to shards for transactions; see shard.hpp.
-inline constexpr form of_transactions[] = {
-    {"PREPARE", 3, any, true}, {"COMMIT", 2, 2, true}, {"ABORT", 2, 2, true},
-    {"PROMISED", 1, 1, false}, {"LATE", 2, 2, false},  {"VERSION", 2, 2, false},
-};
 
 /// Answers the commands that clients send when they connect.
 inline std::string greet(std::string const& name, redis::request const& w)
@@ -117,18 +110,6 @@ inline std::string greet(std::string const& name, redis::request const& w)
 
 } // namespace detail
 
-inline planned plan_for(redis::request w);
-
-/// Whether the request may be part of a transaction.
-inline bool is_of_one_key(redis::request const& w)
-{
-    if (w.size() == 3 && w[0] == "WATCHED")
-        return true;
-    auto const all = w.empty() || upper(w[0]) == "SHARD" ? planned() : plan_for(w);
-    auto const* const p = std::get_if<plan>(&all);
-    return p && p->to == plan::target::keys && p->parts.size() == 1;
-}
-
 inline planned plan_for(redis::request w)
 {
     auto const name = upper(w[0]);
@@ -153,22 +134,6 @@ inline planned plan_for(redis::request w)
         if (!(what == "ADD" && w.size() == 4) && !(what == "REMOVE" && w.size() == 3))
             return redis::error("ERR say NODE ADD number host, or NODE REMOVE number");
         return plan{.changes = true, .to = plan::target::nodes, .parts = {std::move(w)}};
-    }
-    if (name == "SHARD" && w.size() > 2) {
-        auto const shard = std::strtoul(w[1].c_str(), nullptr, 10);
-        redis::request inner(w.begin() + 2, w.end());
-        for (auto const& f : detail::of_transactions)
-            if (f.name == inner[0] && inner.size() >= f.least && inner.size() <= f.most &&
-                (f.name != "PREPARE" ||
-                 std::ranges::all_of(redis::unpack(inner, 2), is_of_one_key)))
-                return plan{f.changes, plan::target::shard, plan::joining::only, {inner}, shard};
-        auto next = upper(inner[0]) == "SHARD" ? planned() : plan_for(std::move(inner));
-        auto* const p = std::get_if<plan>(&next);
-        if (!p || p->parts.size() != 1 || p->to > plan::target::shards)
-            return redis::error("ERR a shard takes single commands");
-        p->to = plan::target::shard;
-        p->shard = shard;
-        return next;
     }
     plan p;
     if (name == "MSET") {

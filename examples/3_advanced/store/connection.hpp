@@ -22,6 +22,7 @@
 #include <deque>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -33,7 +34,8 @@ namespace store {
 /** The connection of one client, which may send requests without waiting for replies (pipelining).
  *
  * Consecutive changes run concurrently, and so do consecutive reads. Their replies go back in
- * order. A read after a change waits, so that a client sees its own writes.
+ * order. A read after a change waits, so that a client sees its own writes. So does a change of a key
+ * that is being changed, because concurrent calls take effect in any order.
  */
 class connection : public std::enable_shared_from_this<connection> {
 public:
@@ -105,26 +107,35 @@ private:
         while (!pending_.empty() && pending_.back()->changes != p.changes)
             co_await some_progress();
         bool const everywhere = p.to == plan::target::shards;
-        auto const parts = everywhere ? node_.shards() : p.parts.size();
+        auto const parts = everywhere ? node::shard_count : p.parts.size();
+        while (everywhere && !pending_.empty())
+            co_await some_progress();
         auto const mine = std::make_shared<pending>();
         *mine = {p.join, p.changes, parts, std::vector<std::string>(parts)};
         pending_.push_back(mine);
         for (std::size_t i = 0; i != parts; ++i) {
             auto part = everywhere ? p.parts.front() : std::move(p.parts[i]);
-            auto reply = [self = shared_from_this(), mine, i](std::string text) {
+            std::optional<std::string> key;
+            if (p.changes && p.to == plan::target::keys)
+                key = part[1];
+            while (key && !changing_.insert(*key).second)
+                co_await some_progress();
+            auto reply = [self = shared_from_this(), mine, i, key](std::string text) {
                 mine->replies[i] = std::move(text);
-                if (--mine->missing == 0)
-                    self->write();
+                --mine->missing;
+                if (key)
+                    self->changing_.erase(*key);
+                self->write();
             };
-            if (p.to == plan::target::nodes)
+            if (p.to == plan::target::nodes) {
                 node_.change_nodes(part, std::move(reply));
-            else if (p.to == plan::target::shard)
-                node_.run_here(p.shard, std::move(part), p.changes, std::move(reply));
-            else {
-                auto const shard = everywhere ? i : node_.shard_of(part[1]);
+            } else {
+                auto const shard = everywhere ? i : node::shard_of(part[1]);
                 node_.run(shard, std::move(part), p.changes, std::move(reply));
             }
         }
+        while (everywhere && !pending_.empty())
+            co_await some_progress();
     }
 
     /// Handles QUIT, MULTI and its related commands. No other request runs meanwhile.
@@ -174,7 +185,7 @@ private:
             co_return redis::error("ERR too many watched keys");
         for (std::size_t i = 1; i != keys.size(); ++i) {
             redis::request question{"VERSION", keys[i]};
-            auto version = co_await node_.ask(node_.shard_of(keys[i]), std::move(question), false);
+            auto version = co_await node_.ask(node::shard_of(keys[i]), std::move(question), false);
             if (version.starts_with('-'))
                 co_return version;
             watched_.push_back({"WATCHED", keys[i], std::move(version)});
@@ -220,6 +231,7 @@ private:
     asio::steady_timer progress_; ///< Cancelled when something was answered.
     node& node_;
     std::deque<std::shared_ptr<pending>> pending_; ///< In the order of the requests.
+    std::set<std::string> changing_;               ///< The keys of the changes among those.
     std::string output_, sending_;
     bool writing_ = false;
     bool quits_ = false; ///< Requests after QUIT are dropped.

@@ -9,9 +9,9 @@
  *
  * A store begins with three nodes. For a fourth, start `store 4 HOST1 HOST2 HOST3 HOST4`, and send
  * `NODE ADD 4 HOST4` to any other. Shards move to it while they are in use. `NODE REMOVE 1` moves
- * them off a node, which you can then stop.
+ * them off a node, and replies when you can stop it.
  *
- * Node 1 answers Redis' clients at port 6401, other nodes at 7401 and browsers at 8401, node 2 at 6402, and so on. store.sh starts three here.
+ * Node 1 answers Redis' clients at port 6401, other nodes at 7401 and 7501, and browsers at 8401, node 2 at 6402, and so on. store.sh starts three here.
  * A change is on the disks of a majority before it is answered, and every later read sees it, on
  * any node. A request with several keys is not atomic, but the requests between MULTI and EXEC are.
  */
@@ -38,6 +38,7 @@
 #include <iostream>
 #include <memory>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -69,7 +70,8 @@ asio::awaitable<void> serve(store::node& node, std::size_t self, asio::ip::addre
         }
         if (clients == clients_max) {
             // A new socket has room for this text.
-            socket.write_some(asio::buffer(store::node::too_many_clients), ec);
+            socket.write_some(
+                asio::buffer(std::string_view("-ERR max number of clients reached\r\n")), ec);
             continue;
         }
         ++clients;
@@ -85,8 +87,10 @@ asio::awaitable<void> run(asio::io_context& io, store::node& node, std::size_t s
     web::http_endpoint pages(
         io.get_executor(), {at, static_cast<std::uint16_t>(store::ports::page(self))},
         [&](web::request asked) -> asio::awaitable<web::response> {
-            if (asked.target == "/status")
-                co_return web::response{200, node.status(), "application/json"};
+            if (asked.target == "/status") {
+                auto json = co_await node.status();
+                co_return web::response{200, std::move(json), "application/json"};
+            }
             if (asked.target == "/")
                 co_return web::response{200, store_page, "text/html; charset=utf-8"};
             co_return web::response{404, "there are / and /status\n"};

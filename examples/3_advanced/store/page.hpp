@@ -16,7 +16,6 @@ inline constexpr char const* store_page = R"(<!doctype html>
   th, td { padding: .3rem .8rem; text-align: right; border-bottom: 1px solid color-mix(in srgb, CanvasText 15%, Canvas) }
   th:first-child, td:first-child { text-align: left }
   .leads { font-weight: 700; color: #1a7f37 }
-  .silent { color: #cf222e }
   .lags { color: #9a6700 }
 </style>
 <h1>Store</h1>
@@ -32,11 +31,10 @@ const cell = (tag, text, kind) => {
   if (kind) c.className = kind;
   return c;
 };
-const member = (shard, m) =>
-  !m ? cell('td', '')
-  : m.id === shard.leader ? cell('td', 'leads', 'leads')
-  : !m.reachable ? cell('td', 'silent', 'silent')
-  : m.lag ? cell('td', 'lags by ' + m.lag, 'lags') : cell('td', 'follows');
+const member = (shard, n) =>
+  !shard.voters.includes(n) ? cell('td', '')
+  : n === shard.leader ? cell('td', 'leads', 'leads')
+  : shard.lagging.includes(n) ? cell('td', 'lags', 'lags') : cell('td', 'follows');
 async function show() {
   try {
     const s = await (await fetch('/status')).json();
@@ -44,11 +42,11 @@ async function show() {
     summary.textContent = `${led} of ${s.shards.length} shards have a leader, as node ${s.self} sees it` +
       (s.moving ? `; ${s.moving} are moving` : '');
     head.replaceChildren(cell('th', 'shard'), ...s.nodes.map(n => cell('th', 'node ' + n)),
-                         cell('th', 'keys'), cell('th', 'changes'));
+                         cell('th', 'keys'));
     shards.replaceChildren(...s.shards.map((x, i) => {
       const row = document.createElement('tr');
-      row.append(cell('td', i), ...s.nodes.map(n => member(x, x.members.find(m => m.id === n))),
-                 cell('td', x.keys ?? 'elsewhere'), cell('td', x.changes ?? ''));
+      row.append(cell('td', i), ...s.nodes.map(n => member(x, n)),
+                 cell('td', x.keys ?? ''));
       return row;
     }));
   } catch {

@@ -15,6 +15,7 @@
 #include <set>
 #include <string>
 #include <string_view>
+#include <tuple>
 #include <utility>
 
 // The test also builds the previous version, and upgrades from it.
@@ -43,7 +44,7 @@ inline std::string upper(std::string_view text)
     return result;
 }
 
-/* A share of all keys, as a state machine that `perdure::replicated` keeps on several machines.
+/* A share of all keys, as a state machine that `perdure::sharded` keeps on several machines.
  *
  * Time only moves forward here: it is the latest time that any request has carried.
  *
@@ -58,6 +59,8 @@ public:
         std::string text{};
         std::string transaction{}; ///< Its key; empty if there is only one answer.
         std::string if_committed{};
+
+        void serialize(auto& archive, unsigned) { archive& text& transaction& if_committed; }
     };
 
     /// Version 2 knows EXPIREAT and PEXPIREAT, and in version 3 FLUSHALL waits for transactions. A group applies its changes as the
@@ -125,9 +128,14 @@ public:
         return {std::move(text), by, std::move(if_committed)};
     }
 
-    std::size_t size() const noexcept { return values_.size(); }
-    /// The number of transactions that are prepared, and neither committed nor aborted.
-    std::size_t promised() const noexcept { return promised_.size(); }
+    /// The numbers of keys, and of transactions that are prepared but neither committed nor aborted.
+    std::pair<std::uint64_t, std::uint64_t> counts() const
+    {
+        return {values_.size(), promised_.size()};
+    }
+
+    static constexpr bool exactly_once = true;
+    static constexpr std::tuple queries{&shard::ask, &shard::counts};
 
     void serialize(auto& archive, unsigned)
     {

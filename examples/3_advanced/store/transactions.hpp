@@ -116,10 +116,9 @@ public:
     using parts = std::map<std::size_t, redis::request>;
     using replies = std::map<std::size_t, std::string>;
 
-    transactions(asio::any_io_executor const& on, perdure::system_world const& world,
-                 perdure::replicated_options group, std::size_t shard_count,
-                 ask_function const& ask)
-        : ask_(ask), decided_(world, std::move(group), {.silence_max = std::chrono::seconds(2)})
+    transactions(asio::any_io_executor const& on, perdure::replicated_options group,
+                 std::size_t shard_count, ask_function const& ask)
+        : ask_(ask), decided_(on, std::move(group), {.silence_max = std::chrono::seconds(2)})
     {
         for (std::size_t s = 0; s != shard_count; ++s)
             decided_.add("shard " + std::to_string(s), shards_.emplace_back(on, s, ask));

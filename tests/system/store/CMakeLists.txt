@@ -1,5 +1,5 @@
 # The example store, with real clients, while its nodes fail and are upgraded.
-perdure_program(store_before SOURCES ${PROJECT_SOURCE_DIR}/examples/3_advanced/store/main.cpp PARTS replicated ring transaction)
+perdure_program(store_before SOURCES ${PROJECT_SOURCE_DIR}/examples/3_advanced/store/main.cpp PARTS sharded transaction)
 target_compile_definitions(store_before PRIVATE STORE_VERSION=1)
 perdure_program(store_watch SOURCES watch.cpp PARTS simulation)
 target_include_directories(store_watch PRIVATE ${PROJECT_SOURCE_DIR})
