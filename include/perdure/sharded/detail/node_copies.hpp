@@ -303,12 +303,15 @@ private:
                              make_arriving<replicated_report>(std::move(done), executor_));
     }
 
-    void close(group_number n, shard_copy& c, bool deletes)
+    void close(group_number n, shard_copy& c, bool has_left)
     {
         c.at = phase::busy;
         c.serves = false;
-        auto done = on_loop([this, n, deletes](error_code) {
+        auto done = on_loop([this, n, has_left](error_code) {
             auto& closed = all_.at(n);
+            // A copy works until it is closed, so its group may have taken it back meanwhile.
+            bool const deletes =
+                has_left && closed.engine.group->configuration_index() == closed.configuration;
             release(n, closed);
             closed = {.at = deletes ? phase::busy : phase::closed};
             if (deletes)
