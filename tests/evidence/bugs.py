@@ -235,7 +235,7 @@ def main() -> int:
     parser.add_argument("--seconds", type=float, default=60, help="search: processor time for each bug (60)")
     parser.add_argument("--minutes", type=float, help="search: processor time for all bugs together, instead of --seconds")
     parser.add_argument("--search", choices=SEARCHES, help="search: this search for all bugs")
-    parser.add_argument("--record", action="store_true", help="search: write the seeds to famous.tsv and own.tsv")
+    parser.add_argument("--record", action="store_true", help="search: write the seeds to the .tsv files")
     parser.add_argument("--jobs", type=int, default=len(os.sched_getaffinity(0)), help="compilers at a time")
     given = parser.parse_intermixed_args()
     groups = {"famous": FAMOUS, "own": OWN, "sharded": SHARDED, **{name: [bug] for name, bug in BUGS.items()}}

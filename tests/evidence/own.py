@@ -13,7 +13,7 @@ OWN = [
     Bug("no-effect-and-yet", "leaders", "A removed member reports \"no effect\" for commands that it has sent.",
         [("while (s.commands.under_way() == 0 && !s.commands.empty())",
           "if (BUG) { while (!s.commands.empty()) s.outbox.next().ended.push_back({s.commands.drop(), false});"
-          " s.commands.begin_anew(); s.log.begin_behind(s.log.boot()); s.outbox.be_silent(); } SAME")]),
+          " s.commands = {}; s.log.begin_behind(s.log.boot()); s.outbox.be_silent(); } SAME")]),
     Bug("hand-over-to-dead", "leaders", "A leader holds commands back for a successor that is down.",
         [("!s.me().is_active(*r, now) || !s.role.keeps_up(to, r->disk)", "(!BUG && (SAME))"),
          ("!waits_for_transfer()", "(BUG ? transfer_target_ == 0 : SAME)")], stops=True),
@@ -73,7 +73,7 @@ OWN = [
           "if (BUG && o.members.size() > 1) c.command_bytes_max = (std::min)(c.command_bytes_max, message - 171); SAME"),
          ("proposers * of_each, catching_up}", "proposers * of_each, BUG ? 0 : catching_up}")], stops=True),
     Bug("members-that-differ", "operations", "Members do not compare their results.",
-        [("auto const theirs = group_message::decode_results(bytes);", "if (BUG) return false; SAME")]),
+        [("auto const theirs = group_message::decode_results(bytes);", "if (BUG) return; SAME")]),
     Bug("rolling-upgrade", "upgrades", "An upgraded member writes commands that the others cannot read.",
         [("return core_.settings().versions();", "if (BUG) return nullptr; SAME")], stops=True),
     Bug("lock-beside-key", "locks", "A key that begins with the name of a lock counts as its holder.",
