@@ -82,6 +82,7 @@ public:
     }
 
     /// Runs a request on a shard, wherever that is.
+    // NOLINTNEXTLINE(performance-unnecessary-value-param): both calls below get the words moved.
     void run(std::size_t shard_index, redis::request words, bool changes, reply_function reply)
     {
         auto const key = perdure::shard_key::of_shard(static_cast<std::uint32_t>(shard_index));
