@@ -52,7 +52,7 @@ perdure_test(coordination/etcd.cpp PARTS replicated_etcd simulation LABELS sim l
 
 # A real etcd, which is killed and frozen meanwhile.
 if(NOT PERDURE_SANITIZER)
-  perdure_program(test_replicated_etcd_servers SOURCES coordination/etcd_servers.cpp PARTS replicated_etcd replicated_tls LINK perdure_test_main)
+  perdure_program(test_replicated_etcd_servers SOURCES coordination/etcd_servers.cpp PARTS replicated_etcd replicated_tls sharded LINK perdure_test_main)
   add_test(NAME replicated/coordination/etcd_servers
     COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/coordination/etcd_servers.sh $<TARGET_FILE:test_replicated_etcd_servers>)
   set_tests_properties(replicated/coordination/etcd_servers PROPERTIES LABELS "services" TIMEOUT 300 SKIP_RETURN_CODE 77)

@@ -72,7 +72,10 @@ inline std::string tenant(long n)
 }
 
 /// Simulated nodes of one sharded state. Machine 0 is a client.
-class fleet {
+template <class State, class Command>
+class basic_fleet {
+    using meters = perdure::basic_sharded<State, Command, world>;
+
     struct process {
         std::shared_ptr<void> before; ///< Outlives the node.
         std::optional<meters> node;
@@ -83,7 +86,7 @@ class fleet {
 public:
     using hook = std::function<std::shared_ptr<void>(world const&, perdure::sharded_options&)>;
 
-    explicit fleet(std::uint32_t shards = 8, std::uint64_t seed = 1) : machines(seed)
+    explicit basic_fleet(std::uint32_t shards = 8, std::uint64_t seed = 1) : machines(seed)
     {
         options.shards = shards;
     }
@@ -196,7 +199,7 @@ public:
     long sum(member_id on)
     {
         auto const [ec, all] =
-            run<std::vector<perdure::shard_result<long>>>((*this)[on].async_query_all(&usage::sum));
+            run<std::vector<perdure::shard_result<long>>>((*this)[on].async_query_all(&State::sum));
         REQUIRE(!ec);
         long total = 0;
         for (auto const& one : all) {
@@ -242,6 +245,8 @@ private:
 public:
     perdure::simulation::cluster machines;
 };
+
+using fleet = basic_fleet<usage, record>;
 
 /// Callers that execute one command after the other, on nodes that stay up.
 class load {

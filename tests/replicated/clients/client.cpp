@@ -667,6 +667,25 @@ TEST_CASE("client: it leaves a removed member that still runs", "[replicated][si
     CHECK(s.wait(s.at(3).async_execute(3)).first == errc::unavailable);
 }
 
+TEST_CASE("client: calls do not wait for a member that is removed meanwhile", "[replicated][sim]")
+{
+    served s(GENERATE(1, 2, 3));
+    REQUIRE(!s.wait(s.at(3).async_hand_over(3)).first);
+    client c(s.outside(), s.options());
+    REQUIRE(!s.wait(c.async_execute(1)).first);
+    std::uint64_t size = 1;
+    simulation::duration longest{};
+    std::optional<error_code> removed;
+    s.at(1).async_remove_member(3, [&removed](error_code ec) { removed = ec; });
+    for (auto const end = s.machines.now() + 2s; s.machines.now() < end;) {
+        auto const began = s.machines.now();
+        REQUIRE(s.wait(c.async_execute(1)) == result(++size));
+        longest = std::max(longest, s.machines.now() - began);
+    }
+    CHECK(removed == error_code());
+    CHECK(longest / 1ms < 100);
+}
+
 TEST_CASE("client: a query keeps its connection to a silent member until its deadline",
           "[replicated][sim]")
 {

@@ -5,6 +5,7 @@
  */
 
 #include "replicated/coordination/coordination_suite.hpp"
+#include "sharded/local_nodes.hpp"
 #include "support/catch.hpp"
 #include "support/depth.hpp"
 #include <perdure/replicated/etcd.hpp>
@@ -206,6 +207,13 @@ struct group final : clients, servers {
     asio::io_context io;
     std::vector<std::string> members;
     std::array<std::optional<etcd>, 3> processes;
+};
+
+struct shard_total {
+    long value = 0;
+    long apply(long by) { return value += by; }
+    void serialize(auto& archive, unsigned) { archive& value; }
+    static constexpr bool exactly_once = true;
 };
 
 } // namespace
@@ -418,4 +426,43 @@ TEST_CASE("etcd, real: a holder that dies or is cut off is followed, and not bef
     CHECK(b->value.epoch() > a->value.epoch());
     REQUIRE(g.ends(after));
     CHECK(after->value.held());
+}
+
+TEST_CASE("etcd, real: keeps the map of a sharded state, whose calls do not need it")
+{
+    group g;
+    sharded_tests::local_nodes<shard_total, long> nodes(g.io, 3);
+    auto const start = [&](member_id id) {
+        nodes.options.coordination = &g.at(1 + id % 3);
+        nodes.start(id);
+    };
+    long rounds = 0;
+    auto const call_all_shards = [&](member_id on) {
+        ++rounds;
+        for (std::uint32_t n = 0; n != nodes.options.shards; ++n)
+            CHECK(nodes.run<long>(nodes[on].async_execute(shard_key::of_shard(n), 1L)) ==
+                  std::pair(error_code(), rounds));
+    };
+    for (member_id id = 1; id <= 4; ++id)
+        start(id);
+    call_all_shards(1);
+    auto const map = g.get(1, "perdure/map");
+    REQUIRE(map.revision != 0);
+    REQUIRE(!nodes.run(nodes[2].async_add_node(nodes.place(4))).first);
+
+    for (unsigned member = 1; member <= 3; ++member)
+        g.act(member, servers::action::freeze);
+    nodes.await([&] { return !nodes[2].status().current; });
+    start(2);
+    call_all_shards(2);
+    for (unsigned member = 1; member <= 3; ++member)
+        g.act(member, servers::action::thaw);
+
+    // An operator restores etcd from a backup, which does not have node 4.
+    g.set(1, "perdure/map", map.value);
+    REQUIRE(!nodes.run(nodes[3].async_drain(1)).first);
+    nodes.kill(1);
+    call_all_shards(4);
+    for (auto const& shard : nodes[3].status().shards)
+        CHECK(shard.voters == std::vector<member_id>{2, 3, 4});
 }

@@ -1,0 +1,87 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+// Shards whose states live in SQLite, on real nodes that have a secret.
+
+#include "local_nodes.hpp"
+#include <perdure/durable/sqlite.hpp>
+#include <perdure/secret.hpp>
+
+#include <boost/asio/io_context.hpp>
+
+#include <filesystem>
+#include <fstream>
+#include <string>
+#include <tuple>
+
+namespace {
+
+struct visits : perdure::sqlite_state {
+    visits() : sqlite_state({.schema = "CREATE TABLE visits (page TEXT CHECK (page != ''))"}) {}
+
+    long apply(std::string const& page)
+    {
+        execute("INSERT INTO visits VALUES (?)", page);
+        return count(page);
+    }
+    long count(std::string const& page) const
+    {
+        return value<long>("SELECT count(*) FROM visits WHERE page = ?", page).value();
+    }
+    static constexpr std::tuple queries{&visits::count};
+};
+
+} // namespace
+
+TEST_CASE("sharded: SQLite states move with their rows and their idempotency keys")
+{
+    temporary_directory const directory;
+    auto const secret = std::filesystem::path(directory.path()) / "secret";
+    std::ofstream(secret) << "6f1c9e0b7a3d48f2a5c4e9d1b8f07263c1d2e3f4a5b60718293a4b5c6d7e8f90\n";
+    std::filesystem::permissions(secret, std::filesystem::perms::owner_read);
+
+    boost::asio::io_context io;
+    sharded_tests::local_nodes<visits, std::string> nodes(io, 3);
+    nodes.options.copies = GENERATE(1U, 3U);
+    CAPTURE(nodes.options.copies);
+    nodes.options.network.security = perdure::secret(secret.string());
+    nodes.options.storage.snapshot_every_bytes = 1000; // So a move sends the files.
+    nodes.options.consensus.bytes_kept = 500;
+    for (perdure::member_id id = 1; id <= 4; ++id)
+        nodes.start(id);
+
+    constexpr int pages = 12, rounds = 20;
+    auto const visit = [&nodes](perdure::member_id on, int n, int round) {
+        auto const page = "page" + std::to_string(n);
+        auto const [error, count] =
+            nodes.run<long>(nodes[on].async_execute_once(page, page + std::to_string(round), page));
+        REQUIRE(!error);
+        CHECK(count == round);
+    };
+    for (int round = 1; round <= rounds; ++round)
+        for (int n = 0; n != pages; ++n)
+            visit(1 + round % 4, n, round);
+    for (perdure::member_id id = 1; id <= 4; ++id) // The rule of the schema refuses it.
+        CHECK(nodes.run<long>(nodes[id].async_execute("", std::string())).first);
+
+    REQUIRE(!nodes.run(nodes[2].async_add_node(nodes.place(4))).first);
+    REQUIRE(nodes[2].status().nodes.front().copies != 0);
+    REQUIRE(!nodes.run(nodes[2].async_drain(1)).first);
+    nodes.await([&nodes] {
+        for (auto const& entry : std::filesystem::directory_iterator(nodes.directory(1)))
+            if (entry.is_directory())
+                return false;
+        return true;
+    });
+    nodes.kill(1);
+    REQUIRE(!nodes.run(nodes[4].async_close()).first);
+    nodes.start(4);
+
+    for (int n = 0; n != pages; ++n) {
+        visit(4, n, rounds / 2); // A repetition.
+        auto const page = "page" + std::to_string(n);
+        for (perdure::member_id id = 2; id <= 4; ++id)
+            CHECK(nodes.run<long>(nodes[id].async_query(page, &visits::count, page)).second ==
+                  rounds);
+    }
+}

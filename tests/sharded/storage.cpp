@@ -1,0 +1,116 @@
+// Copyright (c) 2026 The perdure authors
+// SPDX-License-Identifier: BSL-1.0
+
+// The options of `storage` hold for each shard, wherever it moves.
+
+#include "fleet.hpp"
+#include <perdure/bytes/codec.hpp>
+#include <perdure/wal/aes_gcm.hpp>
+
+#include <boost/serialization/version.hpp>
+
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <tuple>
+#include <utility>
+
+namespace {
+
+using namespace sharded_tests;
+
+/// Version 0 lacks `refunded`.
+struct booking {
+    booking() = default;
+    booking(std::string t, long u, long r = 0) : tenant(std::move(t)), units(u), refunded(r) {}
+
+    std::string tenant;
+    long units = 0, refunded = 0;
+    void serialize(auto& archive, unsigned version)
+    {
+        archive& tenant& units;
+        if (version >= 1)
+            archive& refunded;
+    }
+};
+
+struct booked_units {
+    long units = 0;
+    long apply(booking const& b) { return units += b.units - b.refunded; }
+    long sum() const { return units; }
+    void serialize(auto& archive, unsigned) { archive& units; }
+
+    static constexpr bool exactly_once = true;
+    static constexpr std::tuple queries{&booked_units::sum};
+};
+
+} // namespace
+
+BOOST_CLASS_VERSION(booking, 1)
+
+TEST_CASE("sharded: the keys of the log encrypt every copy, even one that has moved")
+{
+    bool const encrypts = GENERATE(false, true);
+    fleet f;
+    f.options.storage.snapshot_every_bytes = 500;
+    f.options.consensus.bytes_kept = 200;
+    if (encrypts)
+        f.options.storage.log.packing.encryption =
+            std::make_shared<perdure::aes_gcm_encryption>(1, perdure::aes_gcm_encryption::key{});
+    f.found(3);
+    std::string const customer = "a customer's name";
+    REQUIRE(!f.run<long>(f[1].async_execute(customer, customer, 1)).first);
+    for (int round = 0; round != 5; ++round)
+        f.fill(1);
+    f.start(4);
+    REQUIRE(!f.add(4));
+    REQUIRE(!f.error_of(f[2].async_drain(1)));
+    for (member_id id = 2; id <= 4; ++id)
+        f.machines.restart(fleet::name(id));
+    CHECK(f.sum(4) == 201);
+
+    for (member_id id = 2; id <= 4; ++id) {
+        auto const& disk = f.machines.disk(fleet::name(id));
+        bool is_readable = false;
+        for (auto const& path : disk.paths())
+            is_readable |= perdure::as_text(disk.contents(path)).find(customer) != customer.npos;
+        CHECK(is_readable == !encrypts);
+    }
+}
+
+TEST_CASE("sharded: a new field waits for all copies of its shard")
+{
+    basic_fleet<booked_units, booking> f;
+    f.options.storage.written_versions = {perdure::class_version::of<booking>(0)};
+    f.found(4);
+    f.start(0);
+    auto const upgrade = [&f](member_id id) {
+        f.options.storage.written_versions = {};
+        f.machines.restart(fleet::name(id));
+        f.settle(id);
+    };
+    auto const refund = [&f](member_id on, std::uint32_t shard) {
+        booking const b("t", 1, 1);
+        return f.run<long>(f[on].async_execute(perdure::shard_key::of_shard(shard), b)).first;
+    };
+    for (member_id id = 0; id <= 3; ++id) {
+        upgrade(id);
+        for (member_id on = 0; on <= 4; ++on)
+            f.fill(on);
+    }
+
+    auto const voters = f.voters();
+    for (std::uint32_t shard = 0; shard != voters.size(); ++shard)
+        for (member_id on = 0; on <= 3; ++on) {
+            CAPTURE(shard, on);
+            CHECK(refund(on, shard) == (voters[shard].back() == 4
+                                            ? error_code(errc::unsupported_version)
+                                            : error_code()));
+        }
+    upgrade(4);
+    f.machines.run_for(10s);
+    for (std::uint32_t shard = 0; shard != voters.size(); ++shard)
+        for (member_id on = 0; on <= 4; ++on)
+            CHECK(!refund(on, shard));
+    CHECK(f.sum(4) == 4L * 5 * 40);
+}
