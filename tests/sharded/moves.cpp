@@ -239,6 +239,45 @@ TEST_CASE("sharded: a move to a node that never returns is given up")
     CHECK(f.sum(1) == 40);
 }
 
+TEST_CASE("sharded: a long timeout of calls delays no drain")
+{
+    fleet f(8, GENERATE(1, 2, 3));
+    f.options.patience = 1h;
+    f.found(3);
+    for (member_id id = 1; id <= 3; ++id) { // One of them is the planner.
+        f.start(id + 3);
+        REQUIRE(!f.add(id + 3, id));
+        REQUIRE(!f.error_of(f[id].async_drain(id)));
+        f.await([&] { return f.directories(id).empty(); }, 30s);
+    }
+}
+
+TEST_CASE("sharded: a long timeout of calls does not prolong a move to a dead node")
+{
+    fleet f;
+    f.options.patience = 1h;
+    f.found(3);
+    f.start(4);
+    REQUIRE(!f.add(4));
+    REQUIRE(f.machines.run_until([&] { return f[1].status().moves != 0; }, 1min));
+    auto const delay = GENERATE(0ms, 10ms, 30ms, 100ms, 300ms);
+    CAPTURE(delay.count());
+    f.machines.run_for(delay);
+    f.machines.crash("node4");
+    f.machines.run_for(5s);
+    auto const began = f.machines.now();
+    SECTION("a drain of that node")
+    {
+        CHECK(!f.error_of(f[1].async_drain(4)));
+    }
+    SECTION("a close of the others")
+    {
+        for (member_id id = 1; id <= 3; ++id)
+            CHECK(!f.error_of(f[id].async_close()));
+    }
+    CHECK((f.machines.now() - began) / 1s < 40);
+}
+
 TEST_CASE("sharded: a dead node is drained at once, even while others of its zone are dead")
 {
     fleet f;

@@ -58,7 +58,9 @@ inline std::optional<change_request> next_change(replicated_status const& s, map
     for (auto const id : g.wanted) {
         auto const* const m = member_of(s, id);
         auto const& address = map.node(id)->address;
-        if (!m || m->address != address || m->role == member_role::observer)
+        if (!m) // A request for a voter would last until it has caught up, and delay a close.
+            return change_request{kind::add, id, member_role::joining, address};
+        if (m->address != address || m->role == member_role::observer)
             return change_request{.what = kind::add, .who = id, .address = address};
         voters += m->role == member_role::voter;
         good += is_good_copy(*m);

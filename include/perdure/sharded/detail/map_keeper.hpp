@@ -134,8 +134,7 @@ private:
     waiting<Result> caller(F f)
     {
         is_busy_ = true;
-        return make_waiting<Result>(this->on_loop([this, f = std::move(f), term = term_](
-                                                      error_code ec, Result&& r) mutable {
+        auto done = [this, f = std::move(f), term = term_](error_code ec, Result&& r) mutable {
             if (term != term_)
                 return;
             is_busy_ = false;
@@ -144,8 +143,8 @@ private:
                 return revision_.reset();
             f(std::move(r));
             wake_();
-        }),
-                                    executor_);
+        };
+        return make_waiting<Result>(this->on_loop(std::move(done)), executor_);
     }
 
     void campaign()

@@ -265,7 +265,8 @@ private:
             o.storage.on_event = nullptr;
         }
         if (n == map_group) {
-            // The user's types, and the pace of their snapshots, do not apply to the map.
+            // The user's types, timeout and pace of snapshots do not apply to the map.
+            o.patience = replicated_options().patience;
             durable_options own{.snapshot_every_bytes = std::size_t{1} << 20};
             if (o.storage.snapshot_every_bytes != 0)
                 own.snapshot_every_bytes =
