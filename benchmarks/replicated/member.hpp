@@ -6,14 +6,20 @@
 
 // What the members in C++ share. members.py describes their arguments, orders and answers.
 
+#include <boost/asio/executor_work_guard.hpp>
+#include <boost/asio/io_context.hpp>
+#include <boost/asio/post.hpp>
+
 #include <algorithm>
 #include <array>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <cstdlib>
 #include <iostream>
 #include <iterator>
 #include <string>
+#include <thread>
 #include <vector>
 
 namespace benchmark {
@@ -94,6 +100,21 @@ private:
 inline void answer_status(std::size_t with_leader, std::size_t led, std::size_t applied)
 {
     std::cout << with_leader << ' ' << led << ' ' << applied << '\n' << std::flush;
+}
+
+/// Runs a `Member(io, arguments)`, and gives it the orders until the input ends.
+template <class Member>
+void run_member(char** argv)
+{
+    boost::asio::io_context io(1); // One thread runs it.
+    auto const work = boost::asio::make_work_guard(io);
+    Member self(io, member_arguments(argv));
+    std::jthread const orders([&] {
+        for (std::string line; std::getline(std::cin, line);)
+            boost::asio::post(io, [&self, line] { self.obey(line); });
+        std::_Exit(0);
+    });
+    io.run();
 }
 
 } // namespace benchmark

@@ -16,9 +16,7 @@
 #include <perdure/world/system_world.hpp>
 
 #include <boost/asio/any_io_executor.hpp>
-#include <boost/asio/executor_work_guard.hpp>
 #include <boost/asio/io_context.hpp>
-#include <boost/asio/post.hpp>
 #include <boost/asio/thread_pool.hpp>
 
 #include <chrono>
@@ -30,7 +28,6 @@
 #include <optional>
 #include <sstream>
 #include <string>
-#include <thread>
 #include <utility>
 #include <vector>
 
@@ -147,13 +144,5 @@ private:
 
 int main(int, char** argv)
 {
-    asio::io_context io(1); // One thread runs it.
-    auto const work = asio::make_work_guard(io);
-    member self(io, benchmark::member_arguments(argv));
-    std::jthread const orders([&] {
-        for (std::string line; std::getline(std::cin, line);)
-            asio::post(io, [&self, line] { self.obey(line); });
-        std::_Exit(0);
-    });
-    io.run();
+    benchmark::run_member<member>(argv);
 }

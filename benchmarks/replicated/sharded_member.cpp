@@ -15,9 +15,7 @@
 
 #include <boost/asio/co_spawn.hpp>
 #include <boost/asio/detached.hpp>
-#include <boost/asio/executor_work_guard.hpp>
 #include <boost/asio/io_context.hpp>
-#include <boost/asio/post.hpp>
 #include <boost/asio/steady_timer.hpp>
 #include <boost/asio/use_awaitable.hpp>
 
@@ -31,7 +29,6 @@
 #include <optional>
 #include <sstream>
 #include <string>
-#include <thread>
 #include <utility>
 #include <vector>
 
@@ -199,13 +196,5 @@ private:
 
 int main(int, char** argv)
 {
-    asio::io_context io(1); // One thread runs it.
-    auto const work = asio::make_work_guard(io);
-    node self(io, benchmark::member_arguments(argv));
-    std::jthread const orders([&] {
-        for (std::string line; std::getline(std::cin, line);)
-            asio::post(io, [&self, line] { self.obey(line); });
-        std::_Exit(0);
-    });
-    io.run();
+    benchmark::run_member<node>(argv);
 }
