@@ -49,6 +49,7 @@ public:
     {
         add_actions();
         play(100);
+        held_from_ = 0; // A process that is down or ends soon drops what is posted.
         machine_.post([this] { release(); });
         if (run_.drew("disk.capacity") || run_.drew("fill_disk") || !judges_tailer())
             remove_consumer();
