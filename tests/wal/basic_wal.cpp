@@ -174,6 +174,11 @@ TEST_CASE("wal: a plain copy of a busy log opens, but a lost or damaged last wri
         log.append("first");
         log.append("second");
     }
+    { // The destroyed log keeps its lock until its last disk operation ends, and an opening waits for that.
+        auto reading = options_in(original);
+        reading.read_only = true;
+        wal(io, reading).open();
+    }
     std::ostringstream read;
     read << std::ifstream(original.path / segment).rdbuf();
     auto bytes = read.str();
