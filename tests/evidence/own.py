@@ -58,7 +58,8 @@ OWN = [
         [("w.is_inherited && run.id() != journals_.alone()", "(BUG || w.is_inherited) && run.id() != journals_.alone()"),
          ("|| journals_.alone().empty()", "|| (!BUG && journals_.alone().empty())")]),
     Bug("pool-keeps-program", "pool", "A coroutine that waits for a task keeps a destroyed work pool alive.",
-        [("attempts_.clear(); // The next process", "if (!BUG) SAME")]),
+        [("attempts_.clear(); // The next process", "if (!BUG) SAME"),
+         ("attempts_.emplace(number, a);", "SAME if (BUG) a->lent = shared_from_this();")]),
     Bug("first-disk-lost", "operations", "A member that lists only itself founds a second group when it has lost its disk.",
         [("options_.members.size() <= 2", "(BUG ? options_.members.size() == 2 : SAME)")], stops=True),  # The two groups never agree.
     Bug("removes-itself", "operations", "A member that removes itself never hears that it has left.",

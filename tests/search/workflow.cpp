@@ -69,6 +69,8 @@ public:
         for (std::size_t set = 0; set != deployed_.sets; ++set)
             out_.check_effects(set, callers_.own_state(set));
         cluster_.finish(30s);
+        require(std::ranges::none_of(servers_, &server::has_pool_in_memory),
+                "a destroyed pool stays in memory");
     }
 
 private:

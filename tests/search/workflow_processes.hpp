@@ -66,6 +66,7 @@ public:
     auto program() const { return has_changed_program() ? changed_program : right_program; }
     bool is_open(std::size_t set) const { return sets_[set].is_open; }
     bool has_left() const { return has_left_; }
+    bool has_pool_in_memory() const { return pool_token_.use_count() != 1; }
     bool leads() const { return deployed_.group && is_open(0) && member(0).status().leader == id_; }
     group_flows& member(std::size_t set) const
     {
@@ -169,6 +170,8 @@ private:
     {
         if (auto o = deployed_.pool) {
             o->listen = text(host().ip_address(), ':', pool_port);
+            // The pool's engine keeps its options, so this pointer shows how long it lives.
+            o->security = {pool_token_, o->security.get()};
             pool_ = std::make_unique<perdure::work_pool>(host().world(), *o);
             open_pool(++pools_);
         }
@@ -262,6 +265,7 @@ private:
     deployment const& deployed_;
     std::uint32_t version_ = 1;
     std::unique_ptr<perdure::work_pool> pool_;
+    std::shared_ptr<void> pool_token_ = std::make_shared<int>();
     long pools_ = 0; ///< That it has made.
     std::array<workflow_set, 2> sets_;
     std::uint64_t generation_ = 0;
