@@ -86,11 +86,15 @@ private:
         auto const trials = detail::try_snapshots(options, codec, world.blocking_files());
         auto records = options.log;
         records.directory = options.directory + "/log";
+        if (options.lost_ranges) { // As in make_durable_engine.
+            records.mode = perdure::recovery_mode::salvage;
+            records.verify_everything = true;
+        }
         auto const make_records = [world](perdure::wal_options o) {
             return std::unique_ptr<detail::durable_log>(new Log(world, std::move(o)));
         };
         auto const log = std::make_shared<detail::disk_log<detail::any_world>>(
-            world, detail::disk_parts{make_records, std::move(records), nullptr});
+            world, detail::disk_parts{make_records, std::move(records), options.lost_ranges});
         auto const snapshots = [world, codec](perdure::durable_options const& o) {
             return std::unique_ptr<detail::durable_snapshots>(new Snapshots(world, o, codec));
         };
