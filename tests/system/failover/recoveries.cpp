@@ -5,11 +5,11 @@
 // storage process loses power under load, its detector notices, something starts it again, it loads
 // its snapshot, replays its log, is heard, and catches up with what it missed.
 //
-//   failover_recoveries                    200 recoveries, and 50 before them to learn from
+//   failover_recoveries                    200 recoveries, and 100 before them to learn from
 //   failover_recoveries --recoveries 1000 --seed 7
 //
 // The prediction takes the detection from the settings of detector and heartbeats, the decision and
-// the longest log from the configuration, and from the 50: what a replayed command costs, and how long
+// the longest log from the configuration, and from the 100: what a replayed command costs, and how long
 // loading, being heard and catching up take. It knows nothing of the 200. Fails if the two disagree,
 // or if a prediction that forgets a phase agrees as well. Times are the simulated cluster's.
 
@@ -46,6 +46,7 @@ constexpr auto heartbeat_interval = 100ms;
 constexpr auto decision = 200ms;
 constexpr std::uint64_t snapshot_every_bytes = 250'000;
 constexpr std::size_t content_bytes = 2000;
+constexpr std::size_t learnt_from = 100; // With 50, chance hides a phase as short as the replay.
 
 std::string content(std::string const& key, std::uint64_t version)
 {
@@ -297,7 +298,7 @@ bool measure(std::uint64_t seed, std::size_t count)
     using availability::to_text;
     cluster_under_load cluster(seed);
     std::vector<recovery> known;
-    while (known.size() != 50)
+    while (known.size() != learnt_from)
         known.push_back(cluster.lose_power_and_recover());
     double const each = per_command(known);
 
@@ -340,8 +341,8 @@ bool measure(std::uint64_t seed, std::size_t count)
     std::printf("\nDetection, from the settings alone: gap %.3f, as large by chance in %.0f %% of cases\n",
                 by_settings.distance, 100 * by_settings.p_value);
     good = good && by_settings.p_value > 0.001;
-    // Smirnov's test of two samples, since the prediction is made of 50 itself.
-    double const allowed = 1.36 * std::sqrt(1. / 50 + 1. / static_cast<double>(count));
+    // Smirnov's test of two samples, since the prediction is made of a sample itself.
+    double const allowed = 1.36 * std::sqrt(1. / learnt_from + 1. / static_cast<double>(count));
     double const gap = availability::check_prediction(predicted, total).distance;
     std::printf("The whole: gap %.3f; by chance alone it is below %.3f in 19 of 20 cases\n", gap,
                 allowed);
