@@ -278,6 +278,60 @@ TEST_CASE("sharded: a long timeout of calls does not prolong a move to a dead no
     CHECK((f.machines.now() - began) / 1s < 40);
 }
 
+TEST_CASE("sharded: a long timeout of calls does not prolong a hand-over to a dead node")
+{
+    fleet f(16);
+    f.options.patience = 1h;
+    f.found(3);
+    f.start(4);
+    REQUIRE(!f.add(4));
+    // Its link fails just before the first leader of a shard hands over to it.
+    auto& observer = f[1];
+    REQUIRE(f.machines.run_until([&] { return observer.status().nodes[3].copies != 0; }, 1min));
+    f.machines.run_for(GENERATE(range(0, 12)) * 100ms);
+    f.machines.freeze("node4");
+    f.machines.run_for(4s);
+    auto const began = f.machines.now();
+    CHECK(!f.error_of(f[1].async_drain(4)));
+    CHECK((f.machines.now() - began) / 1s < 20);
+}
+
+TEST_CASE("sharded: a short timeout of calls also bounds the last close")
+{
+    fleet f;
+    f.options.patience = 1s;
+    f.found(3);
+    for (member_id id = 1; id <= 3; ++id) {
+        f.machines.run_for(5s);
+        auto const began = f.machines.now();
+        CHECK(!f.error_of(f[id].async_close()));
+        CHECK((f.machines.now() - began) / 1ms < 2000);
+    }
+}
+
+TEST_CASE("sharded: one bad link stops no move, and is named")
+{
+    member_id const other = GENERATE(1U, 2U, 3U);
+    CAPTURE(other);
+    fleet f(16);
+    f.found(5);
+    f.fill(1);
+    f.machines.block("node4", fleet::name(other));
+    f.machines.block(fleet::name(other), "node4");
+    f.machines.run_for(20s);
+    CHECK_THAT(f.problem(4, problem_kind::member_unreachable) +
+                   f.problem(other, problem_kind::member_unreachable),
+               Catch::Contains("gets no answer from") || Catch::Contains("gets no report from"));
+    auto const began = f.machines.now();
+    CHECK(!f.error_of(f[5].async_drain(5)));
+    CHECK((f.machines.now() - began) / 1s < 120);
+    CHECK(f.sum(5) == 40);
+
+    f.machines.heal();
+    f.settle();
+    f.await([&] { return f[4].problems().empty() && f[other].problems().empty(); });
+}
+
 TEST_CASE("sharded: a dead node is drained at once, even while others of its zone are dead")
 {
     fleet f;

@@ -13,6 +13,7 @@
 #include <algorithm>
 #include <cstddef>
 #include <optional>
+#include <tuple>
 
 // The decisions of a node about one of its copies: from the copy's own status, and the map.
 
@@ -91,6 +92,25 @@ inline std::optional<change_request> hand_over_if_unheard(replicated_status cons
             if (is_good_copy(m) && !m.late && is_heard(m.id))
                 return change_request{.what = change_request::kind::hand_over, .who = m.id};
     return std::nullopt;
+}
+
+/// A leader that cannot reach a wanted member, although that runs, can complete no move. So the good
+/// copies lead in turn, and the wanted ones first.
+inline std::optional<change_request>
+hand_over_if_cut_off(replicated_status const& s, mapped_group const& g, shard_map const& map)
+{
+    auto const is_cut_off = [&](member_status const& m) {
+        return !m.reachable && has_node(g.wanted, m.id) && !map.node(m.id)->is_silent;
+    };
+    if (s.leader != s.self || g.is_settled() || std::ranges::none_of(s.members, is_cut_off))
+        return std::nullopt;
+    auto const& next = std::ranges::min(s.members, {}, [&](member_status const& m) {
+        return std::tuple(m.id == s.self || !is_good_copy(m), !has_node(g.wanted, m.id),
+                          m.id < s.self, m.id);
+    });
+    if (next.id == s.self || !is_good_copy(next))
+        return std::nullopt;
+    return change_request{.what = change_request::kind::hand_over, .who = next.id};
 }
 
 /// Whether this node's calls should go to its own copy. One that is about to leave takes none, so

@@ -179,6 +179,15 @@ public:
 
 private:
     static constexpr std::chrono::seconds retry_interval{5};
+    /// The time that a leader has to reach the wanted members.
+    static constexpr std::chrono::seconds turn_time{10};
+
+    /// The timeout of the node's own requests, which it repeats anyway. Moves and a close wait for them.
+    std::chrono::nanoseconds own_patience(std::chrono::nanoseconds election_timeout) const
+    {
+        return (std::min)(options_.patience, std::max<std::chrono::nanoseconds>(
+                                                 std::chrono::seconds(5), 8 * election_timeout));
+    }
 
     /// The first founder of a restored shard must not stand in for its lost directory.
     bool needs_copy(shard_map const& map, mapped_group const& g, group_number n) const
@@ -219,11 +228,14 @@ private:
             return;
         auto request =
             is_current ? next_change(c.status, g, map) : hand_over_if_unheard(c.status, map);
+        if (!request && is_current && world_.now() - c.led_since > turn_time)
+            request = hand_over_if_cut_off(c.status, g, map);
         // The previous leader may still have calls of clients, which its removal would hold up.
         if (!request || (request->what == change_request::kind::remove && has_new_leader(c)))
             return;
         c.change = request->what;
         request->based_on = c.configuration;
+        request->patience = own_patience(c.status.election_timeout);
         auto done = on_loop([this, n](error_code ec) {
             if (auto const at = all_.find(n); at != all_.end())
                 at->second.change.reset();
@@ -265,8 +277,7 @@ private:
             o.storage.on_event = nullptr;
         }
         if (n == map_group) {
-            // The user's types, timeout and pace of snapshots do not apply to the map.
-            o.patience = replicated_options().patience;
+            // The user's types, and the pace of their snapshots, do not apply to the map.
             durable_options own{.snapshot_every_bytes = std::size_t{1} << 20};
             if (o.storage.snapshot_every_bytes != 0)
                 own.snapshot_every_bytes =
@@ -275,6 +286,7 @@ private:
             own.wall_clock = o.storage.wall_clock;
             own.on_health = o.storage.on_health;
             o.storage = std::move(own);
+            o.patience = own_patience(o.consensus.election_timeout);
             o.memory = nullptr; // An overload must not stop the planner.
         }
         return o;

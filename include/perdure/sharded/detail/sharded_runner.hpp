@@ -397,13 +397,17 @@ private:
     // -- problems
 
     /// The map shows some kinds better. After a hand-over, a backup waits for the old leader's lock.
-    static bool concerns_node(health_problem const& p)
+    bool concerns_node(health_problem const& p) const
     {
         using enum problem_kind;
+        bool const has_lasted = p.lasted >= std::chrono::seconds(10);
         if (p.kind == backup_failed && p.cause == errc::locked)
-            return p.lasted >= std::chrono::seconds(10);
-        return p.kind != no_leader && p.kind != member_unreachable && p.kind != not_a_member &&
-               p.kind != unsafe_founder;
+            return has_lasted;
+        if (p.kind == member_unreachable) { // Only the copies know of a bad link between two nodes.
+            auto const* const other = link_.is_current() ? link_.map()->node(p.member) : nullptr;
+            return has_lasted && other && !other->is_silent;
+        }
+        return p.kind != no_leader && p.kind != not_a_member && p.kind != unsafe_founder;
     }
     /// One for each kind, from the first copy that has it.
     std::vector<health_problem> copy_problems() const

@@ -202,7 +202,8 @@ public:
     std::uint64_t change(change_request request, time_point now)
     {
         BOOST_ASSERT(!change_refusal());
-        return changes_.add(std::move(request), now, after(now, options_.patience));
+        auto const deadline = after(now, request.patience.value_or(options_.patience));
+        return changes_.add(std::move(request), now, deadline);
     }
 
     // -- the wall clock, which only idempotency keys need: see group_clock

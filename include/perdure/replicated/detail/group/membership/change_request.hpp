@@ -6,7 +6,9 @@
 
 #include <perdure/replicated/configuration.hpp>
 
+#include <chrono>
 #include <cstdint>
+#include <optional>
 #include <string>
 
 namespace perdure::detail {
@@ -21,6 +23,8 @@ struct change_request {
     std::string address{};                 ///< For `add`.
     /// The index of the only configuration that it may change; 0: any.
     log_index based_on = 0;
+    /// Replaces replicated_options::patience. It is not sent to other members.
+    std::optional<std::chrono::nanoseconds> patience{};
 
     /// A probe removes nobody, so it commits the same configuration again. That is the only entry
     /// without effect.
