@@ -319,12 +319,13 @@ TEST_CASE("sharded: one bad link stops no move, and is named")
     f.machines.block("node4", fleet::name(other));
     f.machines.block(fleet::name(other), "node4");
     f.machines.run_for(20s);
-    CHECK_THAT(f.problem(4, problem_kind::member_unreachable) +
-                   f.problem(other, problem_kind::member_unreachable),
-               Catch::Contains("gets no answer from") || Catch::Contains("gets no report from"));
+    // If the link is the planner's, the other node counts as away until it is replaced.
+    bool const is_planners = !f[5].status().nodes[3].reachable;
+    CHECK_THAT(f.problem(other, problem_kind::member_unreachable),
+               Catch::Contains(is_planners ? "no report from node 4" : "no answer from member 4"));
     auto const began = f.machines.now();
     CHECK(!f.error_of(f[5].async_drain(5)));
-    CHECK((f.machines.now() - began) / 1s < 120);
+    CHECK((f.machines.now() - began) / 1s < (is_planners ? 360 : 60));
     CHECK(f.sum(5) == 40);
 
     f.machines.heal();
