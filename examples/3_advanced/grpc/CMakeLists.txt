@@ -17,6 +17,8 @@ add_library(grpc_messages STATIC ${generated})
 target_compile_features(grpc_messages PUBLIC cxx_std_20)
 target_include_directories(grpc_messages SYSTEM PUBLIC ${PROJECT_BINARY_DIR})
 target_link_libraries(grpc_messages PUBLIC PkgConfig::GRPC)
+# Debian 12's Abseil includes <ciso646>, against which GCC 16 has a #warning.
+target_compile_options(grpc_messages PUBLIC $<$<CXX_COMPILER_ID:GNU>:-Wno-cpp>)
 
 add_executable(grpc_server server.cpp)
 target_link_libraries(grpc_server PRIVATE grpc_messages perdure::compiled_backup perdure::compiled_replicated perdure::snapshot_protobuf)
