@@ -227,6 +227,20 @@ void client_operations(replicated_client<account, long>& client)
     TRY(client.async_query(&account::balance)(token));
 }
 
+// Tries sharded/sharded.hpp
+void sharded_operations(sharded<account, long>& node, sharded_node const& added)
+{
+    TRY(node.async_open(token));
+    TRY(node.async_execute("key", 1L, token));
+    TRY(node.async_execute_once("key", "request", 1L, token));
+    TRY(node.async_query("key", &account::balance)(token));
+    TRY(node.async_query_all(&account::balance)(token));
+    TRY(node.async_add_node(added, token));
+    TRY(node.async_set_weight(2, 1.5, token));
+    TRY(node.async_drain(2, token));
+    TRY(node.async_close(token));
+}
+
 // Tries replicated/peer_link.hpp
 void link_operations(peer_link& link, std::span<std::byte const> message)
 {

@@ -162,7 +162,9 @@ private:
         auto const before = unfinished_;
         machines_.run_for(cell_.of.hour);
         auto const listed = recipe_->problems();
-        auto const cause = given_.keeps_majority() ? cell_.of.cause : "no_leader";
+        auto cause = given_.keeps_majority() ? cell_.of.cause : "no_leader";
+        if (given_.event == routine::outage_at_start && !cell_.of.cause_at_start.empty())
+            cause = cell_.of.cause_at_start;
         require(listed.find(cause) != listed.npos, rule::names_problems,
                 "an outage is not reported as ", cause, ": ", listed);
         if (cell_.of.serves_in_outage && given_.keeps_majority())

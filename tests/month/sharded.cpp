@@ -122,6 +122,8 @@ private:
                                    .shards = 3,
                                    .storage = cell_.storage()};
         o.consensus.bytes_kept = cell_.given.cycle_bytes() / 4; // As with the defaults.
+        if (cell_.given.volume > 0) // The node must choose sizes that fit.
+            o.storage.log.segment_bytes = perdure::wal_options::segments_that_grow;
         auto made = std::make_shared<node>(w, o);
         nodes_[id] = nullptr;
         made->async_open(when_open([this, id, n = made.get()] {
@@ -149,6 +151,7 @@ bool const has_row =
              .cached_per_call = 2 * 3 * 29,
              .noise_cycles = 9, // Each copy has its own cycle.
              .cause = "member_unreachable",
+             .cause_at_start = "a founding waits for node 3",
              .has_group = true,
              .serves_in_outage = true,
              .hides_faults = true,

@@ -86,7 +86,9 @@ class basic_fleet {
 public:
     using hook = std::function<std::shared_ptr<void>(world const&, perdure::sharded_options&)>;
 
-    explicit basic_fleet(std::uint32_t shards = 8, std::uint64_t seed = 1) : machines(seed)
+    explicit basic_fleet(std::uint32_t shards = 8, std::uint64_t seed = 1,
+                         perdure::simulation::options const& surroundings = {})
+        : machines(seed, surroundings)
     {
         options.shards = shards;
     }

@@ -3,50 +3,20 @@
 
 // The options of `storage` hold for each shard, wherever it moves.
 
+#include "booking.hpp"
 #include "fleet.hpp"
 #include <perdure/bytes/codec.hpp>
 #include <perdure/wal/aes_gcm.hpp>
 
-#include <boost/serialization/version.hpp>
-
 #include <cstdint>
 #include <memory>
 #include <string>
-#include <tuple>
-#include <utility>
 
 namespace {
 
 using namespace sharded_tests;
 
-/// Version 0 lacks `refunded`.
-struct booking {
-    booking() = default;
-    booking(std::string t, long u, long r = 0) : tenant(std::move(t)), units(u), refunded(r) {}
-
-    std::string tenant;
-    long units = 0, refunded = 0;
-    void serialize(auto& archive, unsigned version)
-    {
-        archive& tenant& units;
-        if (version >= 1)
-            archive& refunded;
-    }
-};
-
-struct booked_units {
-    long units = 0;
-    long apply(booking const& b) { return units += b.units - b.refunded; }
-    long sum() const { return units; }
-    void serialize(auto& archive, unsigned) { archive& units; }
-
-    static constexpr bool exactly_once = true;
-    static constexpr std::tuple queries{&booked_units::sum};
-};
-
 } // namespace
-
-BOOST_CLASS_VERSION(booking, 1)
 
 TEST_CASE("sharded: the keys of the log encrypt every copy, even one that has moved")
 {
@@ -113,4 +83,20 @@ TEST_CASE("sharded: a new field waits for all copies of its shard")
         for (member_id on = 0; on <= 4; ++on)
             CHECK(!refund(on, shard));
     CHECK(f.sum(4) == 4L * 5 * 40);
+}
+
+TEST_CASE("sharded: small states do not fill a small volume")
+{
+    perdure::simulation::options surroundings;
+    surroundings.disk.capacity = 32 << 20;
+    fleet f(16, 1, surroundings);
+    f.found(3);
+    std::string const customer(50'000, 'c');
+    for (std::uint32_t n = 0; n != 2000; ++n) { // Three times the volume.
+        REQUIRE(!f.run<long>(f[1 + n % 3].async_execute(n, customer, 1)).first);
+        REQUIRE(f.machines.disk("node1").taken() < surroundings.disk.capacity / 2);
+        if (n == 1000)
+            f.machines.restart("node1");
+    }
+    CHECK(f.sum(2) == 2000);
 }

@@ -5,6 +5,7 @@
 #define PERDURE_SHARDED_DETAIL_CHECKED_OPTIONS_HPP
 
 #include <perdure/detail/bad_value.hpp>
+#include <perdure/replicated/memory_budget.hpp>
 #include <perdure/replicated/options.hpp>
 #include <perdure/sharded/detail/node_request.hpp>
 #include <perdure/sharded/detail/shard_map.hpp>
@@ -12,6 +13,9 @@
 
 #include <algorithm>
 #include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <memory>
 #include <stdexcept>
 #include <string>
 #include <vector>
@@ -65,6 +69,21 @@ inline void validate(sharded_options const& o)
     require(o.replace_after >= std::chrono::seconds(1), "replace_after", o.replace_after,
             "at least a second");
     require(o.moves_max != 0, "moves_max", 0, "at least 1");
+}
+
+/** Fills in the sizes that the user has left to perdure, for a log that has so many bytes of space.
+ *
+ *  A full shared log cannot free itself, because even a trim writes. It takes twice the commands in
+ *  memory, and four segments. So these sizes keep it within a third of that space.
+ */
+inline void fit_to_volume(sharded_options& o, std::uint64_t space)
+{
+    using std::uint64_t;
+    if (!o.memory)
+        o.memory = std::make_shared<memory_budget>(
+            static_cast<std::size_t>(std::clamp<uint64_t>(space / 8, 64U << 10, 256U << 20)));
+    if (auto& segment = o.storage.log.segment_bytes; segment == wal_options::segments_that_grow)
+        segment = std::clamp<uint64_t>(space / 32, 64U << 10, segment);
 }
 
 /// The options that all groups of a node have in common. Precondition: it is no client.

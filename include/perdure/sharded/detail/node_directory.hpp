@@ -15,6 +15,7 @@
 #include <perdure/world/detail/small_file.hpp>
 #include <perdure/world/files.hpp>
 
+#include <algorithm>
 #include <charconv>
 #include <cstddef>
 #include <cstdint>
@@ -40,6 +41,7 @@ struct node_directory {
         std::shared_ptr<any_files::file> lock{};
         std::vector<group_number> copies{};
         std::optional<shard_map> map{};
+        std::uint64_t space_for_log = 0; ///< The free bytes, and those of the shared log.
         bool is_restoring = false, is_restored = false;
     };
 
@@ -72,6 +74,10 @@ struct node_directory {
                 remove_tree(files, path + '/' + e.name, ignored);
             else if (e.name == log_name && found.copies.empty())
                 remove(files, path, e.name, 0, ignored);
+        // An unlimited volume reports the largest number.
+        found.space_for_log = (std::min)(files.free_space(path), std::uint64_t{1} << 62);
+        for (auto const& e : files.list(path + '/' + log_name, ignored))
+            found.space_for_log += e.size;
         return found;
     }
 

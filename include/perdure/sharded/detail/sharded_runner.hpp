@@ -12,7 +12,6 @@
 #include <perdure/durable/detail/problem_list.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/any_coordination.hpp>
-#include <perdure/replicated/memory_budget.hpp>
 #include <perdure/sharded/detail/checked_options.hpp>
 #include <perdure/sharded/detail/copy_rules.hpp>
 #include <perdure/sharded/detail/map_keeper.hpp>
@@ -190,6 +189,7 @@ private:
         lock_ = std::move(found.lock);
         if (options_.self != 0) {
             options_.directory = found.path;
+            fit_to_volume(options_, found.space_for_log);
             copies_->begin(found.copies);
         }
         has_shards_ = std::ranges::any_of(found.copies, [](auto n) { return n != map_group; });
@@ -520,8 +520,6 @@ std::shared_ptr<sharded_engine> make_sharded_engine(World const& world, sharded_
                                                     durable_types const& types)
 {
     validate(options);
-    if (!options.memory)
-        options.memory = std::make_shared<memory_budget>(std::size_t{256} << 20);
     auto const made = new_shared<sharded_runner<World>>(world, std::move(options), types);
     made->begin(types);
     return made;
