@@ -332,8 +332,8 @@ TEST_CASE("signals from the test reach handlers, or end the program")
 
 TEST_CASE("a call that is not simulated fails the run by its name, however it was made")
 {
-    CHECK(failure_of([] { ::inotify_init1(0); }) %
-          "with seed 5, 'a' called inotify_init1, which is not");
+    CHECK(failure_of([] { ::inotify_init(); }) %
+          "with seed 5, 'a' called inotify_init, which is not");
     CHECK(failure_of([] {
               long result = SYS_reboot; // Without its magic numbers, Linux would refuse it too.
               asm volatile("syscall" : "+a"(result) : "D"(0), "S"(0) : "rcx", "r11", "memory");

@@ -17,7 +17,7 @@ import tempfile
 WATCHED = "%network,%file,fsync,fdatasync,pwrite64,ftruncate,fallocate,flock,epoll_create1,epoll_wait,poll,timerfd_create,clock_nanosleep"
 # The loader reads libraries, and programs may read the system's files.
 HARMLESS = re.compile(r'execve\(|newfstatat\(\d+, ""|(openat\(.*O_RDONLY|(access|newfstatat|statx|readlink)\()(?!.*O_CREAT)')
-SYSTEM_FILE = re.compile(r'"(/(etc|usr|lib|lib64|proc|sys)/[^"]*|)"')
+SYSTEM_FILE = re.compile(r'"(/(etc|usr|lib|lib64|opt|proc|sys)/[^"]*|)"')
 
 
 def strace_works() -> bool:
