@@ -36,7 +36,7 @@ expected = {
     'perdure_state_command_duration_seconds_count{name="total"}': 5,
     'histogram_quantile(0.5, perdure_log_sync_duration_seconds_bucket{name="events"}) > bool 0': 1,
     'sum(perdure_state_disk_full)': 0,
-    'count(perdure_log_records_total)': 9,  # The four states in the group "shop" share a log.
+    'count(perdure_log_records_total)': 10,  # The four states in the group "shop" share a log, and so do the shards.
     'perdure_primary_standby_following{name="total",standby="2"}': 1,
     'perdure_primary_standby_lag_records{name="total",standby="2"}': 0,
     'perdure_standby_following{name="copy"}': 1,

@@ -10,6 +10,7 @@
 #include <perdure/metrics.hpp>
 #include <perdure/replicated/coordination.hpp>
 #include <perdure/retry/retry.hpp>
+#include <perdure/sharded/sharded.hpp>
 #include <perdure/snapshot/directory_backend.hpp>
 #include <perdure/standby.hpp>
 #include <perdure/transaction.hpp>
@@ -44,6 +45,10 @@ struct counter {
     long value = 0;
     long apply(long const& by) { return value += by; }
     void serialize(auto& archive, unsigned) { archive& value; }
+};
+
+struct shard_counter : counter {
+    static constexpr bool exactly_once = true;
 };
 
 struct account {
@@ -104,6 +109,8 @@ struct process {
     perdure::replicated_transactional<account, long> b{io, alone("b")};
     perdure::transactions money{io, {.directory = "money", .silence_max = 1h}};
     perdure::replicated_transactions shared{io, alone("shared")};
+    perdure::sharded<shard_counter, long> meters{
+        io, {.directory = "meters", .self = 1, .nodes = {{1, "127.0.0.1:0"}}, .shards = 2}};
     perdure::retry bank{io, {.attempts = 3}}, post{io, {}};
     perdure::heartbeats nodes{io,
                               {.node = 1, .peers = {{1, any_port}}, .work = {.hung_after = 1ms}}};
@@ -118,7 +125,7 @@ struct process {
         std::ostringstream out;
         perdure::write_metrics(out, events, total, lead, far, orders, shop, locks, returns, nightly,
                                a, b, money, shared, perdure::with_name("bank", bank), post, nodes,
-                               perdure::availability::live_status{}, more...);
+                               meters, perdure::availability::live_status{}, more...);
         return out.str();
     }
 };
@@ -140,6 +147,7 @@ asio::awaitable<void> open(process& p)
     co_await p.b.async_open();
     co_await p.money.async_open();
     co_await p.shared.async_open();
+    co_await p.meters.async_open();
     p.nodes.open();
     p.stuck.open();
     p.nodes.add_peer({2, p.stuck.local_endpoint()});
@@ -158,6 +166,7 @@ asio::awaitable<void> work(process& p)
     co_await p.total.async_execute(1);
 
     co_await p.shop.async_execute(1);
+    co_await p.meters.async_execute(7, 1L);
     for (std::string const how : {"completes", "fails", "waits", "keeps failing"})
         co_await p.orders.async_start(how, order, how);
     std::string const completes = "completes";
@@ -188,6 +197,7 @@ asio::awaitable<void> close(process& p)
     co_await p.nightly.async_close();
     co_await p.orders.async_close();
     co_await p.shop.async_close();
+    co_await p.meters.async_close();
     co_await p.total.async_close();
     p.nodes.close();
 }
