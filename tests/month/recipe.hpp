@@ -136,10 +136,10 @@ struct row {
     unsigned noise_cycles = 1;      ///< A disk may grow by as many cycle_bytes() by chance.
     std::string_view cause{};       ///< problems() must contain it at the end of an outage.
     std::string_view cause_at_start{}; ///< Replaces `cause` in the column outage_at_start.
-    bool has_group = false;         ///< A new group serves only after all its members have come.
-    bool serves_in_outage = false;  ///< Calls must succeed meanwhile, unless a majority is lost.
-    bool hides_faults = false;      ///< No call may fail, except in a burst or without a majority.
-    std::string_view in_ci{};       ///< The names of the columns that `--brief` runs.
+    bool has_group = false;            ///< A new group serves only after all its members have come.
+    bool serves_in_outage = false;     ///< Calls must succeed meanwhile, unless a majority is lost.
+    bool hides_faults = false; ///< No call may fail, except in a burst or without a majority.
+    std::string_view in_ci{};  ///< The names of the columns that `--brief` runs.
     std::vector<omission> left_out{};
 };
 

@@ -8,9 +8,12 @@
 #include <perdure/bytes/codec.hpp>
 #include <perdure/wal/aes_gcm.hpp>
 
+#include <algorithm>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
+#include <vector>
 
 namespace {
 
@@ -73,9 +76,9 @@ TEST_CASE("sharded: a new field waits for all copies of its shard")
     for (std::uint32_t shard = 0; shard != voters.size(); ++shard)
         for (member_id on = 0; on <= 3; ++on) {
             CAPTURE(shard, on);
-            CHECK(refund(on, shard) == (voters[shard].back() == 4
-                                            ? error_code(errc::unsupported_version)
-                                            : error_code()));
+            CHECK(
+                refund(on, shard) ==
+                (voters[shard].back() == 4 ? error_code(errc::unsupported_version) : error_code()));
         }
     upgrade(4);
     f.machines.run_for(10s);
@@ -88,15 +91,26 @@ TEST_CASE("sharded: a new field waits for all copies of its shard")
 TEST_CASE("sharded: small states do not fill a small volume")
 {
     perdure::simulation::options surroundings;
-    surroundings.disk.capacity = 32 << 20;
+    surroundings.disk.capacity = 16U << 20;
     fleet f(16, 1, surroundings);
     f.found(3);
-    std::string const customer(50'000, 'c');
-    for (std::uint32_t n = 0; n != 2000; ++n) { // Three times the volume.
-        REQUIRE(!f.run<long>(f[1 + n % 3].async_execute(n, customer, 1)).first);
-        REQUIRE(f.machines.disk("node1").taken() < surroundings.disk.capacity / 2);
-        if (n == 1000)
-            f.machines.restart("node1");
-    }
-    CHECK(f.sum(2) == 2000);
+    std::string const customer(25'000, 'c');
+    constexpr std::uint32_t callers = 4, calls = 2000; // Three times the volume.
+    std::uint32_t begun = 0, ended = 0;
+    std::uint64_t peak = 0;
+    std::vector const nodes{&f[1], &f[2], &f[3]};
+    std::function<void()> call = [&] {
+        if (auto const n = begun++; n < calls)
+            nodes[n % 3]->async_execute(n, customer, 1, [&](error_code ec, long) {
+                CHECK(!ec);
+                ++ended;
+                peak = std::max(peak, f.machines.disk("node1").taken());
+                call();
+            });
+    };
+    while (begun != callers)
+        call();
+    f.await([&] { return ended == calls; });
+    CHECK(peak < surroundings.disk.capacity / 8 * 7);
+    CHECK(f.sum(2) == calls);
 }

@@ -74,7 +74,7 @@ inline void validate(sharded_options const& o)
 /** Fills in the sizes that the user has left to perdure, for a log that has so many bytes of space.
  *
  *  A full shared log cannot free itself, because even a trim writes. It takes twice the commands in
- *  memory, and four segments. So these sizes keep it within a third of that space.
+ *  memory and four segments, which is a third of that space here. Heavy load takes more.
  */
 inline void fit_to_volume(sharded_options& o, std::uint64_t space)
 {

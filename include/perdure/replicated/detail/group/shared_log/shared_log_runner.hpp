@@ -600,7 +600,7 @@ private:
 
     void move(position_range range)
     {
-        auto const reached = new_shared<position>();
+        auto const reached = new_shared<position>(range.first - 1);
         scan(
             range.first,
             [this, range, reached](position at, stream_batch const& batch, std::size_t) {
@@ -610,7 +610,9 @@ private:
                         pause_moves();
             },
             [this, range, reached] {
-                return *reached < range.last && !is_scan_in_the_way_ && !index_.is_congested();
+                // A scan holds off trims, and a busy log outruns it. So the next one skips dead records.
+                return *reached < range.last && index_.first_needed() <= *reached + 1 &&
+                       !is_scan_in_the_way_ && !index_.is_congested();
             },
             [this, range](error_code ec) {
                 if (ec)
