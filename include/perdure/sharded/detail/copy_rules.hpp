@@ -104,7 +104,7 @@ hand_over_if_cut_off(replicated_status const& s, mapped_group const& g, shard_ma
     };
     if (s.leader != s.self || g.is_settled() || std::ranges::none_of(s.members, is_cut_off))
         return std::nullopt;
-    auto const& next = std::ranges::min(s.members, {}, [&](member_status const& m) {
+    auto const& next = *std::ranges::min_element(s.members, {}, [&](member_status const& m) {
         return std::tuple(m.id == s.self || !is_good_copy(m), !has_node(g.wanted, m.id),
                           m.id < s.self, m.id);
     });
