@@ -53,8 +53,8 @@ struct sharded_options {
     /// As replicated_options::storage, for each shard. `log` is the log that they share, and
     /// `on_health` gets the changes of the node's problems.
     durable_options storage{};
-    /// The limit for the commands of all shards in memory. The log on disk takes about twice that.
-    /// Empty: 256 MiB, but at most an eighth of the space that the log has at the opening.
+    /// The limit for the commands of all shards in memory. The log takes two to ten times that on
+    /// disk. Empty: 256 MiB, but at most a 32nd of the space that the log has at the opening.
     std::shared_ptr<memory_budget> memory{};
     /// The sharded_status::identity of an existing cluster. With an empty directory, this node then
     /// never founds or joins another. One or two first nodes need it before they are outnumbered.

@@ -317,6 +317,44 @@ TEST_CASE("shared log: idle, closed and unopened streams keep their records, but
     }
 }
 
+TEST_CASE("shared log: a move does not read the records that die meanwhile", "[replicated][sim]")
+{
+    simulation::options o;
+    o.disk.read_min = 20ms;
+    streams s({}, o);
+    auto& slow = s.open("slow");
+    for (int i = 0; i != 200; ++i) {
+        slow.append(1, 1000);
+        s.flush();
+    }
+    auto const first_segment = files_of(s.disk(), "shared/wal-0").begin()->first;
+    while (files_of(s.disk(), first_segment).size() == 1) // Until the move has begun.
+        s.churn(2);
+    slow.log->trim(slow.durable - 1);
+    s.machines.run_for(300ms);
+    CHECK(s.log_bytes() < 80'000);
+}
+
+TEST_CASE("shared log: only a volume that would soon be full slows the members",
+          "[replicated][sim]")
+{
+    bool const is_small = GENERATE(false, true);
+    simulation::options o;
+    o.disk.capacity = is_small ? 4U << 20 : 1U << 30;
+    streams s({}, o);
+    auto& w = s.open("a");
+    auto const began = s.machines.now();
+    for (int i = 0; i != 100; ++i) {
+        w.append(1, 20'000);
+        s.flush();
+    }
+    CHECK(!w.failure);
+    // Half of the small volume takes 4 s times ln 2.
+    auto const took = (s.machines.now() - began) / 1ms;
+    CHECK(took > (is_small ? 2500 : 0));
+    CHECK(took < (is_small ? 5000 : 1000));
+}
+
 TEST_CASE("shared log: a power cut at any point of a move loses nothing", "[replicated][sim]")
 {
     streams s;

@@ -73,15 +73,15 @@ inline void validate(sharded_options const& o)
 
 /** Fills in the sizes that the user has left to perdure, for a log that has so many bytes of space.
  *
- *  A full shared log cannot free itself, because even a trim writes. It takes twice the commands in
- *  memory and four segments, which is a third of that space here. Heavy load takes more.
+ *  A full shared log cannot free itself. Under overload, it takes about ten times the memory budget:
+ *  for two snapshots of each shard, the commands in flight, and as many dead records.
  */
 inline void fit_to_volume(sharded_options& o, std::uint64_t space)
 {
     using std::uint64_t;
     if (!o.memory)
         o.memory = std::make_shared<memory_budget>(
-            static_cast<std::size_t>(std::clamp<uint64_t>(space / 8, 64U << 10, 256U << 20)));
+            static_cast<std::size_t>(std::clamp<uint64_t>(space / 32, 64U << 10, 256U << 20)));
     if (auto& segment = o.storage.log.segment_bytes; segment == wal_options::segments_that_grow)
         segment = std::clamp<uint64_t>(space / 32, 64U << 10, segment);
 }

@@ -19,7 +19,9 @@
 #include <perdure/replicated/detail/group/shared_log/shared_log_format.hpp>
 #include <perdure/replicated/detail/group/shared_log/stream_index.hpp>
 #include <perdure/replicated/detail/group/shared_log/stream_records.hpp>
+#include <perdure/replicated/detail/group/shared_log/write_throttle.hpp>
 #include <perdure/wal/basic_wal.hpp>
+#include <perdure/world/detail/alarm.hpp>
 #include <perdure/world/detail/driver.hpp>
 #include <perdure/world/detail/run_on.hpp>
 
@@ -407,6 +409,7 @@ private:
         if (phase_ == phase::open && !log()->is_full() && index_.take_marks_due(true))
             write_marks();
         auto const was_open = phase_ == phase::open;
+        delay_.cancel();
         is_changing_ = true;
         log()->close(on_loop([this, was_open](error_code ec) {
                          for (auto* const user : waiting_)
@@ -556,7 +559,7 @@ private:
             ec = PERDURE_BROKEN_INVARIANT;
         if (ec)
             return changed(phase::failed, ec);
-        std::vector<stream_id> appended;
+        auto const before = index_.bytes();
         for (; count != 0; --count) {
             auto const a = index_.on_stored();
             auto const owner = owners_.find(a.stream);
@@ -566,17 +569,33 @@ private:
             auto& stored = owner->second->stored;
             if (stored.empty()) {
                 stored.first = a.at;
-                appended.push_back(a.stream);
+                appended_.push_back(a.stream);
             }
             stored.last = a.at + a.count - 1;
         }
-        for (auto const id : appended) // A listener may destroy any member.
+        auto const now = world_.now();
+        if (auto const due = throttle_.on_stored(index_.bytes() - before, now); due <= now)
+            report_appends();
+        else if (!delay_.rings_by(due))
+            delay_.set(due, on_loop([this] { report_appends(); }));
+        if (throttle_.asks_for_space())
+            world_.file_job(
+                [in = log()->directory()](auto& files, error_code&) {
+                    return files.free_space(in);
+                },
+                on_loop([this](error_code, std::uint64_t free) { throttle_.on_measured(free); }));
+        step();
+    }
+
+    void report_appends()
+    {
+        for (auto const id : std::exchange(appended_, {})) // A listener may destroy any member.
             if (auto const owner = owners_.find(id); owner != owners_.end()) {
                 auto const stored = std::exchange(owner->second->stored, {});
-                if (auto const listener = owner->second->listener.lock())
+                auto const listener = owner->second->listener.lock();
+                if (listener && !stored.empty() && !owner->second->failure)
                     listener->written({}, stored.first, static_cast<std::size_t>(stored.count()));
             }
-        step();
     }
 
     // -- freeing space
@@ -668,6 +687,10 @@ private:
     shared_tail_note tail_note_;
     stream_index index_{options_.segment_bytes};
     std::vector<std::byte> encoded_; ///< Keeps its memory from one write to the next.
+
+    write_throttle throttle_{std::max<std::uint64_t>(options_.segment_bytes / 4, 64U << 10)};
+    std::vector<stream_id> appended_; ///< Their owners have yet to hear of log_user::stored.
+    alarm<World> delay_{world_};
 
     std::map<std::string, log_user*> users_; ///< By directory.
     id_map<stream_id, log_user*> owners_;
