@@ -91,26 +91,30 @@ TEST_CASE("sharded: a new field waits for all copies of its shard")
 TEST_CASE("sharded: small states do not fill a small volume")
 {
     perdure::simulation::options surroundings;
-    surroundings.disk.capacity = 16U << 20;
+    surroundings.disk.capacity = 40U << 20; // 100 commands of each shard.
+    surroundings.disk.sync_min = 2ms;
     fleet f(16, 1, surroundings);
     f.found(3);
     std::string const customer(25'000, 'c');
-    constexpr std::uint32_t callers = 4, calls = 2000; // Three times the volume.
-    std::uint32_t begun = 0, ended = 0;
+    constexpr std::uint32_t callers = 128, calls = 2000;
+    std::uint32_t ended = 0;
     std::uint64_t peak = 0;
     std::vector const nodes{&f[1], &f[2], &f[3]};
-    std::function<void()> call = [&] {
-        if (auto const n = begun++; n < calls)
-            nodes[n % 3]->async_execute(n, customer, 1, [&](error_code ec, long) {
+    std::function<void(std::uint32_t)> call = [&](std::uint32_t n) {
+        nodes[n % 3]->async_execute_once(
+            n, std::to_string(n), customer, 1, [&, n](error_code ec, long) {
+                peak = std::max(peak, f.machines.disk("node1").taken());
+                if (ec == errc::overloaded || ec == errc::timed_out)
+                    return f.machines.after(20ms, [&call, n] { call(n); });
                 CHECK(!ec);
                 ++ended;
-                peak = std::max(peak, f.machines.disk("node1").taken());
-                call();
+                if (n + callers < calls)
+                    call(n + callers);
             });
     };
-    while (begun != callers)
-        call();
+    for (std::uint32_t n = 0; n != callers; ++n)
+        call(n);
     f.await([&] { return ended == calls; });
-    CHECK(peak < surroundings.disk.capacity / 8 * 7);
+    CHECK(peak < surroundings.disk.capacity / 4 * 3);
     CHECK(f.sum(2) == calls);
 }
