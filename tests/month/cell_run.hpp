@@ -280,12 +280,11 @@ private:
             return;
         // A spare segment may take a snapshot's space on a tight volume. Commands must go on, and
         // the problem must pass before an alert would fire.
-        bool const is_tight = given_.volume > 0 && given_.volume < 1;
         auto const lacks_space = [&] {
             auto const now = recipe_->problems();
             return now.find("no space") != now.npos && now.find("disk_full") == now.npos;
         };
-        if (is_tight && lacks_space())
+        if (given_.is_tight() && lacks_space())
             require(machines_.run_until([&] { return !lacks_space(); }, 1min), rule::recovers,
                     "the lack of space lasts: ", recipe_->problems());
         auto const listed = recipe_->problems();

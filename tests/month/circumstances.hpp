@@ -40,6 +40,8 @@ struct circumstances {
     unsigned days = 12;
     bool fills_caches = false; ///< Before the last third of the days: see row::cached_per_call.
 
+    /// A tight volume has real sizes, so it is the same for all rows.
+    bool is_tight() const { return volume > 0 && volume < 1; }
     bool keeps_majority() const { return members_away.size() == 1; }
     /// Replaces the 64 MiB of a segment and between snapshots, so that a cycle takes about a day.
     std::uint64_t cycle_bytes() const { return (4 + calls * command_bytes / 4096) * 4096; }

@@ -122,7 +122,7 @@ private:
                                    .shards = 3,
                                    .storage = cell_.storage()};
         o.consensus.bytes_kept = cell_.given.cycle_bytes() / 4; // As with the defaults.
-        if (cell_.given.volume > 0) // The node must choose sizes that fit.
+        if (cell_.given.is_tight()) // The node must choose sizes that fit.
             o.storage.log.segment_bytes = perdure::wal_options::segments_that_grow;
         auto made = std::make_shared<node>(w, o);
         nodes_[id] = nullptr;
@@ -149,6 +149,7 @@ bool const has_row =
              .snapshots_min = 2, // Each shard gets a third of the calls.
              // Shards keep digests as a group does, and the map keeps those of the planner's lease.
              .cached_per_call = 2 * 3 * 29,
+             .volume_cycles = 48,
              .noise_cycles = 9, // Each copy has its own cycle.
              .cause = "member_unreachable",
              .cause_at_start = "a founding waits for node 3",

@@ -47,9 +47,9 @@ simulation::options surroundings(row const& r, circumstances const& given)
     o.network.stream_window = 4 << 20;
     o.network.delay_min = given.round_trip / 2;
     o.disk.sync_min = given.sync;
+    auto const cycles = given.is_tight() ? row().volume_cycles : r.volume_cycles;
     if (given.volume > 0)
-        o.disk.capacity =
-            static_cast<std::uint64_t>(given.volume * r.volume_cycles) * given.cycle_bytes();
+        o.disk.capacity = static_cast<std::uint64_t>(given.volume * cycles) * given.cycle_bytes();
     return o;
 }
 
