@@ -325,7 +325,11 @@ TEST_CASE("sharded: one bad link stops no move, and is named")
                Catch::Contains(is_planners ? "no report from node 4" : "no answer from member 4"));
     auto const began = f.machines.now();
     CHECK(!f.error_of(f[5].async_drain(5)));
-    CHECK((f.machines.now() - began) / 1s < (is_planners ? 360 : 60));
+    // The drain may have made one of the two the planner.
+    auto const nodes = f[5].status().nodes;
+    bool const hears_all = std::ranges::all_of(nodes, &perdure::sharded_node_status::reachable);
+    CAPTURE(hears_all);
+    CHECK((f.machines.now() - began) / 1s < (hears_all ? 60 : 360));
     CHECK(f.sum(5) == 40);
 
     f.machines.heal();

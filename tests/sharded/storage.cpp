@@ -118,3 +118,32 @@ TEST_CASE("sharded: small states do not fill a small volume")
     CHECK(peak < surroundings.disk.capacity / 4 * 3);
     CHECK(f.sum(2) == calls);
 }
+
+TEST_CASE("sharded: a node that opens on a full volume uses the space that returns")
+{
+    perdure::simulation::options surroundings;
+    surroundings.disk.capacity = 64U << 20;
+    fleet f(8, 1, surroundings);
+    f.found(3);
+    f.machines.kill("node1");
+    auto& disk = f.machines.disk("node1");
+    disk.put("filler", std::vector<std::byte>((60U << 20) - disk.taken()));
+    f.machines.restart("node1");
+    f.settle();
+    auto const refusals = [&f] {
+        int ended = 0, refused = 0;
+        for (std::uint32_t n = 0; n != 40; ++n)
+            f[1].async_execute(n, std::string(5000, 'c'), 1, [&](error_code ec, long) {
+                ++ended;
+                refused += ec == errc::overloaded;
+            });
+        f.await([&] { return ended == 40; });
+        return refused;
+    };
+    f.machines.run_for(5s);
+    CHECK(refusals() != 0);
+    error_code ec;
+    perdure::simulation::disk_files(disk).remove("filler", ec);
+    f.machines.run_for(10s);
+    CHECK(refusals() == 0);
+}

@@ -355,6 +355,25 @@ TEST_CASE("shared log: only a volume that would soon be full slows the members",
     CHECK(took < (is_small ? 5000 : 1000));
 }
 
+TEST_CASE("shared log: a delay ends when space returns", "[replicated][sim]")
+{
+    simulation::options o;
+    o.disk.capacity = 4U << 20;
+    streams s({}, o);
+    auto& w = s.open("a");
+    s.disk().put("filler", std::vector<std::byte>(3U << 20));
+    for (int i = 0; i != 3; ++i) { // Each delays the next by more than a second.
+        w.append(1, 200'000);
+        s.flush();
+    }
+    w.append();
+    s.machines.run_for(200ms);
+    REQUIRE(!w.is_idle());
+    replace_files(s.disk(), "filler", {});
+    s.machines.run_for(500ms);
+    CHECK(w.is_idle());
+}
+
 TEST_CASE("shared log: a power cut at any point of a move loses nothing", "[replicated][sim]")
 {
     streams s;

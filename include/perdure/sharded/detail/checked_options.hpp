@@ -5,7 +5,6 @@
 #define PERDURE_SHARDED_DETAIL_CHECKED_OPTIONS_HPP
 
 #include <perdure/detail/bad_value.hpp>
-#include <perdure/replicated/memory_budget.hpp>
 #include <perdure/replicated/options.hpp>
 #include <perdure/sharded/detail/node_request.hpp>
 #include <perdure/sharded/detail/shard_map.hpp>
@@ -15,7 +14,6 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
-#include <memory>
 #include <stdexcept>
 #include <string>
 #include <vector>
@@ -71,19 +69,19 @@ inline void validate(sharded_options const& o)
     require(o.moves_max != 0, "moves_max", 0, "at least 1");
 }
 
-/** Fills in the sizes that the user has left to perdure, for a log that has so many bytes of space.
+/** The default memory budget, if the log has so many bytes of space.
  *
- *  A full shared log cannot free itself. Under overload, it takes about ten times the memory budget:
- *  for two snapshots of each shard, the commands in flight, and as many dead records.
+ *  A full shared log cannot free itself. Under overload, it takes about ten times the budget: for two
+ *  snapshots of each shard, the commands in flight, and as many dead records.
  */
-inline void fit_to_volume(sharded_options& o, std::uint64_t space)
+inline std::size_t budget_for(std::uint64_t space)
 {
-    using std::uint64_t;
-    if (!o.memory)
-        o.memory = std::make_shared<memory_budget>(
-            static_cast<std::size_t>(std::clamp<uint64_t>(space / 32, 64U << 10, 256U << 20)));
-    if (auto& segment = o.storage.log.segment_bytes; segment == wal_options::segments_that_grow)
-        segment = std::clamp<uint64_t>(space / 32, 64U << 10, segment);
+    return static_cast<std::size_t>(std::clamp<std::uint64_t>(space / 32, 64U << 10, 256U << 20));
+}
+/// The default size of its segments, of which it holds four besides.
+inline std::uint64_t segment_bytes_for(std::uint64_t space)
+{
+    return std::clamp<std::uint64_t>(space / 32, 1U << 20, wal_options::segments_that_grow);
 }
 
 /// The options that all groups of a node have in common. Precondition: it is no client.

@@ -51,6 +51,7 @@ struct shard_copy {
     replicated_status status{};                   ///< As of the last step.
     log_index configuration = 0;                  ///< Of that status.
     time_point led_since{};                       ///< By that status's leader.
+    time_point configured_since{};                ///< Of that configuration.
     std::optional<change_request::kind> change{}; ///< In flight.
     bool serves = false;                          ///< See serves_calls.
     bool is_observed = false;
@@ -138,7 +139,10 @@ public:
             auto const leader = std::exchange(c.status, c.engine.group->status()).leader;
             if (leader != c.status.leader)
                 c.led_since = world_.now();
-            c.configuration = c.engine.group->configuration_index();
+            auto const before =
+                std::exchange(c.configuration, c.engine.group->configuration_index());
+            if (before != c.configuration)
+                c.configured_since = world_.now();
             if (g)
                 follow(n, c, *g, *map, is_current);
         }
@@ -185,8 +189,9 @@ private:
     /// The timeout of the node's own requests, which it repeats anyway. Moves and a close wait for them.
     std::chrono::nanoseconds own_patience(std::chrono::nanoseconds election_timeout) const
     {
-        return (std::min)(options_.patience, std::max<std::chrono::nanoseconds>(
-                                                 std::chrono::seconds(5), 8 * election_timeout));
+        using std::chrono::nanoseconds, std::chrono::seconds;
+        return std::clamp<nanoseconds>(options_.patience, seconds(1),
+                                       std::max<nanoseconds>(seconds(5), 8 * election_timeout));
     }
 
     /// The first founder of a restored shard must not stand in for its lost directory.
@@ -228,7 +233,8 @@ private:
             return;
         auto request =
             is_current ? next_change(c.status, g, map) : hand_over_if_unheard(c.status, map);
-        if (!request && is_current && world_.now() - c.led_since > turn_time)
+        if (!request && is_current &&
+            world_.now() - (std::max)(c.led_since, c.configured_since) > turn_time)
             request = hand_over_if_cut_off(c.status, g, map);
         // The previous leader may still have calls of clients, which its removal would hold up.
         if (!request || (request->what == change_request::kind::remove && has_new_leader(c)))

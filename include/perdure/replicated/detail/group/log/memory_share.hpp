@@ -52,6 +52,12 @@ public:
     memory_share& operator=(memory_share const&) = delete;
     ~memory_share() { leave(); }
 
+    /// Changes the limit of a budget. Its groups follow with their next commands.
+    static void set_limit(memory_budget& budget, std::size_t bytes) noexcept
+    {
+        budget.limit_ = bytes;
+    }
+
     /// Counts a new command, unless it must be refused. A group without a quorum may fill the
     /// budget, so each group may have one command in any case.
     bool admits(std::size_t bytes)

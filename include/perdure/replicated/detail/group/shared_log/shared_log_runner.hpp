@@ -573,22 +573,25 @@ private:
             }
             stored.last = a.at + a.count - 1;
         }
-        auto const now = world_.now();
-        if (auto const due = throttle_.on_stored(index_.bytes() - before, now); due <= now)
-            report_appends();
-        else if (!delay_.rings_by(due))
-            delay_.set(due, on_loop([this] { report_appends(); }));
-        if (throttle_.asks_for_space())
-            world_.file_job(
-                [in = log()->directory()](auto& files, error_code&) {
-                    return files.free_space(in);
-                },
-                on_loop([this](error_code, std::uint64_t free) { throttle_.on_measured(free); }));
+        throttle_.on_stored(index_.bytes() - before, world_.now());
+        report_appends();
         step();
     }
 
     void report_appends()
     {
+        auto const later = throttle_.delay(world_.now());
+        if (throttle_.asks_for_space())
+            world_.file_job([in = log()->directory()](auto& files,
+                                                      error_code&) { return files.free_space(in); },
+                            on_loop([this](error_code, std::uint64_t free) {
+                                throttle_.on_measured(free, world_.now());
+                            }));
+        if (later) {
+            if (!delay_.rings_by(*later))
+                delay_.set(*later, on_loop([this] { report_appends(); }));
+            return;
+        }
         for (auto const id : std::exchange(appended_, {})) // A listener may destroy any member.
             if (auto const owner = owners_.find(id); owner != owners_.end()) {
                 auto const stored = std::exchange(owner->second->stored, {});

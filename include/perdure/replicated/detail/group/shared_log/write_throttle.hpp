@@ -9,6 +9,8 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
+#include <optional>
+#include <utility>
 
 namespace perdure::detail {
 
@@ -16,51 +18,72 @@ namespace perdure::detail {
  *
  * A full shared log cannot free itself, because snapshots, moves and trims all write. They need time
  * before that. So members hear of their writes late if these would fill the free space within
- * `fill_time`. Each delay is bounded, so a volume that stays small is only a slow disk to them.
+ * `fill_time`. No delay is longer than that, so a volume that stays small is only a slow disk to them.
  */
 class write_throttle {
 public:
-    /// @param interval  the bytes after which the free space is measured again
-    explicit write_throttle(std::uint64_t interval) : interval_(interval) {}
+    /// @param step  It measures the free space after so many bytes. So many also count as free in any
+    ///              case, because the log has allocated the rest of its segment.
+    explicit write_throttle(std::uint64_t step) : step_(step) {}
 
-    /// The log has stored so many more bytes. @returns when its members may hear of them.
-    time_point on_stored(std::uint64_t bytes, time_point now)
+    /// The log has stored so many more bytes. They delay the later ones.
+    void on_stored(std::uint64_t bytes, time_point now)
     {
         unmeasured_ += bytes;
-        free_ -= (std::min)(free_ - 1, bytes);
-        std::chrono::duration<double> const cost =
-            fill_time * (static_cast<double>(bytes) / static_cast<double>(free_));
-        auto const due = (std::max)(ready_at_, now);
-        ready_at_ = (std::min)(
-            now + delay_max, due + std::chrono::duration_cast<std::chrono::nanoseconds>(
-                                       (std::min<std::chrono::duration<double>>)(cost, delay_max)));
-        is_delaying_ = due != now;
-        return due;
+        free_ -= (std::min)(free_ - step_, bytes);
+        due_ = due_.value_or(ready_at_);
+        auto const share = (std::min)(static_cast<double>(bytes) / static_cast<double>(free_), 1.0);
+        ready_at_ =
+            (std::min)((std::max)(ready_at_, now) + scaled(fill_time, share), now + fill_time);
     }
 
-    /// Whether the caller must measure now, for on_measured(). A trim may have ended the need for a delay.
+    /// When to ask again; nothing if the members may hear of all writes now.
+    std::optional<time_point> delay(time_point now)
+    {
+        if (due_ <= now)
+            due_.reset();
+        return due_ ? std::optional((std::min)(*due_, now + check_interval)) : std::nullopt;
+    }
+
+    /// Whether the caller must measure now, for on_measured(). During a delay, space may return.
     bool asks_for_space() noexcept
     {
-        if (is_measuring_ || (unmeasured_ < interval_ && !is_delaying_))
+        if (is_measuring_ || (unmeasured_ < step_ && !due_))
             return false;
         unmeasured_ = 0;
         return is_measuring_ = true;
     }
-    void on_measured(std::uint64_t free) noexcept
+    void on_measured(std::uint64_t free, time_point now)
     {
         is_measuring_ = false;
-        free_ = (std::max<std::uint64_t>)(free, 1);
+        auto const before = std::exchange(free_, (std::max)(free, step_));
+        auto const shorten = [&](time_point& at) {
+            if (at > now && free_ > before)
+                at = now +
+                     scaled(at - now, static_cast<double>(before) / static_cast<double>(free_));
+        };
+        shorten(ready_at_);
+        if (due_)
+            shorten(*due_);
     }
 
 private:
-    static constexpr std::chrono::seconds fill_time{4};
-    static constexpr std::chrono::nanoseconds delay_max = std::chrono::seconds(4);
+    using duration = std::chrono::nanoseconds;
 
-    std::uint64_t interval_;
-    std::uint64_t free_ = ~std::uint64_t{0}; ///< An estimate; at least 1.
+    static constexpr std::chrono::seconds fill_time{4};
+    static constexpr std::chrono::milliseconds check_interval{100};
+
+    static duration scaled(duration d, double factor)
+    {
+        return std::chrono::duration_cast<duration>(d * factor);
+    }
+
+    std::uint64_t step_;
+    std::uint64_t free_ = ~std::uint64_t{0}; ///< An estimate; at least step_.
     std::uint64_t unmeasured_ = 0;
-    time_point ready_at_ = (time_point::min)(); ///< The earlier writes are paid for then.
-    bool is_delaying_ = false, is_measuring_ = false;
+    time_point ready_at_ = (time_point::min)(); ///< The earlier writes delay the next until then.
+    std::optional<time_point> due_;             ///< Of the oldest write that is delayed.
+    bool is_measuring_ = false;
 };
 
 } // namespace perdure::detail
