@@ -72,6 +72,11 @@ add_test(NAME headers/metrics_alone COMMAND ${CMAKE_CXX_COMPILER} -std=c++20 -fs
   -include perdure/metrics.hpp -x c++ /dev/null)
 set_tests_properties(headers/metrics_alone PROPERTIES LABELS compiler TIMEOUT 300)
 
+# CMake gives users the GNU dialect, in which Boost and the standard library both describe __float128.
+add_test(NAME headers/gnu_dialect COMMAND ${CMAKE_CXX_COMPILER} -std=gnu++20 -fsyntax-only -I ${PROJECT_SOURCE_DIR}/include
+  -include perdure/availability/structure/cut_sets.hpp -x c++ /dev/null)
+set_tests_properties(headers/gnu_dialect PROPERTIES LABELS compiler TIMEOUT 300)
+
 # What a beginner forgets is said in words, before anything else.
 file(CONFIGURE OUTPUT old/boost/version.hpp CONTENT "#define BOOST_VERSION 107400\n" @ONLY)
 add_test(NAME headers/needs_cxx20 COMMAND ${CMAKE_CXX_COMPILER} -std=c++17 -fsyntax-only -x c++

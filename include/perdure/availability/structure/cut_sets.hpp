@@ -7,8 +7,7 @@
 #include <perdure/availability/structure/detail/extract_sets.hpp>
 #include <perdure/availability/structure/detail/set_sums.hpp>
 #include <perdure/availability/structure/diagram.hpp>
-
-#include <boost/multiprecision/cpp_int.hpp>
+#include <perdure/detail/cpp_int.hpp>
 
 #include <algorithm>
 #include <cmath>

@@ -7,7 +7,7 @@
 #include <perdure/detector/detail/fetch_ahead.hpp>
 
 #if !defined(__SIZEOF_INT128__)
-#include <boost/multiprecision/cpp_int.hpp>
+#include <perdure/detail/cpp_int.hpp>
 #endif
 
 #include <algorithm>
