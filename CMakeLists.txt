@@ -1,10 +1,9 @@
-# Consumers need CMake 3.16; the tests, examples and benchmarks need 3.25.
-cmake_minimum_required(VERSION 3.16...4.4)
+cmake_minimum_required(VERSION 4.4)
 
 # No language: installing headers needs no compiler.
 project(perdure
-  VERSION 0.8.0
-  DESCRIPTION "Header-only C++20 fault tolerance: detect, recover, avoid, agree, calculate"
+  VERSION 0.9.0
+  DESCRIPTION "Header-only C++23 fault tolerance: detect, recover, avoid, agree, calculate"
   LANGUAGES NONE)
 
 if(CMAKE_SOURCE_DIR STREQUAL PROJECT_SOURCE_DIR)
@@ -20,7 +19,6 @@ option(PERDURE_BUILD_BENCHMARKS "Build the benchmarks" OFF)
 option(PERDURE_BUILD_FUZZERS "Build the fuzzers (needs Clang)" OFF)
 option(PERDURE_INSTALL "Install the headers, the CMake package and the tools that are built" ${PERDURE_IS_TOP_LEVEL})
 option(PERDURE_SANITIZE_ALL "With PERDURE_SANITIZER=address also the tests that are pure arithmetic" OFF)
-option(PERDURE_NO_GCC12_WARNING "Do not warn that GCC 12 destroys some temporaries in co_await expressions twice" OFF)
 set(PERDURE_SANITIZER "" CACHE STRING "address (with undefined), thread, or empty")
 
 include(cmake/parts.cmake)
@@ -79,5 +77,3 @@ endif()
 if(PERDURE_BUILD_FUZZERS AND NOT PERDURE_BUILD_TESTS)
   add_subdirectory(tests/fuzz)
 endif()
-
-include(cmake/perdure-gcc12.cmake) # Last, because the compiler is not known earlier.

@@ -58,7 +58,7 @@ class PerdureConan(ConanFile):
     def _check_standard(self):
         """Conan's default profile says C++17. That suffices to package headers, and a consumer's target may ask for more."""
         if self.settings.get_safe("compiler.cppstd") and not build.valid_min_cppstd(self, 20):
-            self.output.warning("perdure needs C++20; set compiler.cppstd=20, or cxx_std_20 on your targets")
+            self.output.warning("perdure needs C++20; set compiler.cppstd=20, or cxx_std_23 on your targets")
     # end of clone
 
     @property

@@ -22,10 +22,10 @@ PLAIN = "a plain Asio program, without a precompiled header"
 EDITS = 3
 MORE_TARGETS = f"""
 add_executable(plain plain.cpp)
-target_compile_features(plain PRIVATE cxx_std_20)
+target_compile_features(plain PRIVATE cxx_std_23)
 target_link_libraries(plain PRIVATE Boost::serialization Threads::Threads)
 add_executable(plain_precompiled plain.cpp)
-target_compile_features(plain_precompiled PRIVATE cxx_std_20)
+target_compile_features(plain_precompiled PRIVATE cxx_std_23)
 target_link_libraries(plain_precompiled PRIVATE Boost::serialization Threads::Threads)
 target_precompile_headers(plain_precompiled PRIVATE <boost/archive/binary_iarchive.hpp> <boost/archive/binary_oarchive.hpp> ${{common_headers}})
 add_executable(counter "{ROOT}/examples/1_tutorial/counter.cpp")
@@ -105,7 +105,7 @@ def measure_components(compiler: str) -> dict[str, list[float]]:
     sources |= {f"`{name}.cpp`": f"examples/1_tutorial/{name}.cpp" for name in ("detector", "snapshot", "wal")}
     samples: dict[str, list[float]] = defaultdict(list)
     for title, source in [*sources.items()] * EDITS:
-        samples[title].append(run(compiler, "-std=c++20", "-Iinclude", "-c", source, "-o", os.devnull))
+        samples[title].append(run(compiler, "-std=c++23", "-Iinclude", "-c", source, "-o", os.devnull))
         print(f"{title}: {samples[title][-1]:.1f} s", file=sys.stderr)
     return samples
 

@@ -1,10 +1,5 @@
 # What only our own tests, examples and benchmarks use. Nothing here reaches a consumer.
-# The headers promise C++20, so the other compilers check that standard, and GCC 16 checks the newest.
-if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 16)
-  set(CMAKE_CXX_STANDARD 23)
-else()
-  set(CMAKE_CXX_STANDARD 20)
-endif()
+set(CMAKE_CXX_STANDARD 23)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
 set(CMAKE_CXX_SCAN_FOR_MODULES OFF) # There are none, and newer CMakes would read every file twice.
@@ -55,10 +50,6 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
 endif()
 if(CMAKE_CXX_COMPILER_ID MATCHES "Clang")
   target_compile_options(perdure_develop INTERFACE -Wno-sign-conversion) # GCC's -Wconversion has no such part in C++.
-endif()
-if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang" AND CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 17)
-  # GCC 12's std::stable_sort uses what its own headers call deprecated.
-  target_compile_options(perdure_develop INTERFACE -Wno-deprecated-declarations)
 endif()
 # Costly assertions run too, unless NDEBUG switches all assertions off.
 target_compile_definitions(perdure_develop INTERFACE PERDURE_COSTLY_ASSERTIONS)

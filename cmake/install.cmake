@@ -105,6 +105,5 @@ install(FILES
   ${PROJECT_BINARY_DIR}/package/perdure-config-version.cmake
   ${CMAKE_CURRENT_LIST_DIR}/perdure-dependencies.cmake
   ${CMAKE_CURRENT_LIST_DIR}/perdure-compiled.cmake
-  ${CMAKE_CURRENT_LIST_DIR}/perdure-gcc12.cmake
   ${CMAKE_CURRENT_LIST_DIR}/perdure.cpp
   DESTINATION ${perdure_package_dir})

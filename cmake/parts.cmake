@@ -19,7 +19,7 @@ function(perdure_part name)
   add_library(perdure_${name} INTERFACE)
   add_library(perdure::${name} ALIAS perdure_${name})
   set_target_properties(perdure_${name} PROPERTIES EXPORT_NAME ${name})
-  target_compile_features(perdure_${name} INTERFACE cxx_std_20)
+  target_compile_features(perdure_${name} INTERFACE cxx_std_23)
   target_include_directories(perdure_${name} INTERFACE
     $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/include> $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>)
   if(NOT PERDURE_IS_TOP_LEVEL) # As in the installed package, another project's warnings do not apply to our headers.

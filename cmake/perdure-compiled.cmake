@@ -38,7 +38,7 @@ function(perdure_compiled_part engine part)
       set_target_properties(${name} PROPERTIES POSITION_INDEPENDENT_CODE ON)
     endif()
     set_target_properties(${name} PROPERTIES OPTIMIZE_DEPENDENCIES ON) # Otherwise Make builds one library after the other.
-    target_compile_features(${name} PUBLIC cxx_std_20) # Conan's targets do not ask for it.
+    target_compile_features(${name} PUBLIC cxx_std_23) # Conan's targets do not ask for it.
     target_compile_definitions(${name} PUBLIC PERDURE_SEPARATE_COMPILATION)
     list(TRANSFORM ARGN PREPEND perdure::compiled_ OUTPUT_VARIABLE below)
     target_link_libraries(${name} PUBLIC ${below} perdure::${part})

@@ -44,7 +44,7 @@ run_cache() {
     if [[ ! -x $program || -n $(find include "$source" -newer "$program" -print -quit) ]]; then
         say "building $source: about a minute"
         mkdir -p "$build"
-        with_clock "${CXX:-g++}" -std=c++20 -I include "${boost_flags[@]}" "$source" -o "$program" -lboost_serialization -pthread || exit 3
+        with_clock "${CXX:-g++}" -std=c++23 -I include "${boost_flags[@]}" "$source" -o "$program" -lboost_serialization -pthread || exit 3
     fi
     say "running it"
     exec "$program"

@@ -14,7 +14,6 @@ claims() {
 documents quick | licences, guards, includes, links and quoted code | python3 tests/tidy/tidy.py
 documents quick | the Conan recipe and the vcpkg port are ready for their registries | packaging/check.py
 documents quick | the site has no broken link, the reference no warning, and no public name lacks a comment | scripts/site.sh
-packages quick | users' projects build with CMake 3.16 | tests/packages/oldest_cmake.sh
 packages quick | users' projects build by every other way, including vcpkg and Conan | tests/full.sh packages
 macos quick | the headers compile for macOS, and the counter links | tests/macos.sh
 headers quick | what each header costs a compiler | python3 tests/headers/cost.py

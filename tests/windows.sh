@@ -49,7 +49,7 @@ mkdir -p "$build/include"
 ln -sfn "$boost_include/boost" /usr/include/{catch2,xxhash.h} "$build/include"
 export WINEPREFIX=$PWD/$build/wine WINEDEBUG=-all,err+all
 trap 'wineserver -k 2>/dev/null || true' EXIT
-export compile="ccache x86_64-w64-mingw32-g++-posix -std=c++20 -isystem $build/include -Iinclude -Itests -I. -Ibenchmarks
+export compile="ccache x86_64-w64-mingw32-g++-posix -std=c++23 -isystem $build/include -Iinclude -Itests -I. -Ibenchmarks
     -D_WIN32_WINNT=0x0A00 -DBOOST_ASIO_NO_DEPRECATED -DBOOST_ASIO_DISABLE_BOOST_DATE_TIME -DXXH_NO_INLINE_HINTS=1
     -DPERDURE_TEST_DATA=\"tests/data\" -Wall -Wextra -Wno-subobject-linkage -Wa,-mbig-obj"
 

@@ -20,7 +20,7 @@ need scram scram
 install_needed
 
 cmake -S . -B "$build" -G Ninja -DCMAKE_BUILD_TYPE=Release -DCMAKE_CXX_FLAGS_RELEASE="-O2 -DNDEBUG" \
-    -DPERDURE_BUILD_BENCHMARKS=ON -DPERDURE_NO_GCC12_WARNING=ON >/dev/null
+    -DPERDURE_BUILD_BENCHMARKS=ON >/dev/null
 
 # build_go <directory> <program>
 build_go() {

@@ -154,7 +154,7 @@ inline double compile_seconds(std::string const& lines)
     namespace fs = std::filesystem;
     auto const file = fs::temp_directory_path() / ("perdure_include_" + std::to_string(getpid()) + ".cpp");
     std::ofstream(file) << lines;
-    auto const command = std::string(PERDURE_BENCHMARK_COMPILER) + " -std=c++20 -O2 -I '" +
+    auto const command = std::string(PERDURE_BENCHMARK_COMPILER) + " -std=c++23 -O2 -I '" +
                          PERDURE_BENCHMARK_INCLUDE + "' -c -o /dev/null '" + file.string() + "'";
     auto const used = [] {
         rusage r;

@@ -27,7 +27,7 @@ def build(version: str, programs: pathlib.Path) -> None:
     with tempfile.TemporaryDirectory() as directory:
         archive = subprocess.run(["git", "archive", commit, "include", SOURCE], stdout=subprocess.PIPE, check=True).stdout
         subprocess.run(["tar", "x"], input=archive, cwd=directory, check=True)
-        subprocess.run([os.environ.get("CXX", "c++"), "-std=c++20", "-O2", "-DNDEBUG", "-Iinclude", SOURCE, "-o", program,
+        subprocess.run([os.environ.get("CXX", "c++"), "-std=c++23", "-O2", "-DNDEBUG", "-Iinclude", SOURCE, "-o", program,
                         "-lboost_serialization", "-lssl", "-lcrypto", "-pthread"], cwd=directory, check=True)
 
 

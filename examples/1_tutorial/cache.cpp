@@ -11,7 +11,7 @@
  * Each value has one copy, and never changes. So only a key's owner serves it; the others answer "moved NODE" or "down NODE". A node
  * that took over would not know the owner's values. For keys that must stay available, or survive a lost disk, use perdure::replicated.
  *
- *   g++ -std=c++20 -I include examples/1_tutorial/cache.cpp -o cache -lboost_serialization -pthread
+ *   g++ -std=c++23 -I include examples/1_tutorial/cache.cpp -o cache -lboost_serialization -pthread
  */
 
 #include <perdure/availability/composition.hpp>

@@ -3,8 +3,8 @@
 
 /* Tests the unchanged server of tickets.cpp against power cuts. Arguments go to the server.
  *
- *   g++ -std=c++20 -g -Dmain=tickets_main -c tickets.cpp
- *   g++ -std=c++20 -g tickets_test.cpp tickets.o -o tickets_test
+ *   g++ -std=c++23 -g -Dmain=tickets_main -c tickets.cpp
+ *   g++ -std=c++23 -g tickets_test.cpp tickets.o -o tickets_test
  *   ./tickets_test           finds a ticket that was given twice
  *   ./tickets_test --sync    finds nothing
  */

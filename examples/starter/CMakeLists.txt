@@ -1,7 +1,7 @@
 # Install perdure, copy this directory, and run:
 #
 #   cmake -B build -G Ninja && cmake --build build && ctest --test-dir build
-cmake_minimum_required(VERSION 3.20)
+cmake_minimum_required(VERSION 4.4)
 project(starter LANGUAGES CXX)
 
 find_package(perdure 0.7 REQUIRED COMPONENTS durable replicated)

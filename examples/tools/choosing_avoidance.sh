@@ -22,5 +22,5 @@ need_boost
 if (( ${#perdure_packages[@]} )); then refresh_package_lists; fi
 install_needed
 mkdir -p build
-g++ -std=c++20 -O1 -I include "examples/tools/$program.cpp" -o "build/$program" "${libraries[@]}"
+g++ -std=c++23 -O1 -I include "examples/tools/$program.cpp" -o "build/$program" "${libraries[@]}"
 exec "build/$program" "$@"

@@ -4,18 +4,28 @@
 #ifndef PERDURE_CONFIG_HPP
 #define PERDURE_CONFIG_HPP
 
-// Said before pages of other errors. By default, Visual C++ reports its standard only in _MSVC_LANG.
-#if __cplusplus < 202002L && !(defined(_MSVC_LANG) && _MSVC_LANG >= 202002L)
-#error "perdure needs C++20: compile with -std=c++20 or newer"
-#endif
+// Every public header reaches this file before any code. Each message is the name of a missing
+// file, because that stops a compiler at once, and #error would be followed by pages of others.
 
-#if !defined(__cpp_exceptions)
-#error "perdure needs exceptions, as Boost.Asio's coroutines do: compile without -fno-exceptions"
+#include <version>
+
+// clang-format off
+#if defined(__clang__) && __clang_major__ < 22
+#include <perdure needs Clang 22 or GCC 16, or a newer version>
+#elif defined(__GNUC__) && !defined(__clang__) && __GNUC__ < 16
+#include <perdure needs GCC 16 or Clang 22, or a newer version>
+#elif __cplusplus <= 202002L && !(defined(_MSVC_LANG) && _MSVC_LANG > 202002L)
+#include <perdure needs C++23: compile with -std=c++23>
+#elif !defined(__cpp_lib_flat_set)
+#include <perdure needs the C++ library of GCC 16 or Clang 22: pass --gcc-install-dir or -stdlib=libc++>
+#elif !defined(__cpp_exceptions)
+#include <perdure needs exceptions: compile without -fno-exceptions>
 #endif
+// clang-format on
 
 /// The version of these headers, for programs that print it; nothing in the library depends on it.
 #define PERDURE_VERSION_MAJOR 0
-#define PERDURE_VERSION_MINOR 8
+#define PERDURE_VERSION_MINOR 9
 #define PERDURE_VERSION_PATCH 0
 
 // What is no template is compiled by every file that uses it, or once for all of them if the program defines

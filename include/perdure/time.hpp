@@ -4,6 +4,8 @@
 #ifndef PERDURE_TIME_HPP
 #define PERDURE_TIME_HPP
 
+#include <perdure/config.hpp>
+
 #include <chrono>
 
 namespace perdure {

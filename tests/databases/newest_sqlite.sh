@@ -25,6 +25,6 @@ fi
 grep -q "define SQLITE_VERSION *\"$sqlite\"" "$work/sqlite3.h"
 
 printf '#include "%s.cpp"\n' support/main databases/{sqlite,connections,equal_rows} >"$work/tests.cpp"
-"${CXX:-c++}" -std=c++20 -Iinclude -Itests -I. -isystem "$work" -DPERDURE_TEST_DATA='"tests/data"' \
+"${CXX:-c++}" -std=c++23 -Iinclude -Itests -I. -isystem "$work" -DPERDURE_TEST_DATA='"tests/data"' \
     "$work/tests.cpp" "$work/sqlite3.o" -lboost_serialization -pthread -ldl -o "$work/tests"
 "$work/tests" "$@"

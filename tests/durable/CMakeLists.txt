@@ -29,7 +29,7 @@ perdure_test(consumer_kills.cpp PARTS durable LABELS asio)
 
 # What must not compile, and the first error that says why.
 function(perdure_refused name message)
-  add_test(NAME durable/refused_${name} COMMAND ${CMAKE_CXX_COMPILER} -std=c++20 -fsyntax-only -Wfatal-errors
+  add_test(NAME durable/refused_${name} COMMAND ${CMAKE_CXX_COMPILER} -std=c++23 -fsyntax-only -Wfatal-errors
     -I${PROJECT_SOURCE_DIR}/include ${CMAKE_CURRENT_SOURCE_DIR}/refused/${name}.cpp)
   set_tests_properties(durable/refused_${name} PROPERTIES LABELS compiler TIMEOUT 300 PASS_REGULAR_EXPRESSION "${message}")
 endfunction()

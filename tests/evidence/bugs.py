@@ -91,7 +91,7 @@ def build(searches: set[str], jobs: int) -> None:
     # Without assertions: the checks of a search must find a bug, not a precondition that an edit happens to break.
     rules = [
         "rule compile",
-        f"  command = ccache {os.environ.get('CXX', 'g++')} -std=c++20 -w -DNDEBUG -DPERDURE_SEPARATE_COMPILATION $level -DXXH_NO_INLINE_HINTS=1"
+        f"  command = ccache {os.environ.get('CXX', 'g++')} -std=c++23 -w -DNDEBUG -DPERDURE_SEPARATE_COMPILATION $level -DXXH_NO_INLINE_HINTS=1"
         " -DBOOST_ASIO_NO_DEPRECATED -DBOOST_ASIO_DISABLE_BOOST_DATE_TIME -Iinclude -I../../tests -I../.."
         " -include ../../tests/evidence/planted.hpp -MD -MF $out.d -c $in -o $out",
         "  depfile = $out.d", "  deps = gcc", "  description = compiling $out",

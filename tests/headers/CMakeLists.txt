@@ -63,17 +63,17 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_FLAGS_RELEASE MATCHES "-Og
 endif()
 
 # The kernel's header clashes with <netinet/tcp.h>, which Asio's sockets need, but files do not.
-add_test(NAME headers/beside_linux_tcp COMMAND ${CMAKE_CXX_COMPILER} -std=c++20 -fsyntax-only -I ${PROJECT_SOURCE_DIR}/include
+add_test(NAME headers/beside_linux_tcp COMMAND ${CMAKE_CXX_COMPILER} -std=c++23 -fsyntax-only -I ${PROJECT_SOURCE_DIR}/include
   -include linux/tcp.h -include perdure/world/posix_files.hpp -include perdure/snapshot/detail/store/catalogue.hpp -x c++ /dev/null)
 set_tests_properties(headers/beside_linux_tcp PROPERTIES LABELS compiler TIMEOUT 300)
 
 # The metrics name every part, but include none. Other tests include the parts first, which hides a missing declaration.
-add_test(NAME headers/metrics_alone COMMAND ${CMAKE_CXX_COMPILER} -std=c++20 -fsyntax-only -I ${PROJECT_SOURCE_DIR}/include
+add_test(NAME headers/metrics_alone COMMAND ${CMAKE_CXX_COMPILER} -std=c++23 -fsyntax-only -I ${PROJECT_SOURCE_DIR}/include
   -include perdure/metrics.hpp -x c++ /dev/null)
 set_tests_properties(headers/metrics_alone PROPERTIES LABELS compiler TIMEOUT 300)
 
 # CMake gives users the GNU dialect, in which Boost and the standard library both describe __float128.
-add_test(NAME headers/gnu_dialect COMMAND ${CMAKE_CXX_COMPILER} -std=gnu++20 -fsyntax-only -I ${PROJECT_SOURCE_DIR}/include
+add_test(NAME headers/gnu_dialect COMMAND ${CMAKE_CXX_COMPILER} -std=gnu++23 -fsyntax-only -I ${PROJECT_SOURCE_DIR}/include
   -include perdure/availability/structure/cut_sets.hpp -x c++ /dev/null)
 set_tests_properties(headers/gnu_dialect PROPERTIES LABELS compiler TIMEOUT 300)
 
@@ -82,6 +82,6 @@ file(CONFIGURE OUTPUT old/boost/version.hpp CONTENT "#define BOOST_VERSION 10740
 add_test(NAME headers/needs_cxx20 COMMAND ${CMAKE_CXX_COMPILER} -std=c++17 -fsyntax-only -x c++
   ${PROJECT_SOURCE_DIR}/include/perdure/config.hpp)
 set_tests_properties(headers/needs_cxx20 PROPERTIES LABELS headers PASS_REGULAR_EXPRESSION "perdure needs C..20")
-add_test(NAME headers/needs_boost COMMAND ${CMAKE_CXX_COMPILER} -std=c++20 -E -I ${CMAKE_CURRENT_BINARY_DIR}/old
+add_test(NAME headers/needs_boost COMMAND ${CMAKE_CXX_COMPILER} -std=c++23 -E -I ${CMAKE_CURRENT_BINARY_DIR}/old
   -I ${PROJECT_SOURCE_DIR}/include -x c++ ${PROJECT_SOURCE_DIR}/include/perdure/error.hpp)
 set_tests_properties(headers/needs_boost PROPERTIES LABELS headers PASS_REGULAR_EXPRESSION "perdure needs Boost 1.81")

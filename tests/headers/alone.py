@@ -16,7 +16,7 @@ headers = [line.strip() for line in open(list_file) if line.strip()]
 def check(header):
     # Twice, so that the guard is tried too.
     code = f"#include <{header}>\n#include <{header}>\n"
-    run = subprocess.run([compiler, "-std=c++20", "-Wall", "-Wextra", "-Wconversion", "-Werror", "-fsyntax-only", "-I", include,
+    run = subprocess.run([compiler, "-std=c++23", "-Wall", "-Wextra", "-Wconversion", "-Werror", "-fsyntax-only", "-I", include,
                           "-x", "c++", "-"], input=code, capture_output=True, text=True)
     return header, run.returncode, run.stderr
 

@@ -33,7 +33,7 @@ os.environ.setdefault("CPLUS_INCLUDE_PATH", "/usr/include/postgresql")  # Debian
 
 def preprocess(compiler, header):
     """Lines of ours and of others, and what ours includes from elsewhere."""
-    run = subprocess.run([compiler, "-std=c++20", "-E", "-I", str(include), "-x", "c++", "-"],
+    run = subprocess.run([compiler, "-std=c++23", "-E", "-I", str(include), "-x", "c++", "-"],
                          input=f"#include <{header}>\n", capture_output=True, text=True)
     if run.returncode:
         return header, None, None, None, run.stderr
@@ -62,7 +62,7 @@ def seconds(compiler, texts, rounds):
     for _ in range(rounds):
         for text, all_tries in zip(texts, spent):
             begin = os.times()
-            subprocess.run([compiler, "-std=c++20", "-O2", "-c", "-o", os.devnull, "-I", str(include), "-x", "c++", "-"],
+            subprocess.run([compiler, "-std=c++23", "-O2", "-c", "-o", os.devnull, "-I", str(include), "-x", "c++", "-"],
                            input=text, text=True, check=True, capture_output=True)
             all_tries.append(os.times().children_user - begin.children_user)
     return [statistics.median(tries) for tries in spent]
@@ -70,7 +70,7 @@ def seconds(compiler, texts, rounds):
 
 def work(compiler, text):
     """MB that GCC's front end allocates for a text: nearly the same in every run, whatever else the machine does."""
-    run = subprocess.run([compiler, "-std=c++20", "-fsyntax-only", "-ftime-report", "-I", str(include), "-x", "c++", "-"],
+    run = subprocess.run([compiler, "-std=c++23", "-fsyntax-only", "-ftime-report", "-I", str(include), "-x", "c++", "-"],
                          input=text, capture_output=True, text=True, check=True, env={**os.environ, "LC_ALL": "C"})
     number, unit = re.search(r"^ *TOTAL .* (\d+)([kMG]?) *$", run.stderr, re.M).groups()
     return int(number) * {"": 1e-6, "k": 1e-3, "M": 1, "G": 1e3}[unit]

@@ -13,7 +13,7 @@ install_needed
 
 group=build/deployed/replicated
 mkdir -p "${group%/*}"
-ccache g++ -std=c++20 -O2 -DNDEBUG -pthread -I include -c examples/1_tutorial/replicated.cpp -o "$group.o" &
+ccache g++ -std=c++23 -O2 -DNDEBUG -pthread -I include -c examples/1_tutorial/replicated.cpp -o "$group.o" &
 compiler=$!
 trap wait EXIT
 examples/run.sh

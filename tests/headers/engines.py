@@ -67,7 +67,7 @@ def wrong_includes(compiler: str) -> Iterator[str]:
     def included(headers: list[str], *macros: str) -> set[str]:
         flags = [f"-DPERDURE_{macro}" for macro in ("SEPARATE_COMPILATION", *macros)]
         # -MG passes over the headers of optional libraries.
-        rule = output_of(compiler, "-std=c++20", "-M", "-MG", *flags, f"-I{INCLUDE}", "-x", "c++", "-",
+        rule = output_of(compiler, "-std=c++23", "-M", "-MG", *flags, f"-I{INCLUDE}", "-x", "c++", "-",
                          given="".join(f"#include <{header}>\n" for header in headers))
         return set(re.findall(r"include/((?:perdure|boost)/\S+)", rule))
 

@@ -34,7 +34,7 @@ trap 'rm -rf "$work"' EXIT
 mapfile -t headers < <(find include -name '*.hpp' -not -path '*/detail/*' -not -regex '.*/replicated/[^/]*' -not -name src.hpp \
     -not -name protobuf.hpp -not -name sqlite.hpp -not -name rocksdb.hpp -printf '%P\n' | sort) # These toolchains lack those libraries.
 printf '#include <%s>\n' perdure/src.hpp "${headers[@]}" >"$work/all.cpp"
-flags=(-std=c++20 -DPERDURE_SEPARATE_COMPILATION -Iinclude -isystem "$newest/include")
+flags=(-std=c++23 -DPERDURE_SEPARATE_COMPILATION -Iinclude -isystem "$newest/include")
 strict=(-fsyntax-only -Wall -Wextra -Werror)
 
 check_gcc() { "$newest_gcc" "${flags[@]}" "${strict[@]}" "$work/all.cpp"; }

@@ -37,7 +37,7 @@ def output(command: list[str], directory: str) -> str:
 def measure(compiler: str, gcov: str) -> tuple[dict[pathlib.Path, set[int]], int]:
     """The numbers of the lines that ran in each header, and the turns."""
     with tempfile.TemporaryDirectory() as work:
-        output([compiler, "-std=c++20", "-O0", "--coverage", "-fprofile-filter-files=include/perdure/", "-I", str(include),
+        output([compiler, "-std=c++23", "-O0", "--coverage", "-fprofile-filter-files=include/perdure/", "-I", str(include),
                 str(here / "one_command.cpp"), "-o", "one_command", "-lboost_serialization", "-pthread"], work)
         turns = int(output(["./one_command", "state"], work))
         report = json.loads(output([gcov, "--json-format", "--stdout", "one_command.gcda"], work))

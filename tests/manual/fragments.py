@@ -18,7 +18,7 @@ from typing import NamedTuple
 
 ROOT = Path(__file__).resolve().parents[2]
 CONTEXT = Path(__file__).resolve().with_name("context.cpp.in")
-FLAGS = ["-std=c++20", "-fsyntax-only", f"-I{ROOT}/include", "-Wall", "-Wextra", "-Werror",
+FLAGS = ["-std=c++23", "-fsyntax-only", f"-I{ROOT}/include", "-Wall", "-Wextra", "-Werror",
          # A fragment may name a result without using it.
          "-Wno-unused-variable", "-Wno-unused-but-set-variable", "-Wno-unused-parameter",
          # These only save time.

@@ -1,10 +1,10 @@
 # Configures small projects against the installed package and the checkout, and counts the warnings about GCC 12.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 set(project ${BINARY}/configured)
 file(REMOVE_RECURSE ${project})
 
 function(configure warnings_with_gcc12 lines)
-  file(WRITE ${project}/CMakeLists.txt "cmake_minimum_required(VERSION 3.16)\nproject(consumer LANGUAGES CXX)\n${lines}\n")
+  file(WRITE ${project}/CMakeLists.txt "cmake_minimum_required(VERSION 4.4)\nproject(consumer LANGUAGES CXX)\n${lines}\n")
   execute_process(COMMAND ${CMAKE_COMMAND} -S ${project} -B ${project}/build -G ${GENERATOR} -DCMAKE_MAKE_PROGRAM=${MAKE}
     -DCMAKE_CXX_COMPILER=${COMPILER} -DCMAKE_PREFIX_PATH=${BINARY}/moved
     OUTPUT_VARIABLE output ERROR_VARIABLE output RESULT_VARIABLE result)

@@ -1,12 +1,12 @@
 # The two ways without CMake: include/perdure copied into a project, and pkg-config on the installed and moved package.
 #   cmake -DSOURCE=<checkout> -DBINARY=<directory> -DCOMPILER=<C++ compiler> -P copied.cmake
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 set(place ${BINARY}/copied)
 file(REMOVE_RECURSE ${place})
 file(COPY ${SOURCE}/include/perdure DESTINATION ${place}/third_party)
 
 function(build_and_run what)
-  execute_process(COMMAND ${COMPILER} -std=c++20 -O0 ${ARGN} -o ${place}/program
+  execute_process(COMMAND ${COMPILER} -std=c++23 -O0 ${ARGN} -o ${place}/program
     OUTPUT_VARIABLE output ERROR_VARIABLE output RESULT_VARIABLE result)
   if(NOT result EQUAL 0)
     message(FATAL_ERROR "${what} does not compile:\n${output}")

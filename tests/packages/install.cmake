@@ -1,6 +1,6 @@
 # Installs as a packager does, with nothing to depend on, then moves the tree away and looks at what is in it.
 #   cmake -DSOURCE=<checkout> -DBINARY=<directory> -DGENERATOR=<generator> -DMAKE=<its program> -P install.cmake
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 set(build ${BINARY}/build)
 set(prefix ${BINARY}/first)
 set(moved ${BINARY}/moved)

@@ -58,7 +58,7 @@ configure() {
     say "docs/packages.md: $*"
     cd "$(mktemp -d -p "$place")"
     cp "$checkout/examples/1_tutorial/counter.cpp" .
-    printf '%s\n' "cmake_minimum_required(VERSION 3.24)" "project(my_service CXX)" "add_executable(my_service counter.cpp)" >CMakeLists.txt
+    printf '%s\n' "cmake_minimum_required(VERSION 4.4)" "project(my_service CXX)" "add_executable(my_service counter.cpp)" >CMakeLists.txt
     block docs/packages.md "$1" | sed "s|<address>|$place/perdure|; s|<commit>|$commit|" >>CMakeLists.txt
     cmake -B build -G Ninja --log-level=ERROR "${@:2}"
 }

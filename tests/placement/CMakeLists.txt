@@ -20,7 +20,7 @@ if(Python3_FOUND AND NOT PERDURE_SANITIZER)
 endif()
 
 # What placement includes, all of it: no Boost, no Asio, no OpenSSL, whatever is installed here.
-add_test(NAME placement/includes COMMAND ${CMAKE_CXX_COMPILER} -std=c++20 -M -I ${PROJECT_SOURCE_DIR}/include
+add_test(NAME placement/includes COMMAND ${CMAKE_CXX_COMPILER} -std=c++23 -M -I ${PROJECT_SOURCE_DIR}/include
   ${PROJECT_SOURCE_DIR}/include/perdure/placement.hpp)
 set_tests_properties(placement/includes PROPERTIES LABELS "core"
   FAIL_REGULAR_EXPRESSION "/boost/|/asio|/openssl/" PASS_REGULAR_EXPRESSION "xxhash.h")

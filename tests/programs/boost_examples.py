@@ -148,7 +148,7 @@ def compile_example(program: Program, build: pathlib.Path) -> str:
     if library(program, build).exists():
         return ""
     # Each example has its own class `server`; the flags keep the linker from merging them.
-    command = [os.environ.get("CXX", "g++"), "-std=c++20", "-w", "-shared", "-fPIC", "-fno-gnu-unique", "-Wl,-Bsymbolic,--as-needed",
+    command = [os.environ.get("CXX", "g++"), "-std=c++23", "-w", "-shared", "-fPIC", "-fno-gnu-unique", "-Wl,-Bsymbolic,--as-needed",
                f"-I{EXAMPLES}/beast", *map(str, program.files()), "-o", str(library(program, build)), "-lssl", "-lcrypto",
                *(f"-lboost_{name}" for name in ("coroutine", "context", "thread"))]
     done = subprocess.run(command, capture_output=True, text=True)

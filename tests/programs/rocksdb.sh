@@ -11,5 +11,5 @@ need_build_tools
 need /usr/include/rocksdb/db.h librocksdb-dev
 install_needed
 mkdir -p build
-"${CXX:-c++}" -std=c++20 -I include tests/programs/rocksdb.cpp -o build/programs_rocksdb -lrocksdb -pthread
+"${CXX:-c++}" -std=c++23 -I include tests/programs/rocksdb.cpp -o build/programs_rocksdb -lrocksdb -pthread
 build/programs_rocksdb

@@ -19,7 +19,7 @@ if(Python3_FOUND AND NOT PERDURE_SANITIZER)
 endif()
 
 # What the ring includes, all of it: no Boost, no Asio, no OpenSSL, whatever is installed here.
-add_test(NAME ring/includes COMMAND ${CMAKE_CXX_COMPILER} -std=c++20 -M -I ${PROJECT_SOURCE_DIR}/include
+add_test(NAME ring/includes COMMAND ${CMAKE_CXX_COMPILER} -std=c++23 -M -I ${PROJECT_SOURCE_DIR}/include
   ${PROJECT_SOURCE_DIR}/include/perdure/ring.hpp)
 set_tests_properties(ring/includes PROPERTIES LABELS "core"
   FAIL_REGULAR_EXPRESSION "/boost/|/asio|/openssl/" PASS_REGULAR_EXPRESSION "xxhash.h")

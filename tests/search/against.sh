@@ -19,7 +19,7 @@ services=${*:3}
 services=${services:-group}
 cmake "-DOUTPUT=$build/search.cpp" "-DSOURCES=$(printf "$PWD/tests/search/%s.cpp\n" $services | paste -sd ,)" -P tests/support/together.cmake
 printf '%s\n' "$build/search.cpp" "$build/cmake/perdure.cpp" tests/support/main.cpp | xargs -P "$(nproc)" -I{} bash -c '
-    ccache g++ -std=c++20 -Og -w -DPERDURE_SEPARATE_COMPILATION -DXXH_NO_INLINE_HINTS=1 -DBOOST_ASIO_NO_DEPRECATED -DPERDURE_TEST_DATA=\"tests/data\" \
+    ccache g++ -std=c++23 -Og -w -DPERDURE_SEPARATE_COMPILATION -DXXH_NO_INLINE_HINTS=1 -DBOOST_ASIO_NO_DEPRECATED -DPERDURE_TEST_DATA=\"tests/data\" \
         -I "$0/include" -I tests -c "$1" -o "$0/$(basename "$1").o"' "$build" {}
 g++ "$build"/*.o -o "$build/search" $([[ -e /usr/include/catch2/catch_session.hpp ]] && echo -lCatch2) \
     -lboost_serialization -lcrypto -llz4 -lzstd -pthread

@@ -16,7 +16,7 @@ use_zig() {
     mkdir -p "$build/include"
     borrow "$boost_include/boost" /usr/include/xxhash.h
     # Without optimisation, zig turns on a sanitizer and debug information, which both take time.
-    compile=("$zig" c++ -target "$2" -std=c++20 -O0 -g0 -fno-sanitize=undefined -isystem "$build/include" -I include)
+    compile=("$zig" c++ -target "$2" -std=c++23 -O0 -g0 -fno-sanitize=undefined -isystem "$build/include" -I include)
 }
 
 # borrow <header or directory...>: lets the compiler see these headers of this machine. It must not see the others.

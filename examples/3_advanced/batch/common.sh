@@ -11,7 +11,7 @@ prepare() {
     install_needed
     mkdir -p build
     program=$PWD/build/word_count_task
-    g++ -std=c++20 -O2 -I include examples/3_advanced/batch/word_count_task.cpp -o "$program" -lboost_serialization -lpthread
+    g++ -std=c++23 -O2 -I include examples/3_advanced/batch/word_count_task.cpp -o "$program" -lboost_serialization -lpthread
     work=$(mktemp -d)
     background=()
     trap 'for p in "${background[@]}"; do kill -- -"$p" 2>/dev/null || true; done; wait; rm -rf "$work"' EXIT

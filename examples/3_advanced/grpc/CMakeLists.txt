@@ -1,5 +1,5 @@
 # Install perdure and gRPC, copy this directory, and run: cmake -B build -G Ninja && cmake --build build
-cmake_minimum_required(VERSION 3.18...3.25)
+cmake_minimum_required(VERSION 4.4)
 project(stock LANGUAGES CXX)
 
 if(NOT TARGET perdure::perdure) # An enclosing project may have it already.
@@ -14,7 +14,7 @@ set(generated stock.pb.cc stock.pb.h stock.grpc.pb.cc stock.grpc.pb.h stock_pb2.
 add_custom_command(OUTPUT ${generated} DEPENDS stock.proto VERBATIM
   COMMAND ${PROTOC} -I${PROJECT_SOURCE_DIR} --cpp_out=. --python_out=. --grpc_out=. --plugin=protoc-gen-grpc=${GRPC_PLUGIN} stock.proto)
 add_library(grpc_messages STATIC ${generated})
-target_compile_features(grpc_messages PUBLIC cxx_std_20)
+target_compile_features(grpc_messages PUBLIC cxx_std_23)
 target_include_directories(grpc_messages SYSTEM PUBLIC ${PROJECT_BINARY_DIR})
 target_link_libraries(grpc_messages PUBLIC PkgConfig::GRPC)
 # Debian 12's Abseil includes <ciso646>, against which GCC 16 has a #warning.

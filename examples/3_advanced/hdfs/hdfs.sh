@@ -21,7 +21,7 @@ need_boost
 refresh_package_lists
 install_needed
 mkdir -p build
-g++ -std=c++20 -O1 -I include examples/3_advanced/hdfs/main.cpp -o build/snapshots_in_hdfs -lboost_serialization -lpthread
+g++ -std=c++23 -O1 -I include examples/3_advanced/hdfs/main.cpp -o build/snapshots_in_hdfs -lboost_serialization -lpthread
 if [[ ! -d build/hdfs ]]; then
     say "getting HDFS"
     mvn -q -f examples/3_advanced/hdfs/pom.xml dependency:copy-dependencies -DoutputDirectory="$PWD/build/hdfs"

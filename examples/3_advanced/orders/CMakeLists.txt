@@ -1,5 +1,5 @@
 # Install perdure, copy this directory, and run: cmake -B build -G Ninja && cmake --build build
-cmake_minimum_required(VERSION 3.16...3.25)
+cmake_minimum_required(VERSION 4.4)
 project(orders LANGUAGES CXX)
 
 if(NOT TARGET perdure::perdure) # An enclosing project may have it already.

@@ -4,6 +4,8 @@
 #ifndef PERDURE_BYTES_CODEC_HPP
 #define PERDURE_BYTES_CODEC_HPP
 
+#include <perdure/config.hpp>
+
 #include <bit>
 #include <concepts>
 #include <cstddef>

@@ -4,6 +4,8 @@
 #ifndef PERDURE_BYTES_HASH_HPP
 #define PERDURE_BYTES_HASH_HPP
 
+#include <perdure/config.hpp>
+
 // Hashes that two processes may agree on: equal on every platform, compiler, byte order and
 // release.
 //

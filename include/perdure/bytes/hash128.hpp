@@ -4,6 +4,8 @@
 #ifndef PERDURE_BYTES_HASH128_HPP
 #define PERDURE_BYTES_HASH128_HPP
 
+#include <perdure/config.hpp>
+
 #include <compare>
 #include <cstdint>
 

@@ -4,6 +4,8 @@
 #ifndef PERDURE_DETAIL_BAD_VALUE_HPP
 #define PERDURE_DETAIL_BAD_VALUE_HPP
 
+#include <perdure/config.hpp>
+
 #include <stdexcept>
 #include <string>
 #include <string_view>

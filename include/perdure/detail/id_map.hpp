@@ -4,6 +4,8 @@
 #ifndef PERDURE_DETAIL_ID_MAP_HPP
 #define PERDURE_DETAIL_ID_MAP_HPP
 
+#include <perdure/config.hpp>
+
 #include <boost/intrusive/rbtree_algorithms.hpp>
 
 #include <concepts>

@@ -4,6 +4,8 @@
 #ifndef PERDURE_DETAIL_LATENCY_HISTOGRAM_HPP
 #define PERDURE_DETAIL_LATENCY_HISTOGRAM_HPP
 
+#include <perdure/config.hpp>
+
 #include <chrono>
 #include <cstddef>
 #include <cstdint>

@@ -4,6 +4,8 @@
 #ifndef PERDURE_DETAIL_NEW_SHARED_HPP
 #define PERDURE_DETAIL_NEW_SHARED_HPP
 
+#include <perdure/config.hpp>
+
 #include <memory>
 
 namespace perdure::detail {

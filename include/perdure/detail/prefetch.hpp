@@ -4,6 +4,8 @@
 #ifndef PERDURE_DETAIL_PREFETCH_HPP
 #define PERDURE_DETAIL_PREFETCH_HPP
 
+#include <perdure/config.hpp>
+
 // Hints that a cache line is needed soon. Any address is allowed.
 // A plain `prefetch` would clash with that of Boost.Unordered, by argument-dependent lookup.
 namespace perdure::detail {

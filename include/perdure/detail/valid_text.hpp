@@ -4,6 +4,8 @@
 #ifndef PERDURE_DETAIL_VALID_TEXT_HPP
 #define PERDURE_DETAIL_VALID_TEXT_HPP
 
+#include <perdure/config.hpp>
+
 #include <algorithm>
 #include <cstddef>
 #include <string>

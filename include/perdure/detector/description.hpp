@@ -4,6 +4,8 @@
 #ifndef PERDURE_DETECTOR_DESCRIPTION_HPP
 #define PERDURE_DETECTOR_DESCRIPTION_HPP
 
+#include <perdure/config.hpp>
+
 #include <cstddef>
 #include <cstdint>
 #include <string>

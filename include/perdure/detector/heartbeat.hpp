@@ -4,6 +4,8 @@
 #ifndef PERDURE_DETECTOR_HEARTBEAT_HPP
 #define PERDURE_DETECTOR_HEARTBEAT_HPP
 
+#include <perdure/config.hpp>
+
 #include <chrono>
 #include <cstdint>
 #include <optional>

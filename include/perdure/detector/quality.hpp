@@ -4,6 +4,8 @@
 #ifndef PERDURE_DETECTOR_QUALITY_HPP
 #define PERDURE_DETECTOR_QUALITY_HPP
 
+#include <perdure/config.hpp>
+
 #include <algorithm>
 #include <chrono>
 #include <cstdint>

@@ -4,6 +4,8 @@
 #ifndef PERDURE_DURABLE_SQLITE_OPTIONS_HPP
 #define PERDURE_DURABLE_SQLITE_OPTIONS_HPP
 
+#include <perdure/config.hpp>
+
 #include <functional>
 #include <string>
 

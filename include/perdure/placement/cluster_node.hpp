@@ -4,6 +4,8 @@
 #ifndef PERDURE_PLACEMENT_CLUSTER_NODE_HPP
 #define PERDURE_PLACEMENT_CLUSTER_NODE_HPP
 
+#include <perdure/config.hpp>
+
 #include <cstdint>
 #include <string>
 

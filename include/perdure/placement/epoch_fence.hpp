@@ -4,6 +4,8 @@
 #ifndef PERDURE_PLACEMENT_EPOCH_FENCE_HPP
 #define PERDURE_PLACEMENT_EPOCH_FENCE_HPP
 
+#include <perdure/config.hpp>
+
 #include <cstdint>
 
 namespace perdure {

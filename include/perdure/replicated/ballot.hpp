@@ -4,6 +4,8 @@
 #ifndef PERDURE_REPLICATED_BALLOT_HPP
 #define PERDURE_REPLICATED_BALLOT_HPP
 
+#include <perdure/config.hpp>
+
 #include <algorithm>
 #include <compare>
 #include <cstdint>

@@ -4,6 +4,8 @@
 #ifndef PERDURE_REPLICATED_COORDINATION_STATE_HPP
 #define PERDURE_REPLICATED_COORDINATION_STATE_HPP
 
+#include <perdure/config.hpp>
+
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>

@@ -4,6 +4,8 @@
 #ifndef PERDURE_RING_NODE_INDEX_HPP
 #define PERDURE_RING_NODE_INDEX_HPP
 
+#include <perdure/config.hpp>
+
 #include <concepts>
 #include <cstdint>
 

@@ -4,6 +4,8 @@
 #ifndef PERDURE_RING_PUBLISHED_HPP
 #define PERDURE_RING_PUBLISHED_HPP
 
+#include <perdure/config.hpp>
+
 #include <atomic>
 #include <cstddef>
 #include <utility>

@@ -4,6 +4,8 @@
 #ifndef PERDURE_SIMULATION_EVENT_HPP
 #define PERDURE_SIMULATION_EVENT_HPP
 
+#include <perdure/config.hpp>
+
 #include <array>
 #include <cstddef>
 #include <cstdint>

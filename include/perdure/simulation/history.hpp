@@ -4,6 +4,8 @@
 #ifndef PERDURE_SIMULATION_HISTORY_HPP
 #define PERDURE_SIMULATION_HISTORY_HPP
 
+#include <perdure/config.hpp>
+
 #include <algorithm>
 #include <chrono>
 #include <concepts>

@@ -4,6 +4,8 @@
 #ifndef PERDURE_SIMULATION_PROGRAM_HPP
 #define PERDURE_SIMULATION_PROGRAM_HPP
 
+#include <perdure/config.hpp>
+
 #include <chrono>
 #include <concepts>
 #include <functional>

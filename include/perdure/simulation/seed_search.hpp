@@ -4,6 +4,8 @@
 #ifndef PERDURE_SIMULATION_SEED_SEARCH_HPP
 #define PERDURE_SIMULATION_SEED_SEARCH_HPP
 
+#include <perdure/config.hpp>
+
 #include <cerrno>
 #include <concepts>
 #include <cstddef>

@@ -4,6 +4,8 @@
 #ifndef PERDURE_SNAPSHOT_COMPRESSION_HPP
 #define PERDURE_SNAPSHOT_COMPRESSION_HPP
 
+#include <perdure/config.hpp>
+
 #include <cstddef>
 #include <cstdint>
 #include <span>

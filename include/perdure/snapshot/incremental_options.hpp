@@ -4,6 +4,8 @@
 #ifndef PERDURE_SNAPSHOT_INCREMENTAL_OPTIONS_HPP
 #define PERDURE_SNAPSHOT_INCREMENTAL_OPTIONS_HPP
 
+#include <perdure/config.hpp>
+
 #include <cstdint>
 
 namespace perdure {

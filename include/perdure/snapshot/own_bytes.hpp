@@ -4,6 +4,8 @@
 #ifndef PERDURE_SNAPSHOT_OWN_BYTES_HPP
 #define PERDURE_SNAPSHOT_OWN_BYTES_HPP
 
+#include <perdure/config.hpp>
+
 namespace perdure {
 
 /** Custom serialization: specialize it for a class that has its own encoding instead of a

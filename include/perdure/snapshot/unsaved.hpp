@@ -4,6 +4,8 @@
 #ifndef PERDURE_SNAPSHOT_UNSAVED_HPP
 #define PERDURE_SNAPSHOT_UNSAVED_HPP
 
+#include <perdure/config.hpp>
+
 namespace perdure {
 
 /** Marks members that `serialize` leaves out on purpose: transient ones, such as caches and statistics.

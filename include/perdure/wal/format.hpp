@@ -4,6 +4,8 @@
 #ifndef PERDURE_WAL_FORMAT_HPP
 #define PERDURE_WAL_FORMAT_HPP
 
+#include <perdure/config.hpp>
+
 #include <cstdint>
 
 namespace perdure::wal_format {

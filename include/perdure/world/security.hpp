@@ -4,6 +4,8 @@
 #ifndef PERDURE_WORLD_SECURITY_HPP
 #define PERDURE_WORLD_SECURITY_HPP
 
+#include <perdure/config.hpp>
+
 #include <chrono>
 #include <cstddef>
 #include <cstdint>

@@ -1,10 +1,10 @@
-cmake_minimum_required(VERSION 3.16)
+cmake_minimum_required(VERSION 4.4)
 project(test_package LANGUAGES CXX)
 
 find_package(perdure REQUIRED CONFIG)
 
 add_executable(test_package test_package.cpp)
-target_compile_features(test_package PRIVATE cxx_std_20)
+target_compile_features(test_package PRIVATE cxx_std_23)
 # A compiled target builds its part's engines once. For headers alone, link perdure::wal.
 target_link_libraries(test_package PRIVATE perdure::ring perdure::compiled_wal)
 

@@ -4,7 +4,7 @@
 # mistakes.sh COMPILER INCLUDE_DIRECTORY NAME: checks that the errors for NAME.cpp are those in its comments, in their order.
 set -euo pipefail
 source=$(dirname "$0")/$3.cpp
-said=$(LC_ALL=C "$1" -std=c++20 -fsyntax-only -DMISTAKES -DPERDURE_SEPARATE_COMPILATION -I"$2" "$source" 2>&1) || true
+said=$(LC_ALL=C "$1" -std=c++23 -fsyntax-only -DMISTAKES -DPERDURE_SEPARATE_COMPILATION -I"$2" "$source" 2>&1) || true
 mapfile -t errors < <(grep ': error: ' <<<"$said")
 mapfile -t wanted < <(sed -n 's|.*// error: ||p' "$source")
 for i in "${!wanted[@]}"; do

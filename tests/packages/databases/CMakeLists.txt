@@ -1,5 +1,5 @@
 # A user's project with both databases, against the installed package.
-cmake_minimum_required(VERSION 3.16)
+cmake_minimum_required(VERSION 4.4)
 project(consumer LANGUAGES CXX)
 find_package(perdure REQUIRED COMPONENTS durable_sqlite durable_rocksdb)
 add_executable(consumer main.cpp)

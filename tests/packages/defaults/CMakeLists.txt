@@ -1,7 +1,7 @@
 # A new project with the defaults of CMake 4, which scans every source for modules.
 # PERDURE_GIT: fetch perdure from this repository instead of using an installed package.
 # ENGINES: the compiled target to link.
-cmake_minimum_required(VERSION 4.0)
+cmake_minimum_required(VERSION 4.4)
 project(consumer LANGUAGES CXX)
 add_executable(consumer main.cpp counter.cpp)
 if(PERDURE_GIT)

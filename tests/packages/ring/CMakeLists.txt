@@ -1,5 +1,5 @@
 # A user's project, as README shows it. PERDURE_CHECKOUT: take perdure from there instead of an installed package.
-cmake_minimum_required(VERSION 3.16)
+cmake_minimum_required(VERSION 4.4)
 project(consumer LANGUAGES CXX)
 if(PERDURE_CHECKOUT)
   add_subdirectory(${PERDURE_CHECKOUT} perdure EXCLUDE_FROM_ALL)

@@ -1,6 +1,6 @@
 # The programs of this folder in one executable, so that perdure's headers are compiled once.
 #   -DPERDURE=<a checkout> -DPROGRAMS=<names> [-DHEADER_ONLY=ON]
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(perdure_released_data LANGUAGES CXX)
 if(NOT HEADER_ONLY)
   set(PERDURE_BUILD_TOOLS ON) # second_directory.cpp runs perdure-inspect.

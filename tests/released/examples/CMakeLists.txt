@@ -1,6 +1,6 @@
 # Stands beside the last release's examples/, and builds them against today's perdure.
 #   -DPERDURE=<today's checkout>
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(perdure_released_examples LANGUAGES CXX)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 set(PERDURE_BUILD_TOOLS ON) # Examples run perdure-ctl.

@@ -12,7 +12,7 @@ import sys
 
 def main(compiler: list[str]) -> int:
     source = pathlib.Path(__file__).resolve().with_name("calls.cpp")
-    flags = ["-std=c++20", "-fsyntax-only", "-DPERDURE_SEPARATE_COMPILATION", f"-I{source.parents[3]}/include"]
+    flags = ["-std=c++23", "-fsyntax-only", "-DPERDURE_SEPARATE_COMPILATION", f"-I{source.parents[3]}/include"]
     if "clang" in subprocess.run([*compiler, "--version"], capture_output=True, text=True).stdout:
         flags.append("-ferror-limit=0")
     run = subprocess.run([*compiler, *flags, str(source)], capture_output=True, text=True, env={**os.environ, "LC_ALL": "C"})

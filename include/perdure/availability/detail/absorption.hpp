@@ -4,6 +4,8 @@
 #ifndef PERDURE_AVAILABILITY_DETAIL_ABSORPTION_HPP
 #define PERDURE_AVAILABILITY_DETAIL_ABSORPTION_HPP
 
+#include <perdure/config.hpp>
+
 #include <algorithm>
 #include <cmath>
 #include <cstddef>

@@ -4,6 +4,8 @@
 #ifndef PERDURE_AVAILABILITY_DETAIL_BETA_HPP
 #define PERDURE_AVAILABILITY_DETAIL_BETA_HPP
 
+#include <perdure/config.hpp>
+
 #include <boost/math/special_functions/beta.hpp>
 
 namespace perdure::availability::detail {

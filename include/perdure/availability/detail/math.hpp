@@ -4,6 +4,8 @@
 #ifndef PERDURE_AVAILABILITY_DETAIL_MATH_HPP
 #define PERDURE_AVAILABILITY_DETAIL_MATH_HPP
 
+#include <perdure/config.hpp>
+
 #include <bit>
 #include <cmath>
 #include <cstdint>

@@ -4,6 +4,8 @@
 #ifndef PERDURE_AVAILABILITY_DETAIL_POISSON_HPP
 #define PERDURE_AVAILABILITY_DETAIL_POISSON_HPP
 
+#include <perdure/config.hpp>
+
 #include <cmath>
 #include <cstdint>
 

@@ -4,6 +4,8 @@
 #ifndef PERDURE_AVAILABILITY_STRUCTURE_CHANCE_HPP
 #define PERDURE_AVAILABILITY_STRUCTURE_CHANCE_HPP
 
+#include <perdure/config.hpp>
+
 #include <cstddef>
 #include <span>
 #include <vector>

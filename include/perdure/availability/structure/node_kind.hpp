@@ -4,6 +4,8 @@
 #ifndef PERDURE_AVAILABILITY_STRUCTURE_NODE_KIND_HPP
 #define PERDURE_AVAILABILITY_STRUCTURE_NODE_KIND_HPP
 
+#include <perdure/config.hpp>
+
 #include <cstdint>
 
 namespace perdure::availability {

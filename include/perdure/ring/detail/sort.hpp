@@ -4,6 +4,8 @@
 #ifndef PERDURE_RING_DETAIL_SORT_HPP
 #define PERDURE_RING_DETAIL_SORT_HPP
 
+#include <perdure/config.hpp>
+
 #include <cstddef>
 #include <utility>
 #include <vector>

@@ -4,6 +4,8 @@
 #ifndef PERDURE_AVAILABILITY_OPEN_PSA_DETAIL_DOCUMENT_HPP
 #define PERDURE_AVAILABILITY_OPEN_PSA_DETAIL_DOCUMENT_HPP
 
+#include <perdure/config.hpp>
+
 #include <algorithm>
 #include <array>
 #include <cstddef>
