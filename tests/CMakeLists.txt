@@ -6,7 +6,7 @@
 # because a file costs less to compile than the templates that it has in common with others.
 # ALONE keeps a file out of these programs. Use it if the file adds to another namespace, replaces a function, or needs its own flags.
 # Labels: core (no Asio), asio, sim, format, threads (runs under ThreadSanitizer), search (CI runs it with more seeds, unless it is large),
-# address (CI runs it under AddressSanitizer, as it does the large files),
+# address (CI runs it under AddressSanitizer too: the search, and the tests of lifetimes),
 # extended (CI runs it, but a plain tests/run.sh does not; all files of test_groups and test_cores have this label).
 # support/run.py lists those that tests/run.sh leaves out. One is `large`, for files that take long to compile or that wait for sockets.
 find_package(Catch2 3 CONFIG QUIET)
@@ -58,6 +58,9 @@ perdure_share_program(availability availability)
 perdure_share_program(keys bytes core ring placement repair)
 perdure_share_program(cores cores)
 perdure_share_program(programs programs)
+if(PERDURE_SANITIZER STREQUAL "address") # CI then compiles only the files that it runs.
+  perdure_share_program(lifetimes lifetimes)
+endif()
 if(NOT PERDURE_SANITIZER STREQUAL "thread") # It runs few files, and fewer programs compile faster.
   perdure_share_program(large_groups large_replicated large_backup large_standby large_transaction large_workflow large_evidence large_durable)
   perdure_share_program(large_others large_wal large_snapshot large_world large_simulation large_detector large_availability large_ring)
@@ -77,7 +80,9 @@ function(perdure_test source)
     return()
   endif()
   perdure_program(${target} SOURCES ${source} PARTS ${arg_PARTS} LINK perdure_test_main ${arg_LINK})
-  if("large" IN_LIST arg_LABELS AND NOT PERDURE_SANITIZER STREQUAL "thread")
+  if("address" IN_LIST arg_LABELS AND PERDURE_SANITIZER STREQUAL "address" AND NOT folder STREQUAL "search")
+    set(folder lifetimes)
+  elseif("large" IN_LIST arg_LABELS AND NOT PERDURE_SANITIZER STREQUAL "thread")
     set(folder large_${folder})
   elseif(name MATCHES "_core(_|$)") # Only these tests include private cores, so a change in one rebuilds a small program.
     set(folder cores)

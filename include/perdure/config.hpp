@@ -49,6 +49,13 @@
 #define PERDURE_SNAPSHOT_BODIES 0
 #endif
 
+// The secret needs OpenSSL, which other engines do not, so a program asks for it separately.
+#if defined(PERDURE_COMPILED_SECRET)
+#define PERDURE_SECRET_DECL
+#else
+#define PERDURE_SECRET_DECL inline
+#endif
+
 namespace boost::asio {} // namespace boost::asio
 
 namespace perdure {

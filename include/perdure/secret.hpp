@@ -4,16 +4,13 @@
 #ifndef PERDURE_SECRET_HPP
 #define PERDURE_SECRET_HPP
 
-// Needs OpenSSL 1.1.1 or newer: link perdure::secret.
+// Needs OpenSSL 1.1.1 or newer: link perdure::secret, or perdure::compiled_secret.
 
-#include <perdure/world/detail/secret_security.hpp>
+#include <perdure/config.hpp>
 #include <perdure/world/security.hpp>
 
 #include <memory>
-#include <optional>
-#include <stdexcept>
 #include <string>
-#include <utility>
 
 namespace perdure {
 
@@ -33,11 +30,7 @@ namespace perdure {
  *               guesses. The file is read only now, and from the real disk even in a simulated World.
  *  @throws std::invalid_argument that names the file, if it cannot be read or has another size.
  */
-inline std::shared_ptr<stream_security const> secret(std::string const& file)
-{
-    return std::make_shared<detail::secret_security>(detail::secret_keys(detail::read_secret(file)),
-                                                     std::nullopt, std::nullopt);
-}
+PERDURE_SECRET_DECL std::shared_ptr<stream_security const> secret(std::string const& file);
 
 /** Replaces the secret of a running service (key rotation). Restart all its processes three times,
  *  one at a time, and finish each round before you begin the next:
@@ -51,16 +44,8 @@ inline std::shared_ptr<stream_security const> secret(std::string const& file)
  *
  *  @throws std::invalid_argument as secret() does, or if both files have the same secret.
  */
-inline std::shared_ptr<stream_security const>
-changing_secret(std::string const& previous_file, std::string const& new_file, secret_step step)
-{
-    detail::secret_keys previous(detail::read_secret(previous_file));
-    detail::secret_keys next(detail::read_secret(new_file));
-    if (previous.identity == next.identity)
-        throw std::invalid_argument("the new secret '" + new_file + "' equals the previous one, '" +
-                                    previous_file + "'");
-    return std::make_shared<detail::secret_security>(std::move(next), std::move(previous), step);
-}
+PERDURE_SECRET_DECL std::shared_ptr<stream_security const>
+changing_secret(std::string const& previous_file, std::string const& new_file, secret_step step);
 
 /// The type of no_secret.
 struct no_secret_t {
@@ -74,7 +59,38 @@ inline constexpr no_secret_t no_secret{};
  *
  *  @throws std::invalid_argument as secret() does.
  */
-inline std::shared_ptr<stream_security const>
+PERDURE_SECRET_DECL std::shared_ptr<stream_security const>
+changing_secret(no_secret_t, std::string const& new_file, secret_step step);
+
+} // namespace perdure
+
+#if !defined(PERDURE_COMPILED_SECRET) || defined(PERDURE_COMPILE_PART_SECRET)
+#include <perdure/world/detail/secret_security.hpp>
+
+#include <optional>
+#include <stdexcept>
+#include <utility>
+
+namespace perdure {
+
+PERDURE_SECRET_DECL std::shared_ptr<stream_security const> secret(std::string const& file)
+{
+    return std::make_shared<detail::secret_security>(detail::secret_keys(detail::read_secret(file)),
+                                                     std::nullopt, std::nullopt);
+}
+
+PERDURE_SECRET_DECL std::shared_ptr<stream_security const>
+changing_secret(std::string const& previous_file, std::string const& new_file, secret_step step)
+{
+    detail::secret_keys previous(detail::read_secret(previous_file));
+    detail::secret_keys next(detail::read_secret(new_file));
+    if (previous.identity == next.identity)
+        throw std::invalid_argument("the new secret '" + new_file + "' equals the previous one, '" +
+                                    previous_file + "'");
+    return std::make_shared<detail::secret_security>(std::move(next), std::move(previous), step);
+}
+
+PERDURE_SECRET_DECL std::shared_ptr<stream_security const>
 changing_secret(no_secret_t, std::string const& new_file, secret_step step)
 {
     return std::make_shared<detail::secret_security>(
@@ -82,5 +98,6 @@ changing_secret(no_secret_t, std::string const& new_file, secret_step step)
 }
 
 } // namespace perdure
+#endif
 
 #endif

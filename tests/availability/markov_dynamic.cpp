@@ -300,8 +300,7 @@ TEST_CASE("markov T-I7: kanban, four cells that hand parts on by cards", "[avail
     // again, done.
     struct cells {
         std::array<std::array<std::uint8_t, 4>, 4> of{};
-        // Written out: GCC 12 forgets to make the default one of nested arrays.
-        bool operator==(cells const& other) const { return of == other.of; }
+        bool operator==(cells const&) const = default;
     };
     enum : std::size_t { inside, work, redo, done };
     for (unsigned const cards : {1U, 2U}) {

@@ -1,7 +1,7 @@
 perdure_test(call_search.cpp PARTS retry detector simulation LABELS sim long)
 perdure_test(cut_write_search.cpp PARTS wal simulation LABELS sim search large)
 perdure_test(conformance.cpp PARTS workflow simulation LABELS sim large)
-perdure_test(life_cycle.cpp PARTS standby transaction workflow simulation LABELS sim large)
+perdure_test(life_cycle.cpp PARTS standby transaction workflow simulation LABELS sim large address)
 perdure_test(threads.cpp PARTS detector standby transaction workflow replicated_etcd simulation LABELS asio threads large)
 perdure_test(explored.cpp PARTS replicated LABELS core large)
 

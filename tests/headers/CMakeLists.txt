@@ -79,9 +79,8 @@ set_tests_properties(headers/gnu_dialect PROPERTIES LABELS compiler TIMEOUT 300)
 
 # What a beginner forgets is said in words, before anything else.
 file(CONFIGURE OUTPUT old/boost/version.hpp CONTENT "#define BOOST_VERSION 107400\n" @ONLY)
-add_test(NAME headers/needs_cxx20 COMMAND ${CMAKE_CXX_COMPILER} -std=c++17 -fsyntax-only -x c++
-  ${PROJECT_SOURCE_DIR}/include/perdure/config.hpp)
-set_tests_properties(headers/needs_cxx20 PROPERTIES LABELS headers PASS_REGULAR_EXPRESSION "perdure needs C..20")
+add_test(NAME headers/older_compiler COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/older_compiler.sh ${CMAKE_CXX_COMPILER})
+set_tests_properties(headers/older_compiler PROPERTIES LABELS compiler)
 add_test(NAME headers/needs_boost COMMAND ${CMAKE_CXX_COMPILER} -std=c++23 -E -I ${CMAKE_CURRENT_BINARY_DIR}/old
   -I ${PROJECT_SOURCE_DIR}/include -x c++ ${PROJECT_SOURCE_DIR}/include/perdure/error.hpp)
 set_tests_properties(headers/needs_boost PROPERTIES LABELS headers PASS_REGULAR_EXPRESSION "perdure needs Boost 1.81")

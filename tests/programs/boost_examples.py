@@ -5,7 +5,7 @@
 
 Each example is compiled unchanged, as a shared library. It counts as running if a server and a client
 exchange the expected bytes. Left out are examples for Windows, for io_uring (a build option of Asio), those
-that need the internet or a SOCKS server, and four that GCC 12 cannot compile (serialization's two,
+that need the internet or a SOCKS server, and four that were never tried (serialization's two,
 range_based_for and server-flex-awaitable). boost_examples.sh installs what this needs, and calls it.
 Exit status: 0 if every example did what CASES expects of it, 1 if not.
 """

@@ -89,9 +89,10 @@ def processors() -> int:
 
 
 def compile_targets(build: Path, targets: set[str]) -> None:
+    """The compilers have a low priority, because CI runs tests that wait for real clocks beside them."""
     memory = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
     jobs = os.environ.get("CMAKE_BUILD_PARALLEL_LEVEL") or max(1, min(processors(), memory // COMPILER_BYTES))
-    if targets and subprocess.run(["ninja", "-C", build, f"-j{jobs}", "-k0", *sorted(targets)]).returncode != 0:
+    if targets and subprocess.run(["nice", "ninja", "-C", build, f"-j{jobs}", "-k0", *sorted(targets)]).returncode != 0:
         sys.exit(1)
 
 
@@ -159,6 +160,7 @@ def main() -> int:
     parser.add_argument("--without", action="append", default=[])
     parser.add_argument("--all", action="store_true")
     parser.add_argument("--list", action="store_true")
+    parser.add_argument("--build-only", action="store_true")
     parser.add_argument("--argument", action="append", default=[], help="for the program of one file")
     asked = parser.parse_args()
     build = asked.build.resolve()
@@ -177,8 +179,10 @@ def main() -> int:
     began, earlier_steps = time.monotonic(), build_log(build)
     compile_targets(build, {path for test in tests for path in test.paths} & targets)
     building = processor_seconds()
-    running, failed = run(build, tests)
+    running, failed = (Counter[str](), []) if asked.build_only else run(build, tests)
     show("Compiling, by target:", build_seconds(build_log(build) - earlier_steps))
+    if asked.build_only:
+        return 0
     show("Running, by part:", running)
     total = processor_seconds()
     print(f"\n{(time.monotonic() - began) / 60:.1f} minutes; {total:.0f} processor seconds: {building:.0f} to build, {total - building:.0f} to run")

@@ -52,7 +52,7 @@ set_tests_properties(system/transaction_postgresql PROPERTIES LABELS "system;ser
 perdure_system_test(transaction_three_phase.cpp PARTS transaction simulation
   EXPECT "one member has committed, and another one has aborted.*majorities decide: nothing found in [0-9]+ states")
 target_compile_options(system_transaction_three_phase PRIVATE -O2) # It looks at a million states.
-# GCC 12 crashes where a header was precompiled with another optimisation.
+# The precompiled header has another optimisation.
 set_target_properties(system_transaction_three_phase PROPERTIES DISABLE_PRECOMPILE_HEADERS ON)
 perdure_system_test(transaction_machines.cpp PARTS transaction
   EXPECT "machine 1 is lost.*nothing is promised any more.*order-17: committed.*a has 4, b has 16")

@@ -106,9 +106,11 @@ def linux_flags(work: Path) -> list[str]:
 
     Asio keeps its bodies, because they instantiate the library's own templates.
     """
+    libgcc = subprocess.run(["g++", "-print-libgcc-file-name"], capture_output=True, text=True, check=True).stdout
+    linux = [*LINUX, f"--gcc-install-dir={Path(libgcc).parent}"]  # Clang would find the system's GCC, which may be too old.
     header, precompiled = work / "common.hpp", work / "common.pch"
     header.write_text('#include <bits/stdc++.h>\n#include "support/catch.hpp"\n')
-    subprocess.run(["clang-22", "-x", "c++-header", *LINUX, *FLAGS, "-Xclang", "-skip-function-bodies", "-Xclang",
+    subprocess.run(["clang-22", "-x", "c++-header", *linux, *FLAGS, "-Xclang", "-skip-function-bodies", "-Xclang",
                     "-setup-static-analyzer", header, "-o", precompiled], check=True)  # clang-tidy defines __clang_analyzer__ too.
     for name, text in REPLACED_HEADERS.items():
         (work / name).parent.mkdir()
@@ -116,7 +118,7 @@ def linux_flags(work: Path) -> list[str]:
     for proto in (*Path("tests").rglob("*.proto"), *Path("examples").rglob("*.proto")):
         subprocess.run(["protoc", f"-I{proto.parent}", f"--cpp_out={work}", f"--grpc_out={work}",
                         f"--plugin=protoc-gen-grpc={shutil.which('grpc_cpp_plugin')}", proto], check=True)
-    return [*LINUX, "-include-pch", str(precompiled), f"-I{work}"]
+    return [*linux, "-include-pch", str(precompiled), f"-I{work}"]
 
 
 def macos_flags() -> list[str]:

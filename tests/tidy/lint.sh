@@ -14,6 +14,8 @@ tests/tidy/lint.sh checks the files that are newer than the first release: C++ w
 ruff and mypy. Older files keep their style, even if they move.
 
   tests/tidy/lint.sh                    checks all new files
+  tests/tidy/lint.sh --changed          the same, but clang-tidy gets only those that have changed since all of them passed.
+                                        scripts/release.sh lint records that commit. CI runs this
   tests/tidy/lint.sh FILE...            checks only these, new or not. Templates are checked as far as these files use them
   tests/tidy/lint.sh --fix [FILE...]    only formats the C++ files, which takes seconds and needs no micromamba
 
@@ -29,8 +31,8 @@ later_names() {
         awk -F '\t' 'NF == 1 {old[$1]} NF == 3 && $2 in old {old[$3]; print $3}'
 }
 
-fix=
-case ${1:-} in --help|-h) usage; exit 0 ;; --fix) fix=yes; shift ;; esac
+fix= only_changed=
+case ${1:-} in --help|-h) usage; exit 0 ;; --fix) fix=yes; shift ;; --changed) only_changed=yes; shift ;; esac
 
 if (( $# )); then
     files=$(cd "$caller" && realpath --canonicalize-existing --relative-to="$OLDPWD" -- "$@") || exit 2
@@ -57,7 +59,6 @@ if (( ${#cpp[@]} )); then
         need_build_tools
         need_grpc
         need /usr/include/nlohmann/json.hpp nlohmann-json3-dev
-        need x86_64-w64-mingw32-g++-posix g++-mingw-w64-x86-64-posix # Its headers serve the code for Windows.
         python3 -c 'import ensurepip' 2>/dev/null || perdure_packages+=(python3-venv) # For zig.
         need_databases
         need /usr/include/fuse3/fuse.h libfuse3-dev
@@ -80,7 +81,7 @@ fi
 if (( ${#cpp[@]} )); then
     conda_packages clang-tidy clang-22=22.1.0 clang-tools=22.1.0
     PATH=$toolchains/clang-tidy/bin:$PATH
-    need_zig # Its headers serve the code for macOS.
+    need_zig # Its headers serve the code for Windows and macOS.
     export ZIG=$zig
 fi
 work=$(mktemp -d)
@@ -93,10 +94,9 @@ is_test() {
 
 # mypy takes one script at a time, because scripts in different directories have the same name.
 check_types() {
-    local script older status=0
+    local script status=0
     for script; do
-        case $script in benchmarks/* | scripts/* | tests/system/network/*) older=() ;; *) older=(--python-version 3.11) ;; esac # See .ruff.toml.
-        mypy --config-file .mypy.ini "${older[@]}" --cache-dir "$work/mypy" --no-error-summary "$script" || status=1
+        mypy --config-file .mypy.ini --cache-dir "$work/mypy" --no-error-summary "$script" || status=1
     done
     return $status
 }
@@ -118,7 +118,13 @@ for file in "${python[@]}"; do is_test "$file" || scripts+=("$file"); done
 check ruff ruff check --config .ruff.toml --no-cache --quiet -- "${python[@]}"
 check mypy check_types -- "${scripts[@]}"
 check clang-format clang-format-16 --dry-run -Werror -- "${cpp[@]}"
-check clang-tidy python3 tests/tidy/clang_tidy.py -- "${cpp[@]}"
+if [[ -n $only_changed ]]; then
+    passed=$(awk -F '\t' '$1 == "tests/tidy/lint.sh" {print $2}' scripts/release_passed.tsv)
+    have_commit "$passed" || fail 3 "This clone lacks commit '$passed', at which all files passed. Run git fetch --unshallow."
+    changed=$(git diff --name-only "$passed" && git ls-files --others --exclude-standard)
+    mapfile -t cpp < <(printf '%s\n' "${cpp[@]}" | grep -xFf <(echo "$changed"))
+fi
+check clang-tidy nice python3 tests/tidy/clang_tidy.py -- "${cpp[@]}"
 if [[ ${failed[*]} == *clang-format* ]]; then echo "tests/tidy/lint.sh --fix formats the C++ files." >&2; fi
 (( ${#failed[@]} == 0 )) || fail 1 "lint failed: ${failed[*]}"
 echo "lint passed"

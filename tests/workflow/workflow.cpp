@@ -27,11 +27,6 @@ struct order {
     long cents = 0;
     void serialize(auto& archive, unsigned) { archive& item& cents; }
 };
-/// As a variable, because GCC 12 warns of a temporary even outside a coroutine.
-order const& named(order const& o)
-{
-    return o;
-}
 
 asio::awaitable<std::string> reserve(step_info info, std::string item)
 {
@@ -95,12 +90,12 @@ TEST_CASE("workflow: steps, a signal and a result", "[workflow][sim]")
 {
     shop s(add_buy);
     std::optional<bool> first, second;
-    s.now()->async_start("17", buy, named(order{"lamp", 1999}))([&](error_code ec, bool b) {
+    s.now()->async_start("17", buy, order{"lamp", 1999})([&](error_code ec, bool b) {
         CHECK(!ec);
         first = b;
     });
     s.now()->async_start("17", buy,
-                         named(order{"lamp", 5}))([&](error_code, bool b) { second = b; });
+                         order{"lamp", 5})([&](error_code, bool b) { second = b; });
     s.until([&] { return first && second; });
     CHECK(*first);
     CHECK_FALSE(*second); // The same id.
@@ -122,7 +117,7 @@ TEST_CASE("workflow: what failed is undone, the last step first", "[workflow][si
     shop s(add_buy);
     SECTION("because time ran out")
     {
-        s.now()->async_start("18", buy, named(order{"lamp", 1999}))(ignore);
+        s.now()->async_start("18", buy, order{"lamp", 1999})(ignore);
         s.machines.run_for(71h);
         CHECK(out->order.size() == 2);
         auto const r = s.result("18", 2h);
@@ -133,14 +128,14 @@ TEST_CASE("workflow: what failed is undone, the last step first", "[workflow][si
     }
     SECTION("because a step failed; the one beside it did not")
     {
-        s.now()->async_start("19", buy, named(order{"moon", 1999}))(ignore);
+        s.now()->async_start("19", buy, order{"moon", 1999})(ignore);
         s.machines.run_for(10ms);
         CHECK(s.result("19").error() == "'reserve' failed: sold out");
         CHECK(out->order == std::vector<std::string>{"charge", "reserve", "refund"});
     }
     SECTION("because nobody wants it any more")
     {
-        s.now()->async_start("20", buy, named(order{"lamp", 1999}))(ignore);
+        s.now()->async_start("20", buy, order{"lamp", 1999})(ignore);
         s.machines.run_for(1s);
         s.now()->async_cancel("20", ignore);
         CHECK(s.result("20").error() == "the workflow was cancelled");
@@ -156,12 +151,12 @@ TEST_CASE("workflow: it goes on wherever the power was lost", "[workflow][sim]")
             CAPTURE(item, crash);
             shop s(add_buy);
             bool begun = false;
-            s.now()->async_start("1", buy, named(order{item, 1999}))(
+            s.now()->async_start("1", buy, order{item, 1999})(
                 [&](error_code ec, bool) { begun = !ec; });
             s.machines.run_for(crash * 100us);
             s.crash();
             if (!begun) { // Its starter does not know, and asks again.
-                s.now()->async_start("1", buy, named(order{item, 1999}))(ignore);
+                s.now()->async_start("1", buy, order{item, 1999})(ignore);
                 s.machines.run_for(10ms);
             }
             s.machines.run_for(50ms);
@@ -460,14 +455,14 @@ TEST_CASE("workflow: the wrong program parks it, and the right one goes on", "[w
 TEST_CASE("workflow: a function that is not there any more", "[workflow][sim]")
 {
     shop s(add_buy);
-    s.now()->async_start("1", buy, named(order{"lamp", 1999}))(ignore);
+    s.now()->async_start("1", buy, order{"lamp", 1999})(ignore);
     s.machines.run_for(1s);
     s.add_ = [](sim_workflows&) {};
     s.crash();
     REQUIRE(s.report.parked.size() == 1);
     CHECK(s.report.parked[0].parked == "this program has no function 'buy' of version 1 or newer");
     std::optional<error_code> ec;
-    s.now()->async_start("2", buy, named(order{}))([&](error_code e, bool) { ec = e; });
+    s.now()->async_start("2", buy, order{})([&](error_code e, bool) { ec = e; });
     s.until([&] { return ec.has_value(); });
     CHECK(ec == asio::error::invalid_argument);
 }

@@ -18,6 +18,33 @@
 
 namespace perdure {
 
+namespace detail {
+
+/// The work of restore_backup(), for any back end.
+template <class Files>
+restored_backup restore_directory(backup_storage& storage, std::string const& directory,
+                                  restore_point to, std::uint64_t salt, error_code& ec, Files files)
+{
+    backup_draft draft(files, directory);
+    draft.check(ec);
+    restored_backup done;
+    for (int attempt = 1; !ec; ++attempt) {
+        restorer restorer(storage, files, draft, to, attempt > 2 ? attempt : 0);
+        done = restorer.run(salt, ec);
+        to.history = done.history;
+        if (!ec || !restorer.was_overtaken() || attempt == 6)
+            break;
+        ec = {};
+    }
+    if (!ec)
+        draft.publish(ec);
+    if (ec)
+        draft.discard();
+    return done;
+}
+
+} // namespace detail
+
 /** Restores a backup of basic_backup into a directory, in which the durable state can be opened.
  *  Blocks.
  *
@@ -54,22 +81,7 @@ restored_backup restore_backup(Backend& from, std::string const& directory, rest
                                std::uint64_t salt, error_code& ec, Files files = {})
 {
     detail::backup_storage_of<Backend&> storage(from);
-    detail::backup_draft draft(files, directory);
-    draft.check(ec);
-    restored_backup done;
-    for (int attempt = 1; !ec; ++attempt) {
-        detail::restorer restorer(storage, files, draft, to, attempt > 2 ? attempt : 0);
-        done = restorer.run(salt, ec);
-        to.history = done.history;
-        if (!ec || !restorer.was_overtaken() || attempt == 6)
-            break;
-        ec = {};
-    }
-    if (!ec)
-        draft.publish(ec);
-    if (ec)
-        draft.discard();
-    return done;
+    return detail::restore_directory(storage, directory, std::move(to), salt, ec, std::move(files));
 }
 
 /** Lists the positions and times that a backup can restore, the oldest first. Blocks.

@@ -9,8 +9,8 @@
 #include <version>
 
 // With -std=gnu++23, which is CMake's default, older versions of Boost.Math define the numeric_limits
-// of __float128. libstdc++ has those too since GCC 14, so that part of Boost cannot compile.
-#if defined(_GLIBCXX_RELEASE) && _GLIBCXX_RELEASE >= 14 && BOOST_VERSION < 108500
+// of __float128. libstdc++ has those too, so that part of Boost cannot compile.
+#if defined(_GLIBCXX_RELEASE) && BOOST_VERSION < 108500
 #if !defined(BOOST_CSTDFLOAT_NO_LIBQUADMATH_SUPPORT)
 #define BOOST_CSTDFLOAT_NO_LIBQUADMATH_SUPPORT
 #endif

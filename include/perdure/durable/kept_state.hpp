@@ -73,18 +73,12 @@ public:
                                                    std::forward<Args>(args)...);
     }
 
-    /** The same for `f(state)`, and with any completion token.
-     *
-     *  GCC 12 corrupts memory if a lambda that owns a string is made inside a co_await expression, so perdure refuses that call.
-     */
+    /// The same for `f(state)`, and with any completion token.
     template <class F, asio::completion_token_for<void(error_code, detail::query_result<F, State>)>
                            Token = asio::deferred_t>
     [[nodiscard]] auto async_query(F&& f, Token&& token = {})
     {
         detail::refuse_view<State, detail::query_result<F, State>>();
-        detail::refuse_query<F,
-                             decltype(detail::query(this->engine(), &value_of, std::forward<F>(f),
-                                                    std::forward<Token>(token)))>();
         return detail::query(this->engine(), &value_of, std::forward<F>(f),
                              std::forward<Token>(token));
     }
@@ -96,7 +90,7 @@ public:
                                               void(error_code, detail::query_result<F, State>)>)
     auto async_query(F&&, Handler&&)
     {
-        static_assert(std::is_void_v<F>,
+        static_assert(false,
                       "the handler must take (perdure::error_code, the result of the query)");
     }
     /// @endcond

@@ -14,7 +14,6 @@
 #include <perdure/replicated/status.hpp>
 #include <perdure/snapshot/report.hpp>
 #include <perdure/world/detail/ask.hpp>
-#include <perdure/world/detail/co_await_bug.hpp>
 #include <perdure/world/detail/last_token.hpp>
 #include <perdure/world/detail/waiter.hpp>
 
@@ -79,8 +78,7 @@ public:
         return async_add_member(who, std::move(address), member_role::voter,
                                 std::forward<Token>(token));
     }
-    /// The same with a member_address. In a coroutine, pass a variable, because GCC 12 corrupts
-    /// memory in `co_await async_add_member({4, "..."})`.
+    /// The same with a member_address.
     template <asio::completion_token_for<void(error_code)> Token = asio::deferred_t>
     [[nodiscard]] auto async_add_member(member_address const& member,
                                         member_role role = member_role::voter, Token&& token = {})
@@ -93,21 +91,6 @@ public:
     {
         return async_add_member(member, member_role::voter, std::forward<Token>(token));
     }
-    /// @cond
-    template <asio::completion_token_for<void(error_code)> Token = asio::deferred_t>
-    [[nodiscard]] auto async_add_member(member_address&& member,
-                                        member_role role = member_role::voter, Token&& token = {})
-    {
-        detail::refuse_temporary<
-            detail::may_be_awaited<decltype(request_change({}, std::forward<Token>(token)))>>();
-        return async_add_member(member.id, member.address, role, std::forward<Token>(token));
-    }
-    template <detail::token_instead_of<member_role, void(error_code)> Token>
-    [[nodiscard]] auto async_add_member(member_address&& member, Token&& token)
-    {
-        return async_add_member(std::move(member), member_role::voter, std::forward<Token>(token));
-    }
-    /// @endcond
 
     /// Removes a member. It completes and fails like async_add_member.
     template <asio::completion_token_for<void(error_code)> Token = asio::deferred_t>

@@ -65,7 +65,7 @@ private:
  *                                    .security = perdure::secret("orders.secret")});
  *      peers.open();
  *      co_await peers.async_send(2, "hello", asio::use_awaitable);
- *      auto const [from, bytes] = co_await peers.async_receive(asio::use_awaitable);
+ *      auto const message = co_await peers.async_receive(asio::use_awaitable);
  *
  *  The link connects automatically, and reconnects when a connection breaks. A message arrives
  *  once, whole and unchanged, after the earlier messages to that peer on that channel. If the

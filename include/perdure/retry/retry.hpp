@@ -71,8 +71,6 @@ public:
      *  the call continues without it. Any objects that it uses besides its arguments must live
      *  until it ends.
      *
-     *  In a coroutine give values that have names, or are made by a function or a constructor: GCC 12 destroys other temporaries twice.
-     *
      *  @returns                         the same kind as `f`: an awaitable, or a deferred
      *                                   operation. A completion token may follow the arguments
      *                                   instead, unless `f` would take it.
@@ -98,9 +96,6 @@ public:
         template <class F, class... Args>
         [[nodiscard]] auto async_call(F f, Args... args)
         {
-            static_assert(std::is_trivially_destructible_v<F>,
-                          "give a function and values: GCC 12 destroys a lambda with captures "
-                          "twice if it is made in a co_await expression");
             if constexpr (detail::attempt_and_token<F, Args...>) {
                 return detail::with_token_first(
                     [&]<class Token, class... Values>(Token&& token, Values&&... values) {

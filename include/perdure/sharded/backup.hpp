@@ -4,24 +4,13 @@
 #ifndef PERDURE_SHARDED_BACKUP_HPP
 #define PERDURE_SHARDED_BACKUP_HPP
 
-#include <perdure/backup/backup.hpp>
 #include <perdure/backup/backup_options.hpp>
-#include <perdure/backup/detail/backup_engine.hpp>
-#include <perdure/backup/restore_backup.hpp>
-#include <perdure/error.hpp>
+#include <perdure/backup/restore_options.hpp>
 #include <perdure/fwd.hpp>
-#include <perdure/sharded/detail/checked_options.hpp>
-#include <perdure/sharded/detail/node_directory.hpp>
-#include <perdure/sharded/detail/shard_placement.hpp>
-#include <perdure/sharded/detail/sharded_engine.hpp>
+#include <perdure/sharded/detail/shard_backups.hpp>
 #include <perdure/sharded/options.hpp>
-#include <perdure/world/detail/ask.hpp>
-#include <perdure/world/detail/explained.hpp>
-#include <perdure/world/detail/owned_engine.hpp>
-#include <perdure/world/detail/small_file.hpp>
+#include <perdure/snapshot/backend.hpp>
 #include <perdure/world/detail/world_edge.hpp>
-
-#include <boost/system/system_error.hpp>
 
 #include <concepts>
 #include <cstdint>
@@ -39,40 +28,6 @@ namespace perdure {
 template <class Connect>
 concept shard_storage = std::invocable<Connect&, std::string const&> &&
                         snapshot_backend<std::invoke_result_t<Connect&, std::string const&>>;
-
-namespace detail {
-
-/// It has the number of shards, so that a restore with another number finds nothing.
-inline std::string backup_name(std::uint32_t shard, std::uint32_t shards)
-{
-    return name_of_group(shard) + "-of-" + std::to_string(shards) + '/';
-}
-
-/// Gives each copy of a node the backup of a group's member.
-struct shard_backups final : copy_observer {
-    explicit shard_backups(any_world w) : world(std::move(w)) {}
-
-    void on_copy(std::uint32_t shard, std::uint32_t shards,
-                 std::shared_ptr<state_engine> const& state) override
-    {
-        all.erase(shard);
-        if (!state)
-            return;
-        storage_factory storage = [connect = connect, name = backup_name(shard, shards)] {
-            return connect(name);
-        };
-        auto own = options;
-        auto const& made = all[shard] = make_backup_engine(world, state, storage, own);
-        made->open(make_waiting<>([](error_code) {}, made->executor())); // The copy lists errors.
-    }
-
-    any_world world;
-    std::function<std::unique_ptr<backup_storage>(std::string const&)> connect;
-    backup_options options;
-    std::map<std::uint32_t, owned_engine<backup_engine>> all;
-};
-
-} // namespace detail
 
 /** Continuously copies all shards of a sharded state to one storage. Construct one on each node, and
  *  keep it. It needs no opening.
@@ -98,10 +53,7 @@ public:
         : backups_(std::make_shared<detail::shard_backups>(detail::erase_source<World>(source)))
     {
         backups_->options = detail::checked(std::move(options));
-        backups_->connect = [connect = std::move(connect)](std::string const& name) mutable {
-            return std::make_unique<detail::backup_storage_of<decltype(connect(name))>>(
-                connect(name));
-        };
+        backups_->connect = detail::connector_of(std::move(connect));
         engine_of(node)->observe(backups_);
     }
 
@@ -133,48 +85,15 @@ template <class World = system_world, world_source<World> Source, shard_storage 
 void restore_shards(Source&& source, sharded_options const& options, Connect connect,
                     restore_point const& to = {})
 {
-    using detail::node_directory;
-    detail::validate(options);
-    detail::option_check{"sharded_options::"}(options.self != 0 && options.joins == 0, "joins",
-                                              options.joins,
-                                              "a restore founds a new cluster on a node's disk");
-    auto const world = detail::erase_source<World>(source);
-    auto files = world.blocking_files();
-    auto const check = [](error_code ec, std::string const& what) {
-        if (ec)
-            throw boost::system::system_error(ec, what);
-    };
-    error_code ec;
-    auto const found = node_directory::open(files, options.directory, options.self, ec);
-    bool const was_begun = found.is_restoring || found.is_restored;
-    if (found.map || (!found.copies.empty() && !was_begun))
-        ec = make_error_code(boost::system::errc::file_exists);
-    auto const restoring = found.path + '/' + node_directory::restoring_mark;
-    if (!ec)
-        detail::write_small_file(files, found.path, node_directory::restoring_mark, {}, ec);
-    for (auto const n : found.copies) // The earlier attempt may have had other nodes or times.
-        if (!ec)
-            node_directory::remove(files, found.path, detail::name_of_group(n), world.entropy(),
-                                   ec);
-    check(ec, "restoring into " + options.directory);
-
-    auto const first = detail::first_map(options);
-    for (std::uint32_t n = 0; n != options.shards; ++n) {
-        if (first.shards[n].wanted.front() != options.self)
-            continue;
-        auto const name = detail::backup_name(n, options.shards);
-        auto storage = connect(name);
-        restore_backup(storage, found.path + '/' + detail::name_of_group(n), to, world.entropy(),
-                       ec, files);
-        check(ec, "restoring " + name + ", whose name must have the backup's number of shards");
-    }
-    files.rename(restoring, found.path + '/' + node_directory::restored_mark, rename_mode::replace,
-                 ec);
-    if (!ec)
-        files.sync_directory(found.path, ec);
-    check(ec, "restoring into " + options.directory);
+    detail::restore_node(detail::erase_source<World>(source), options,
+                         detail::connector_of(std::ref(connect)), to);
 }
 
 } // namespace perdure
+
+#if !defined(PERDURE_SEPARATE_COMPILATION)
+#include <perdure/backup/backup.hpp>
+#include <perdure/sharded/detail/restore_node.hpp>
+#endif
 
 #endif

@@ -25,7 +25,6 @@
 #include <perdure/sharded/status.hpp>
 #include <perdure/world/detail/any_world.hpp>
 #include <perdure/world/detail/ask.hpp>
-#include <perdure/world/detail/co_await_bug.hpp>
 #include <perdure/world/detail/initiation.hpp>
 #include <perdure/world/detail/last_token.hpp>
 #include <perdure/world/detail/owned_engine.hpp>
@@ -242,15 +241,6 @@ public:
     {
         return change({change_kind::add, node}, std::forward<Token>(token));
     }
-    /// @cond
-    template <asio::completion_token_for<void(error_code)> Token = asio::deferred_t>
-    [[nodiscard]] auto async_add_node(sharded_node&& node, Token&& token = {})
-    {
-        detail::refuse_temporary<
-            detail::may_be_awaited<decltype(change({}, std::forward<Token>(token)))>>();
-        return change({change_kind::add, std::move(node)}, std::forward<Token>(token));
-    }
-    /// @endcond
 
     /// Moves all copies off a node, which may be down, and removes it from the map. It completes when
     /// the node may be switched off, however long that takes. It fails like async_add_node, and is
@@ -310,10 +300,9 @@ private:
     {
         if constexpr (std::same_as<Made, Command> &&
                       detail::is_command<Command, execute_signature, Args...>)
-            return start_whole(key, std::move(identity), std::forward<Args>(args)...);
+            return start(key, std::move(identity), std::forward<Args>(args)...);
         else if constexpr (detail::braces_make<Made, Command, Args...>)
-            return start(key, std::move(identity), make<Made>(std::forward<Args>(args)...),
-                         asio::deferred);
+            return start(key, std::move(identity), make<Made>(std::forward<Args>(args)...));
         else if constexpr (detail::fields_and_token<Made, Command, execute_signature, Args...>)
             return detail::with_token_first(
                 [&]<class Token, class... Values>(Token&& token, Values&&... values) {
@@ -323,24 +312,13 @@ private:
                 },
                 std::forward<Args>(args)...);
         else
-            static_assert(std::is_void_v<Made>,
+            static_assert(false,
                           "async_execute takes a key, then a command or its fields in their order, "
                           "and perhaps a handler for (perdure::error_code, the result of apply)");
     }
 
-    template <class Identity, class Given, class Token = asio::deferred_t>
-    auto start_whole(shard_key key, Identity identity, Given&& command, Token&& token = {})
-    {
-        using operation = decltype(start(key, std::move(identity), std::declval<Command>(),
-                                         std::forward<Token>(token)));
-        detail::refuse_temporary<
-            !detail::safe_in_co_await<Given> && detail::may_be_awaited<operation>, Given>();
-        return start(key, std::move(identity), std::forward<Given>(command),
-                     std::forward<Token>(token));
-    }
-
-    template <class Identity, class Token>
-    auto start(shard_key key, Identity identity, Command command, Token&& token)
+    template <class Identity, class Token = asio::deferred_t>
+    auto start(shard_key key, Identity identity, Command command, Token&& token = {})
     {
         detail::refuse_view<State, result_type>();
         return asio::async_initiate<Token, execute_signature>(

@@ -10,7 +10,6 @@
 #include <perdure/workflow/detail/step_attempt.hpp>
 #include <perdure/workflow/detail/step_calls.hpp>
 #include <perdure/workflow/step_info.hpp>
-#include <perdure/world/detail/co_await_bug.hpp>
 
 #include <algorithm>
 #include <chrono>
@@ -52,20 +51,20 @@ public:
     /** A compensation. If the workflow fails, and this step did not: calls `f` with its result, as a step of that name. The step that ended last is
      *  undone first.
      *
-     *  `f` is a function, or a lambda without captures: the workflow's variables are gone by then. If it fails, perdure repeats it until it succeeds, or
+     *  `f` is a function, or a lambda that captures by value: the workflow's variables are gone by then. If it fails, perdure repeats it until it succeeds, or
      *  until basic_workflows::async_give_up, and the remaining undos wait. The pauses grow from one second to the longest pause of this step's retry(), and
      *  to five minutes at most. It starts when every attempt of this step has returned, even a slow copy on a worker.
      */
     template <class F>
     step undo(std::string name, F f) const
     {
-        return undo_with_result(std::move(name), f, std::nullopt);
+        return undo_with_result(std::move(name), std::move(f), std::nullopt);
     }
     /// The same with its own attempts and pauses.
     template <class F>
     step undo(std::string name, F f, step_retry const& how) const
     {
-        return undo_with_result(std::move(name), f, how);
+        return undo_with_result(std::move(name), std::move(f), how);
     }
 
     /// Does not compile: it explains an undo's arguments.
@@ -73,7 +72,7 @@ public:
         requires(!std::convertible_to<First, step_retry>)
     step undo(std::string const&, F, First const&, Others const&...) const
     {
-        static_assert(sizeof(F) == 0,
+        static_assert(false,
                       "an undo gets the result of its step, and no other arguments: "
                       "return what it needs from the step, or use undo_even_if_failed");
         return *this;
@@ -90,15 +89,13 @@ public:
     template <class F, class... Args>
     step undo_even_if_failed(std::string name, F f, Args&&... args) const
     {
-        detail::refuse_temporary<detail::any_unsafe_rvalue<Args...>, Args...>();
-        return undo_with(std::move(name), std::nullopt, f, std::forward<Args>(args)...);
+        return undo_with(std::move(name), std::nullopt, std::move(f), std::forward<Args>(args)...);
     }
     /// The same with its own attempts and pauses.
     template <class F, class... Args>
     step undo_even_if_failed(std::string name, step_retry const& how, F f, Args&&... args) const
     {
-        detail::refuse_temporary<detail::any_unsafe_rvalue<Args...>, Args...>();
-        return undo_with(std::move(name), how, f, std::forward<Args>(args)...);
+        return undo_with(std::move(name), how, std::move(f), std::forward<Args>(args)...);
     }
 
     /// A compensation that changes a state which the program keeps: see steps::apply.
@@ -109,15 +106,7 @@ public:
         Command const made{std::forward<Args>(args)...};
         return undo_by<State>(made);
     }
-    /// @cond
-    template <class State, detail::any_unsafe_rvalue Command>
-    step undo_by(Command&& c) const
-    {
-        detail::refuse_temporary<true, State, Command>();
-        return undo_by<State>(std::as_const(c));
-    }
-    /// @endcond
-    /// The same for a command that has a name.
+    /// The same for a whole command.
     template <class State, class Command>
     step undo_by(Command const& c) const;
 
@@ -224,41 +213,28 @@ public:
     /** Begins a step: `f(args...)`, which returns a value or an asio::awaitable. It is called again if the process dies before its result is on
      *  disk, and never after that.
      *
-     *  @warning  GCC 12 corrupts memory if you build a struct that owns memory inside the `co_await` expression. Give it a name first.
+     *  The step keeps `f` and copies of the arguments until its last attempt has returned, which may be after the workflow has ended. So let
+     *  a lambda capture the workflow's variables by value.
      */
     template <class F, class... Args>
     auto operator()(std::string name, F f, Args... args)
     {
-        static_assert(std::is_trivially_destructible_v<F>,
-                      "give a step its values as arguments, not by capture: GCC 12 destroys a "
-                      "lambda with captures twice if it is made in a co_await expression");
         constexpr bool fit =
             detail::step_function<F, Args...> && (... && std::is_copy_constructible_v<Args>);
         static_assert(fit, "the arguments do not fit the step: run(name, f, args...) calls "
                            "f(args...) or f(step_info, args...) with const copies of them");
         if constexpr (fit)
-            return start(std::move(name), f, std::move(args)...);
+            return start(std::move(name), std::move(f), std::move(args)...);
         else
             return step<typename detail::likely_result<F>::type>(*this, ask(std::move(name)));
     }
-    /// @cond
-    template <class F, class First, class... Others>
-        requires detail::any_unsafe_rvalue<First, Others...>
-    // NOLINTNEXTLINE(performance-unnecessary-value-param): it is moved
-    auto operator()(std::string name, F f, First&& first, Others&&... others)
-    {
-        detail::refuse_temporary<true, First, Others...>();
-        return (*this)(std::move(name), f, first, others...);
-    }
-    /// @endcond
 
     /** Changes a state that the program keeps beside its workflows, see basic_workflows::keep. Step
      *  and change are one record on disk: whatever crashes, both happened once or neither did.
      *
      *      auto const left = co_await run.apply<accounts, transfer>("lamps", "taxes", 190);
      *
-     *  @param args  the command's fields, because GCC 12 destroys a command twice if it is made in
-     *               a co_await expression
+     *  @param args  the command's fields
      *  @returns     a step that gives the result of `State::apply`
      */
     template <class State, class Command, class... Args>
@@ -268,15 +244,7 @@ public:
         Command const made{std::forward<Args>(args)...};
         return apply<State>(made);
     }
-    /// @cond
-    template <class State, detail::any_unsafe_rvalue Command>
-    auto apply(Command&& c)
-    {
-        detail::refuse_temporary<true, State, Command>();
-        return apply<State>(std::as_const(c));
-    }
-    /// @endcond
-    /// The same for a command that has a name.
+    /// The same for a whole command.
     template <class State, class Command>
     auto apply(Command const& c)
     {
@@ -399,19 +367,6 @@ public:
                  detail::arguments_for<std::tuple<Params...>>(std::move(args)...),
                  detail::fingerprint_of<std::tuple<Params...>>()}};
     }
-    /// @cond
-    template <class T, class... Params, class First, class... Others>
-        requires detail::any_unsafe_rvalue<First, Others...>
-    begin_again again(workflow<T> (*f)(steps&, Params...), First&& first, Others&&... others)
-    {
-        detail::refuse_temporary<true, First, Others...>();
-        return {*this,
-                {reinterpret_cast<void (*)()>(f),
-                 detail::arguments_for<std::tuple<Params...>>(std::forward<First>(first),
-                                                              std::forward<Others>(others)...),
-                 detail::fingerprint_of<std::tuple<Params...>>()}};
-    }
-    /// @endcond
     /// Does not compile: it explains which form `f` must have.
     template <class F, class... Args>
         requires(!detail::is_workflow<F>)
@@ -458,7 +413,7 @@ private:
         auto& s = ask(std::move(name));
         s.work = std::make_shared<detail::step_work>();
         s.work->type = detail::fingerprint_of<result>();
-        s.work->begin = [f, ... args = std::move(args)](detail::attempt_ptr const& a) {
+        s.work->begin = [f = std::move(f), ... args = std::move(args)](detail::attempt_ptr const& a) {
             auto const& info = a->info;
             try {
                 if constexpr (!std::same_as<made, result>)
@@ -693,19 +648,18 @@ template <class T>
 template <class F>
 step<T> step<T>::undo_with_result(std::string name, F f, undo_retry const& how) const
 {
-    static_assert(std::is_empty_v<F> || std::is_pointer_v<F>,
-                  "an undo runs when the workflow's variables are gone: it gets the step's result "
-                  "and cannot capture");
+    detail::refuse_references<F>();
     constexpr bool fit = std::is_void_v<T> ? detail::step_function<F> : detail::step_function<F, T>;
     static_assert(fit, "an undo takes the result of its step, or nothing if that is void, and may "
                        "take a step_info first");
     if constexpr (fit)
-        of_->undos_[step_] = {[s = *this, name = std::move(name), f, how] {
+        of_->undos_[step_] = {[s = *this, name = std::move(name), f = std::move(f), how] mutable {
             auto const retry = how.value_or(s.until_done());
             if constexpr (std::is_void_v<T>)
-                s.of_->start(name, f).retry(retry);
+                s.of_->start(name, std::move(f)).retry(retry);
             else
-                s.of_->start(name, f, s.of_->template result_of<T>(*s.step_)).retry(retry);
+                s.of_->start(name, std::move(f), s.of_->template result_of<T>(*s.step_))
+                    .retry(retry);
         }};
     return *this;
 }
@@ -715,16 +669,15 @@ template <class T>
 template <class F, class... Args>
 step<T> step<T>::undo_with(std::string name, undo_retry const& how, F f, Args... args) const
 {
-    static_assert(std::is_empty_v<F> || std::is_pointer_v<F>,
-                  "an undo runs when the workflow's variables are gone: give it its values as "
-                  "arguments, not by capture");
+    detail::refuse_references<F>();
     constexpr bool fit =
         detail::step_function<F, Args...> && (... && std::is_copy_constructible_v<Args>);
     static_assert(fit, "undo_even_if_failed(name, f, args...) calls f(args...) or f(step_info, "
                        "args...), without the result of the step");
     if constexpr (fit) {
-        auto ask = [s = *this, name = std::move(name), how, f, ... args = std::move(args)] {
-            s.of_->start(name, f, args...).retry(how.value_or(s.until_done()));
+        auto ask = [s = *this, name = std::move(name), how, f = std::move(f),
+                    ... args = std::move(args)] mutable {
+            s.of_->start(name, std::move(f), args...).retry(how.value_or(s.until_done()));
         };
         of_->undos_[step_] = {std::move(ask), true};
     }

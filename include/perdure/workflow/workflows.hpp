@@ -192,9 +192,6 @@ public:
             return *static_cast<State const*>(e.own_state(typeid(State)));
         };
         detail::refuse_view<State, detail::bound_result<F, State, Args...>>();
-        detail::refuse_query<F, decltype(detail::query_with_arguments<State>(
-                                    engine_.shared(), state_of, std::forward<F>(f),
-                                    std::forward<Args>(args)...))>();
         return detail::query_with_arguments<State>(engine_.shared(), state_of, std::forward<F>(f),
                                                    std::forward<Args>(args)...);
     }
@@ -234,7 +231,7 @@ public:
         else
             return detail::ask<result>(engine_, std::move(submit), asio::deferred);
     }
-    /// The same for the command `Command{args...}`. GCC 12 corrupts memory if you build it inside the `co_await` expression.
+    /// The same for the command `Command{args...}`.
     template <class State, class Command, class... Args>
         requires detail::made_from<Command, Args...>
     [[nodiscard]] auto async_apply(Args&&... args)
@@ -249,18 +246,6 @@ public:
     {
         return async_apply<State>(c)(std::forward<Token>(token));
     }
-    /// @cond
-    template <class State, detail::any_unsafe_rvalue Command,
-              asio::completion_token_for<detail::change_signature<State, Command>> Token =
-                  asio::deferred_t>
-    [[nodiscard]] auto async_apply(Command&& c, Token&& token = {})
-    {
-        using operation =
-            decltype(async_apply<State>(std::as_const(c), std::forward<Token>(token)));
-        detail::refuse_temporary<detail::may_be_awaited<operation>, State, Command>();
-        return async_apply<State>(std::as_const(c), std::forward<Token>(token));
-    }
-    /// @endcond
     /// The same with a completion token after the command's fields.
     template <class State, class Command, class... Args>
         requires detail::fields_and_token<Command, Command,
@@ -301,8 +286,6 @@ public:
      *  @par Per-operation cancellation  terminal, partial, total: the wait ends with
      *                                   `operation_aborted`, and the workflow may still start.
      *                                   Repeating the call is safe.
-     *  @warning       GCC 12 corrupts memory if you build a struct that owns memory inside the
-     *                 `co_await` expression. Give it a name first.
      */
     template <class T, class... Params, class... Args>
     [[nodiscard]] auto async_start(std::string id, workflow<T> (*f)(steps&, Params...),
@@ -318,17 +301,6 @@ public:
     async_start(std::string id, workflow<T> (*f)(steps&, Param, Params...))
     {
         return start(std::move(id), f);
-    }
-    template <class T, class... Params, class First, class... Others>
-        requires detail::any_unsafe_rvalue<First, Others...>
-    [[nodiscard]] auto async_start(std::string id, workflow<T> (*f)(steps&, Params...),
-                                   First&& first, Others&&... others)
-    {
-        detail::refuse_temporary<
-            detail::may_be_awaited<decltype(start({}, f, std::forward<First>(first),
-                                                  std::forward<Others>(others)...))>,
-            First, Others...>();
-        return start(std::move(id), f, std::forward<First>(first), std::forward<Others>(others)...);
     }
     /// @endcond
     /// Does not compile: it explains which form the function must have.
@@ -358,17 +330,6 @@ public:
         return async_signal_once({}, std::move(id), std::move(name), value,
                                  std::forward<Token>(token));
     }
-    /// @cond
-    template <detail::any_unsafe_rvalue Value,
-              asio::completion_token_for<void(error_code, bool)> Token = asio::deferred_t>
-    [[nodiscard]] auto async_signal(std::string id, std::string name, Value&& value,
-                                    Token&& token = {})
-    {
-        detail::refuse_temporary<
-            detail::may_be_awaited<decltype(tell({}, {}, std::forward<Token>(token)))>, Value>();
-        return async_signal(std::move(id), std::move(name), value, std::forward<Token>(token));
-    }
-    /// @endcond
     /// As async_signal, with an idempotency key, for a sender that retries when it gets no answer.
     /// Signals with the same name and key count once. The last million keys outlive steps::again.
     template <class Value,

@@ -167,7 +167,6 @@ private:
         return o;
     }
 
-    // Arguments of co_await are named first: GCC 12 destroys some temporaries there twice.
     asio::awaitable<bytes> answer(bytes body)
     {
         reply r;

@@ -114,7 +114,6 @@ private:
         return result;
     }
 
-    // Arguments of co_await are named first: GCC 12 destroys some temporaries there twice.
     asio::awaitable<reply> answer(bytes body)
     {
         auto const message = decode_request(body);

@@ -131,7 +131,7 @@ constexpr double log1p_constant(double x)
 
 constexpr double expm1(double x)
 {
-    if (std::is_constant_evaluated()) {
+    if consteval {
         return expm1_constant(x);
     }
     return std::expm1(x);
@@ -139,7 +139,7 @@ constexpr double expm1(double x)
 
 constexpr double exp(double x)
 {
-    if (std::is_constant_evaluated()) {
+    if consteval {
         return exp_constant(x);
     }
     return std::exp(x);
@@ -147,7 +147,7 @@ constexpr double exp(double x)
 
 constexpr double log(double x)
 {
-    if (std::is_constant_evaluated()) {
+    if consteval {
         return log_constant(x);
     }
     return std::log(x);
@@ -155,7 +155,7 @@ constexpr double log(double x)
 
 constexpr double log1p(double x)
 {
-    if (std::is_constant_evaluated()) {
+    if consteval {
         return log1p_constant(x);
     }
     return std::log1p(x);
@@ -163,7 +163,7 @@ constexpr double log1p(double x)
 
 constexpr double log10(double x)
 {
-    if (std::is_constant_evaluated()) {
+    if consteval {
         return log_constant(x) / 2.30258509299404568402;
     }
     return std::log10(x);

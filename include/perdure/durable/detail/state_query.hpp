@@ -11,7 +11,6 @@
 #include <perdure/durable/detail/thrown.hpp>
 #include <perdure/error.hpp>
 #include <perdure/world/detail/ask.hpp>
-#include <perdure/world/detail/co_await_bug.hpp>
 #include <perdure/world/detail/last_token.hpp>
 
 #include <boost/asio/deferred.hpp>
@@ -37,9 +36,6 @@ concept query_with = (sizeof...(Args) > 1) || (!std::invocable<F&, State const&>
 template <class State, class F, class... Args>
 auto bind_query(F f, Args&&... args)
 {
-    static_assert((safe_in_co_await<Args> && ...),
-                  "this compiler destroys an aggregate twice that is made inside a co_await "
-                  "expression: give it a name in a line of its own, and pass that");
     constexpr bool fits = std::invocable<F&, State const&, std::decay_t<Args>&...>;
     static_assert(fits, "async_query(f, args...) calls f(state, args...) with a const state, and f "
                         "does not take these arguments: make a member function const, let a lambda "
@@ -125,15 +121,6 @@ auto query_with_arguments(std::shared_ptr<Engine> const& engine, StateOf state_o
         return detail::with_token_first(start, std::forward<Args>(args)...);
     else
         return start(asio::deferred, std::forward<Args>(args)...);
-}
-
-/// Refuses a lambda that owns something, if it may have been made inside a co_await expression.
-template <class F, class Operation>
-auto refuse_query()
-{
-    refuse_temporary<may_be_awaited<Operation> && !std::is_trivially_destructible_v<F> &&
-                         (like_lambda<F> || !safe_in_co_await<F>),
-                     F>();
 }
 
 } // namespace perdure::detail

@@ -4,13 +4,13 @@
 #ifndef PERDURE_WORKFLOW_DETAIL_ASKED_STEP_HPP
 #define PERDURE_WORKFLOW_DETAIL_ASKED_STEP_HPP
 
+#include <perdure/detail/shared_function.hpp>
 #include <perdure/workflow/detail/journal.hpp>
 #include <perdure/workflow/detail/step_attempt.hpp>
 
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
-#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
@@ -56,7 +56,7 @@ struct sleep_time {
 
 /// A step's compensation.
 struct step_undo {
-    std::function<void()> ask; ///< Asks for the undo as a step.
+    shared_function<void()> ask; ///< Asks for the undo as a step. Call it only once.
     bool even_if_failed = false;
 };
 

@@ -7,6 +7,7 @@
 #include <perdure/detail/hide_qt_macros.hpp>
 // Qt's macros are hidden until the end of this file.
 
+#include <perdure/detail/shared_function.hpp>
 #include <perdure/retry/backoff.hpp>
 #include <perdure/workflow/detail/journal.hpp>
 #include <perdure/workflow/detail/step_values.hpp>
@@ -48,7 +49,7 @@ inline backoff_options pauses_of(step_retry const& how)
 
 /// A step's action and options.
 struct step_work {
-    std::function<void(attempt_ptr const&)> begin;
+    shared_function<void(attempt_ptr const&)> begin;
     std::optional<workflow_change> change{}; ///< In place of begin.
     step_retry retry{.attempts = 1};
     bool once = false;

@@ -74,6 +74,17 @@ auto call_lasting_step(std::shared_ptr<void>& lent, step_info const& info, F con
         return detail::lasting_call(lent, f, args...);
 }
 
+/// An undo runs after the workflow's variables are gone. The language cannot list a lambda's
+/// captures, but a type with standard layout certainly has no reference among them.
+template <class F>
+void refuse_references()
+{
+    static_assert(std::is_empty_v<F> || std::is_standard_layout_v<F>,
+                  "an undo runs when the workflow's variables are gone, so capture by value. A "
+                  "value without standard layout, such as a std::map, looks like a reference: "
+                  "capture it in a std::shared_ptr");
+}
+
 /// The type of a function's last parameter.
 template <class... Args>
 using last_of = std::decay_t<std::tuple_element_t<sizeof...(Args) - 1, std::tuple<Args...>>>;

@@ -25,9 +25,6 @@ template <class Owner, class Start>
 struct initiation {
     using executor_type = asio::any_io_executor;
 
-    // GCC 12 destroys the members of an aggregate twice in some co_await expressions.
-    initiation(Owner o, Start s) : owner(std::move(o)), start(std::move(s)) {}
-
     executor_type get_executor() const noexcept
     {
         if constexpr (requires { owner->executor(); })

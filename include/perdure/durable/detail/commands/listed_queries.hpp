@@ -18,7 +18,7 @@ namespace perdure::detail {
 
 template <class Query>
 struct query_types {
-    static_assert(sizeof(Query) == 0, "State::queries lists const member functions of the state");
+    static_assert(false, "State::queries lists const member functions of the state");
 };
 template <class R, class State, class... Params>
 struct query_types<R (State::*)(Params...) const> {

@@ -7,7 +7,6 @@
 #include <perdure/detail/hide_qt_macros.hpp>
 // Qt's macros are hidden until the end of this file.
 
-#include <perdure/world/detail/co_await_bug.hpp>
 #include <perdure/world/detail/last_token.hpp>
 
 #include <boost/asio/async_result.hpp>
@@ -27,10 +26,6 @@ inline constexpr bool is_command<Command, Signature, Arg> = std::convertible_to<
 template <class Command, class Signature, class Arg, class Token>
 inline constexpr bool is_command<Command, Signature, Arg, Token> =
     std::convertible_to<Arg, Command> && boost::asio::completion_token_for<Token, Signature>;
-
-/// An rvalue that GCC 12 may destroy twice, and of which a `T` can be made.
-template <class Arg, class T>
-concept unsafe_rvalue_for = (!safe_in_co_await<Arg>)&&std::convertible_to<Arg, T>;
 
 /// `Made{args...}` is a command, or one of its alternatives.
 template <class Made, class Command, class... Args>
@@ -82,9 +77,6 @@ auto explain_wrong_call()
 template <class Command, class Made, class... Args>
 Command make_command(Args&&... args)
 {
-    static_assert((safe_in_co_await<Args> && ...),
-                  "this compiler destroys an aggregate twice that is made inside a co_await "
-                  "expression: give it a name in a line of its own, and pass that");
     return Command(Made{std::forward<Args>(args)...});
 }
 

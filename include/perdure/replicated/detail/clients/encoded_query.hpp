@@ -9,7 +9,6 @@
 #include <perdure/durable/state_machine.hpp>
 #include <perdure/error.hpp>
 #include <perdure/snapshot/codec.hpp>
-#include <perdure/world/detail/co_await_bug.hpp>
 
 #include <cstddef>
 #include <span>
@@ -29,9 +28,6 @@ auto with_encoded_query(Start start, Query query, Args&&... args)
     constexpr bool listed = has_queries<State> && std::is_member_function_pointer_v<Query>;
     static_assert(listed, "a client cannot send code: pass a const member function that the state "
                           "lists, as in `static constexpr std::tuple queries{&shop::left};`");
-    static_assert((safe_in_co_await<Args> && ...),
-                  "this compiler destroys an aggregate twice that is made inside a co_await "
-                  "expression: give it a name in a line of its own, and pass that");
     if constexpr (listed) {
         using types = query_types<Query>;
         constexpr bool fits = std::is_invocable_v<Query, State const&, Args...>;

@@ -35,16 +35,12 @@ public:
         data_ = {owner, owner->data()};
         size_ = owner->size();
     }
-    /// A copy. It takes one allocation if the standard library has make_shared_for_overwrite.
+    /// A copy, in one allocation.
     static shared_bytes copy(std::span<std::byte const> bytes)
     {
         shared_bytes made;
         if (!bytes.empty()) {
-#if defined(__cpp_lib_smart_ptr_for_overwrite)
             auto owner = std::make_shared_for_overwrite<std::byte[]>(bytes.size());
-#else
-            std::shared_ptr<std::byte[]> owner(new std::byte[bytes.size()]);
-#endif
             auto* const data = owner.get();
             std::copy(bytes.begin(), bytes.end(), data);
             made.data_ = {std::move(owner), data};

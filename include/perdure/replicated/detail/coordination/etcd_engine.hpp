@@ -182,7 +182,8 @@ private:
     template <class Result>
     static asio::awaitable<void> complete(waiting<Result> caller, async_outcome<Result> work)
     {
-        auto const [ec, result] = co_await std::move(work);
+        auto const outcome = co_await std::move(work);
+        auto const& [ec, result] = outcome;
         caller->complete_all(ec, result);
     }
 
@@ -245,7 +246,8 @@ private:
 
     async_outcome<coordinated_value> read_leader(std::string office)
     {
-        auto const [ec, first] = co_await read_queue(office, 0);
+        auto const read = co_await read_queue(office, 0);
+        auto const& [ec, first] = read;
         co_return std::pair(ec, first.values.empty() ? coordinated_value() : first.values[0]);
     }
 
@@ -413,7 +415,8 @@ private:
             auto const request = etcd_marks::write_request(c, lease, mark, before.generation);
             auto const reply = co_await call("/v3/kv/txn", request, deadline, rule);
             if (reply.may_have_applied) {
-                auto const [ec, revision] = co_await fence_and_find(mark, before, deadline);
+                auto const found = co_await fence_and_find(mark, before, deadline);
+                auto const& [ec, revision] = found;
                 if (ec || revision != 0)
                     co_return std::pair(ec, revision);
                 ++rule.doublings;
@@ -518,7 +521,8 @@ private:
                 queue_entry.key = etcd_queue_key(queue, etcd_id);
                 queue_entry.value = value;
                 queue_entry.seen = 0;
-                auto const [failed, created] = co_await write(queue_entry, etcd_id);
+                auto const written = co_await write(queue_entry, etcd_id);
+                auto const& [failed, created] = written;
                 ec = failed;
                 l->id = created;
             }
@@ -545,7 +549,8 @@ private:
                                               waiting<coordination_lease> caller)
     {
         for (bool has_waited = false;; has_waited = true) {
-            auto const [ec, places] = co_await read_queue(l->queue, l->id);
+            auto const read = co_await read_queue(l->queue, l->id);
+            auto const& [ec, places] = read;
             if (ec == condition::transient && has_waited && l->held() && !caller->empty())
                 continue;
             if (ec)

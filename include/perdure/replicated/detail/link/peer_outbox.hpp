@@ -259,7 +259,6 @@ private:
         auto const size = prefix.size() + count;
         auto const to = prepare(channel, peer_format::frame_header + size);
         auto* next = to.data() + peer_format::frame_header;
-        // In GCC 12, std::ranges::copy would not use memmove.
         auto const copy = [&next](bytes some) { next = std::copy(some.begin(), some.end(), next); };
         copy(prefix);
         m.take(count, copy);
