@@ -32,6 +32,12 @@ add_executable(counter "{ROOT}/examples/1_tutorial/counter.cpp")
 target_link_libraries(counter PRIVATE perdure::compiled_durable)
 add_executable(headers_alone "{ROOT}/examples/1_tutorial/counter.cpp")
 target_link_libraries(headers_alone PRIVATE perdure::durable)
+find_package(perdure REQUIRED COMPONENTS sharded secret)
+foreach(meters IN ITEMS meters meters_precompiled)
+  add_executable(${{meters}} sharded_meters.cpp)
+  target_link_libraries(${{meters}} PRIVATE perdure::compiled_sharded perdure::compiled_secret)
+endforeach()
+target_precompile_headers(meters_precompiled PRIVATE <perdure/sharded.hpp> ${{common_headers}})
 """
 
 
@@ -51,6 +57,7 @@ def configure(place: Path, compiler: str) -> Path:
     project = place / "starter"
     shutil.copytree(ROOT / "examples/starter", project, ignore=shutil.ignore_patterns("build"))
     shutil.copy(ROOT / "tests/headers/plain.cpp", project)
+    shutil.copy(ROOT / "examples/2_patterns/sharded_meters.cpp", project)
     with (project / "CMakeLists.txt").open("a") as lists:
         lists.write(MORE_TARGETS)
     run("cmake", "-S", project, "-B", project / "build", "-G", "Ninja", f"-DCMAKE_CXX_COMPILER={compiler}", f"-DCMAKE_PREFIX_PATH={place}/prefix")
@@ -77,6 +84,24 @@ def measure(project: Path) -> dict[str, list[float]]:
         for _ in range(EDITS):
             (project / "counter.hpp").touch()
             sample(f"the starter's `{program}` after an edit of the state", program)
+    return samples
+
+
+def measure_edits(project: Path) -> dict[str, list[float]]:
+    """Builds only object files, which need no engine."""
+    edits = {
+        PLAIN: ("plain", "plain.cpp"),
+        "`sharded_meters.cpp` with compiled engines, without a precompiled header": ("meters", "sharded_meters.cpp"),
+        "the same after an edit, with a precompiled header like the starter's": ("meters_precompiled", "sharded_meters.cpp"),
+        "the starter's `durable.cpp` after an edit": ("durable", "durable.cpp"),
+    }
+    ninja = ["ninja", "-C", str(project / "build"), "-j1"]
+    run(*ninja, *(f"CMakeFiles/{target}.dir/cmake_pch.hxx.gch" for target in ("meters_precompiled", "durable")))
+    samples: dict[str, list[float]] = defaultdict(list)
+    for title, (target, source) in [*edits.items()] * EDITS:
+        (project / source).touch()
+        samples[title].append(run(*ninja, f"CMakeFiles/{target}.dir/{source}.o"))
+        print(f"{title}: {samples[title][-1]:.1f} s", file=sys.stderr)
     return samples
 
 
@@ -115,6 +140,7 @@ def main() -> None:
     parser.add_argument("--compiler", default="g++")
     choice = parser.add_mutually_exclusive_group()
     choice.add_argument("--components", action="store_true", help="only compile the components' tutorials, from headers alone")
+    choice.add_argument("--edits", action="store_true", help="only compile the files that a user edits, with GCC")
     choice.add_argument("--beside-go", action="store_true", help="only an edit of a group's program, beside one on hashicorp/raft")
     given = parser.parse_args()
     run("bash", "-c", "source scripts/system.sh; refresh_package_lists; need_build_tools; install_needed")
@@ -122,9 +148,10 @@ def main() -> None:
         samples = measure_components(given.compiler)
     else:
         with tempfile.TemporaryDirectory() as place:
-            samples = (measure_beside_go if given.beside_go else measure)(configure(Path(place), given.compiler))
+            chosen = measure_beside_go if given.beside_go else measure_edits if given.edits else measure
+            samples = chosen(configure(Path(place), given.compiler))
     plain = statistics.median(next(iter(samples.values())))
-    work = "compiling" if given.components else "compiling and linking"
+    work = "compiling" if given.components or given.edits else "compiling and linking"
     print(f"| {work} | runs | processor seconds, median | times the plain program |\n|---|---|---|---|")
     for title, seconds in samples.items():
         median = statistics.median(seconds)

@@ -39,7 +39,7 @@ function(perdure_compiled_part engine part)
     endif()
     set_target_properties(${name} PROPERTIES OPTIMIZE_DEPENDENCIES ON) # Otherwise Make builds one library after the other.
     target_compile_features(${name} PUBLIC cxx_std_23) # Conan's targets do not ask for it.
-    target_compile_definitions(${name} PUBLIC PERDURE_SEPARATE_COMPILATION)
+    target_compile_definitions(${name} PUBLIC PERDURE_SEPARATE_COMPILATION $<$<STREQUAL:${engine},secret>:PERDURE_COMPILED_SECRET>)
     list(TRANSFORM ARGN PREPEND perdure::compiled_ OUTPUT_VARIABLE below)
     target_link_libraries(${name} PUBLIC ${below} perdure::${part})
   endif()
@@ -61,9 +61,6 @@ perdure_compiled_part(link replicated world)
 perdure_compiled_part(world world)
 perdure_compiled_part(retry retry world)
 perdure_compiled_part(secret secret world)
-if(TARGET perdure_compiled_secret)
-  target_compile_definitions(perdure_compiled_secret PUBLIC PERDURE_COMPILED_SECRET)
-endif()
 
 # Transactions have no engine of their own.
 if(TARGET perdure::transaction AND TARGET perdure_compiled_replicated AND NOT TARGET perdure_compiled_transaction)

@@ -17,12 +17,12 @@ documents quick | the site has no broken link, the reference no warning, and no 
 packages quick | users' projects build by every other way, including vcpkg and Conan | tests/full.sh packages
 macos quick | the headers compile for macOS, and the counter links | tests/macos.sh
 headers quick | what each header costs a compiler | python3 tests/headers/cost.py
+lint | the linters on all files; CI then leaves the unchanged ones out of clang-tidy | tests/tidy/lint.sh
 ci | everything that a change must pass | .ci/run
 full | the regression checks | tests/full.sh
 released | stored data, the last release's examples, and upgrades from it | tests/full.sh released
 compilers | Debian's compilers | tests/compilers.sh
 compilers | the newest GCC and Boost | tests/run.sh --compiler newest-gcc --with large
-compilers | GCC 13 and Boost 1.83, as in Ubuntu 24.04 | tests/run.sh --compiler lts-gcc --without extended
 services durable | states in SQLite 3.55 | tests/databases/newest_sqlite.sh
 foreign | formats on a big-endian and on a 32-bit machine | tests/foreign.sh
 foreign | a counter on aarch64 with musl survives two kills | tests/musl.sh

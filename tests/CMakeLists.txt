@@ -61,10 +61,8 @@ perdure_share_program(programs programs)
 if(PERDURE_SANITIZER STREQUAL "address") # CI then compiles only the files that it runs.
   perdure_share_program(lifetimes lifetimes)
 endif()
-if(NOT PERDURE_SANITIZER STREQUAL "thread") # It runs few files, and fewer programs compile faster.
-  perdure_share_program(large_groups large_replicated large_backup large_standby large_transaction large_workflow large_evidence large_durable)
-  perdure_share_program(large_others large_wal large_snapshot large_world large_simulation large_detector large_availability large_ring)
-endif()
+perdure_share_program(large_groups large_replicated large_backup large_standby large_transaction large_workflow large_evidence large_durable)
+perdure_share_program(large_others large_wal large_snapshot large_world large_simulation large_detector large_availability large_ring)
 
 function(perdure_test source)
   cmake_parse_arguments(arg "ALONE" "" "PARTS;LABELS;LINK" ${ARGN})
@@ -82,7 +80,7 @@ function(perdure_test source)
   perdure_program(${target} SOURCES ${source} PARTS ${arg_PARTS} LINK perdure_test_main ${arg_LINK})
   if("address" IN_LIST arg_LABELS AND PERDURE_SANITIZER STREQUAL "address" AND NOT folder STREQUAL "search")
     set(folder lifetimes)
-  elseif("large" IN_LIST arg_LABELS AND NOT PERDURE_SANITIZER STREQUAL "thread")
+  elseif("large" IN_LIST arg_LABELS)
     set(folder large_${folder})
   elseif(name MATCHES "_core(_|$)") # Only these tests include private cores, so a change in one rebuilds a small program.
     set(folder cores)

@@ -19,13 +19,14 @@ checks() {
     cat <<'CHECKS'
 once | every test is in exactly one row | tests/full.sh --count
 tests searches | the tests of all parts, with all their seeds | PERDURE_THOROUGH=1 tests/run.sh --all --without large --without programs --without example --without system --without benchmark --without headers --without packages --without services
+searches | 200 more seeds of each service | PERDURE_SEED=121 PERDURE_SEEDS=200 tests/run.sh --label search '^search/'
 large searches | large test files, with all their seeds | PERDURE_THOROUGH=1 tests/run.sh --label large
 programs | unchanged programs in the simulator | PERDURE_THOROUGH=1 tests/run.sh --label programs
 programs simulation | RocksDB in the simulator | tests/programs/rocksdb.sh
 examples | all examples that need no server | tests/run.sh --label example --without services
 examples replicated | a gRPC service, whose leader is killed | examples/3_advanced/grpc/run.sh
 examples | the order service's files for Kubernetes and systemd | tests/system/orders/validate.sh
-examples | copies of the order service and the gRPC service | tests/packages/starter.sh --services
+examples | copies of the starter, the order service and the gRPC service | tests/packages/starter.sh --replicated --services
 examples system | system tests that need no server | tests/run.sh --label system --without services '^(?!month/)'
 month | the manual's recipes on ordinary days | tests/run.sh month/all
 system wal snapshot durable databases replicated | power cuts under real file systems | tests/system/power_cuts/run.sh
@@ -42,14 +43,18 @@ services world | metrics in Prometheus | . scripts/system.sh && . scripts/toolch
 services availability | an objective, judged from Prometheus's samples | . scripts/system.sh && . scripts/toolchains.sh && need_prometheus && tests/run.sh tools/availability_prometheus
 availability | fault trees and their curves, compared with SCRAM | tests/availability/scram.sh
 headers | headers: alone, linked twice, and without compiled engines | tests/run.sh --label headers
+headers replicated | a group from headers alone, optimised | tests/headers/deployed.sh
 headers compilers | headers with the newest GCC and with libc++ | tests/headers/newest.sh
 headers compilers | all engines with the newest GCC at -O2 | CXXFLAGS='-O2 -DNDEBUG' tests/packages/consumer.sh --all
 address compilers | the address sanitizer on the tests that CI leaves out | tests/run.sh --compiler newest-clang --sanitizer address --without address '^(?!availability/|placement/|ring/)'
 address compilers availability placement ring | the address sanitizer on arithmetic | tests/run.sh --compiler newest-clang --sanitizer address --all availability/ placement/ ring/
+threads compilers | the thread sanitizer on the tests that CI leaves out | tests/run.sh --compiler newest-clang --sanitizer thread --label large
 packages | the package, a subdirectory, a copy and pkg-config | tests/run.sh --label packages
+packages | the package and FetchContent, with the newest GCC and Boost | tests/packages/consumer.sh
 packages | the vcpkg port | packaging/vcpkg/run.sh
 packages | the Conan recipe | packaging/conan/run.sh
 released | stored data of all releases; the last one's examples, and upgrades from it | tests/released.sh
+lint | the linters, on files that have not changed too | tests/tidy/lint.sh
 bugs | planted bugs, at the recorded seeds | tests/evidence/bugs.sh replay
 CHECKS
 }
@@ -96,7 +101,7 @@ list_tests() {
 count_tests() {
     local all chosen
     all=$(tests/run.sh --list --all '^(?!.*/grpc$)') || return 1
-    chosen=$(checks | sed -n '/--sanitizer/d; s|.*tests/run.sh ||p' | while read -r choice; do eval "list_tests $choice" || exit; done) || return 1
+    chosen=$(checks | sed -n '/--sanitizer/d; /PERDURE_SEED=/d; s|.*tests/run.sh ||p' | while read -r choice; do eval "list_tests $choice" || exit; done) || return 1
     diff <(sort <<<"$all") <(sort <<<"$chosen") || { echo "tests after < are in no row, and those after > are in several"; return 1; }
     echo "$(wc -l <<<"$all") tests, each in one row"
 }

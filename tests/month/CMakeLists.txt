@@ -13,7 +13,7 @@ perdure_use_common_headers(test_month_rows)
 
 perdure_program(test_month_brief SOURCES table.cpp PARTS ${parts} LINK test_month_rows)
 add_test(NAME month/brief COMMAND test_month_brief --brief)
-set_tests_properties(month/brief PROPERTIES LABELS "sim;extended")
+set_tests_properties(month/brief PROPERTIES LABELS "sim;long")
 
 # Only the whole table has the row of SQLite, which needs the simulated kernel.
 if(PERDURE_RUNS_PROGRAMS AND durable_sqlite IN_LIST PERDURE_OPTIONAL_PARTS)
