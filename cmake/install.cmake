@@ -30,18 +30,8 @@ list(APPEND headers_of_core ${unclaimed})
 set(table "set(perdure_all_parts \"${parts};perdure\")\n")
 foreach(part IN LISTS parts ITEMS perdure)
   # One export a part, so that the package loads only what was asked for.
-  if(CMAKE_VERSION VERSION_LESS 3.23)
-    install(TARGETS perdure_${part} EXPORT perdure-${part})
-    foreach(header IN LISTS headers_of_${part})
-      file(RELATIVE_PATH path ${PROJECT_SOURCE_DIR}/include ${header})
-      get_filename_component(path ${path} DIRECTORY)
-      install(FILES ${header} DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/${path})
-    endforeach()
-  else()
-    target_sources(perdure_${part} INTERFACE
-      FILE_SET HEADERS BASE_DIRS ${PROJECT_SOURCE_DIR}/include FILES ${headers_of_${part}})
-    install(TARGETS perdure_${part} EXPORT perdure-${part} FILE_SET HEADERS DESTINATION ${CMAKE_INSTALL_INCLUDEDIR})
-  endif()
+  target_sources(perdure_${part} INTERFACE FILE_SET HEADERS BASE_DIRS ${PROJECT_SOURCE_DIR}/include FILES ${headers_of_${part}})
+  install(TARGETS perdure_${part} EXPORT perdure-${part} FILE_SET HEADERS DESTINATION ${CMAKE_INSTALL_INCLUDEDIR})
   install(EXPORT perdure-${part} NAMESPACE perdure:: FILE perdure-${part}-targets.cmake DESTINATION ${perdure_package_dir})
 
   # The umbrella needs every part that is not optional, and nothing else.
@@ -103,6 +93,7 @@ write_basic_package_version_file(${PROJECT_BINARY_DIR}/package/perdure-config-ve
 install(FILES
   ${PROJECT_BINARY_DIR}/package/perdure-config.cmake
   ${PROJECT_BINARY_DIR}/package/perdure-config-version.cmake
+  ${CMAKE_CURRENT_LIST_DIR}/perdure-requirements.cmake
   ${CMAKE_CURRENT_LIST_DIR}/perdure-dependencies.cmake
   ${CMAKE_CURRENT_LIST_DIR}/perdure-compiled.cmake
   ${CMAKE_CURRENT_LIST_DIR}/perdure.cpp

@@ -22,7 +22,7 @@ function(perdure_part name)
   target_compile_features(perdure_${name} INTERFACE cxx_std_23)
   target_include_directories(perdure_${name} INTERFACE
     $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/include> $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>)
-  if(NOT PERDURE_IS_TOP_LEVEL) # As in the installed package, another project's warnings do not apply to our headers.
+  if(NOT PROJECT_IS_TOP_LEVEL) # As in the installed package, another project's warnings do not apply to our headers.
     target_include_directories(perdure_${name} SYSTEM INTERFACE $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/include>)
   endif()
   foreach(part IN LISTS arg_PARTS)

@@ -38,6 +38,7 @@ function(perdure_compiled_part engine part)
       set_target_properties(${name} PROPERTIES POSITION_INDEPENDENT_CODE ON)
     endif()
     set_target_properties(${name} PROPERTIES OPTIMIZE_DEPENDENCIES ON) # Otherwise Make builds one library after the other.
+    set_target_properties(${name} PROPERTIES CXX_SCAN_FOR_MODULES OFF) # They import none, and ccache cannot cache a scanned file.
     target_compile_features(${name} PUBLIC cxx_std_23) # Conan's targets do not ask for it.
     target_compile_definitions(${name} PUBLIC PERDURE_SEPARATE_COMPILATION)
     list(TRANSFORM ARGN PREPEND perdure::compiled_ OUTPUT_VARIABLE below)

@@ -16,6 +16,9 @@ function(perdure_find_xxhash)
     set(directories "${PERDURE_XXHASH_INCLUDE_DIR}")
   endif()
   add_library(perdure::xxhash_headers INTERFACE IMPORTED)
+  if(CMAKE_FIND_PACKAGE_TARGETS_GLOBAL) # It must be visible exactly where xxHash::xxhash is.
+    set_target_properties(perdure::xxhash_headers PROPERTIES IMPORTED_GLOBAL TRUE)
+  endif()
   # A system directory is left out: naming it again would reorder the compiler's own search path.
   if(NOT directories STREQUAL "/usr/include")
     set_target_properties(perdure::xxhash_headers PROPERTIES INTERFACE_INCLUDE_DIRECTORIES "${directories}")
@@ -50,24 +53,8 @@ function(perdure_find_own_library target header library)
   perdure_find_library(${target} ${header} ${library})
 endfunction()
 
-# What the packages below make. With PERDURE_PROMOTE_DEPENDENCIES (inside add_subdirectory) those that are new are made
-# visible outside of our directory; from CMake 3.24 on, find_package(... GLOBAL) would.
-set(perdure_dependency_targets
-  perdure::xxhash_headers xxHash::xxhash
-  Boost::headers Boost::boost Boost::diagnostic_definitions Boost::disable_autolinking Boost::dynamic_linking
-  Boost::serialization Boost::serialization_static Boost::serialization_shared
-  Boost::json Boost::json_static Boost::json_shared Boost::container Boost::container_static Boost::container_shared
-  pugixml::pugixml pugixml::shared pugixml::static perdure::lz4_library perdure::zstd_library Threads::Threads OpenSSL::SSL OpenSSL::Crypto
-  PostgreSQL::PostgreSQL)
-
 macro(perdure_find_dependency target)
   if(NOT TARGET ${target})
-    set(perdure_new_targets ${perdure_dependency_targets})
-    foreach(perdure_known IN LISTS perdure_dependency_targets)
-      if(TARGET ${perdure_known})
-        list(REMOVE_ITEM perdure_new_targets ${perdure_known})
-      endif()
-    endforeach()
     if("${target}" STREQUAL "perdure::xxhash_headers")
       perdure_find_xxhash()
     elseif("${target}" STREQUAL "Boost::headers")
@@ -94,16 +81,6 @@ macro(perdure_find_dependency target)
       find_package(OpenSSL QUIET)
     elseif("${target}" STREQUAL "PostgreSQL::PostgreSQL")
       find_package(PostgreSQL QUIET)
-    endif()
-    if(PERDURE_PROMOTE_DEPENDENCIES)
-      foreach(perdure_new IN LISTS perdure_new_targets)
-        if(TARGET ${perdure_new})
-          get_target_property(perdure_aliased ${perdure_new} ALIASED_TARGET)
-          if(NOT perdure_aliased)
-            set_target_properties(${perdure_new} PROPERTIES IMPORTED_GLOBAL TRUE)
-          endif()
-        endif()
-      endforeach()
     endif()
   endif()
   if(NOT TARGET ${target})

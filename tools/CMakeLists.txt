@@ -1,12 +1,12 @@
 # The command-line tools. tests/tools has their tests.
-if(PERDURE_IS_TOP_LEVEL AND NOT CMAKE_BUILD_TYPE AND NOT CMAKE_CONFIGURATION_TYPES)
+if(PROJECT_IS_TOP_LEVEL AND NOT CMAKE_BUILD_TYPE AND NOT CMAKE_CONFIGURATION_TYPES)
   set(CMAKE_BUILD_TYPE Release CACHE STRING "" FORCE)
 endif()
 if(NOT CMAKE_INSTALL_BINDIR)
   set(CMAKE_INSTALL_BINDIR bin)
 endif()
 set(CMAKE_CXX_SCAN_FOR_MODULES OFF) # There are none, and Clang would need another program for the scan.
-set(PERDURE_PROMOTE_DEPENDENCIES ON) # The parts' targets are in the directory above, and must see these dependencies.
+set(CMAKE_FIND_PACKAGE_TARGETS_GLOBAL ON) # The parts' targets are in the directory above, and must see these dependencies.
 
 # scripts/boost.sh may have unpacked a Boost. The tools link that one statically, because they must also run once they are installed.
 if(NOT TARGET Boost::headers AND NOT DEFINED Boost_ROOT AND EXISTS ${PROJECT_SOURCE_DIR}/build/boost/include

@@ -60,10 +60,10 @@ add_test(NAME packages/copied COMMAND ${CMAKE_COMMAND}
   -P ${CMAKE_CURRENT_SOURCE_DIR}/copied.cmake)
 set_tests_properties(packages/copied PROPERTIES LABELS packages FIXTURES_REQUIRED installed_package TIMEOUT 300)
 
-# Configures only: COMPONENTS compiled, and the warning about GCC 12.
+# Configures only: COMPONENTS compiled, system headers, and the refusal of old tools.
 add_test(NAME packages/configured COMMAND ${CMAKE_COMMAND}
   -DSOURCE=${PROJECT_SOURCE_DIR} -DBINARY=${there} -DCOMPILER=${CMAKE_CXX_COMPILER} -DGENERATOR=${CMAKE_GENERATOR} -DMAKE=${CMAKE_MAKE_PROGRAM}
-  -DCOMPILER_IS=${CMAKE_CXX_COMPILER_ID}-${CMAKE_CXX_COMPILER_VERSION} -P ${CMAKE_CURRENT_SOURCE_DIR}/configured.cmake)
+  -P ${CMAKE_CURRENT_SOURCE_DIR}/configured.cmake)
 set_tests_properties(packages/configured PROPERTIES LABELS packages FIXTURES_REQUIRED installed_package TIMEOUT 300)
 
 add_test(NAME packages/tools COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/tools.sh ${there}/tools

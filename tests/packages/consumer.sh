@@ -33,6 +33,7 @@ consume() {
     CXX=$newest_gcc CMAKE_PREFIX_PATH=$newest step "$cmake" -S "$checkout/tests/packages/defaults" -B "$way" -G Ninja "$@" \
         -DENGINES=$engines -DCMAKE_DISABLE_FIND_PACKAGE_boost_serialization=$hide_serialization
     step grep -q "CXX_SCAN__consumer" "$way/build.ninja" # The scan for modules is on.
+    if grep -m 1 "CXX_SCAN__perdure_compiled" "$way/build.ninja"; then echo "failed: the engines are scanned for modules"; exit 1; fi
     step grep "^Boost_DIR:PATH=$newest/" "$way/CMakeCache.txt"
     step "$cmake" --build "$way"
     if [[ $hide_serialization == ON ]]; then # Its headers lie among Boost's others here, but vcpkg installs them separately.
