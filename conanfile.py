@@ -9,12 +9,12 @@ from conan.tools import build, files
 from conan.tools.layout import basic_layout
 from conan.tools.scm import Version
 
-required_conan_version = ">=2.4"
+required_conan_version = ">=2.36"
 
 
 class PerdureConan(ConanFile):
     name = "perdure"
-    description = "Fault tolerance for C++20 services: detect, recover, avoid, agree, calculate"
+    description = "Fault tolerance for C++23 services: detect, recover, avoid, agree, calculate"
     license = "BSL-1.0"
     topics = ("fault-tolerance", "failure-detector", "write-ahead-log", "consistent-hashing", "asio", "header-only")
     package_type = "header-library"
@@ -44,8 +44,8 @@ class PerdureConan(ConanFile):
         "with_postgresql": False,
     }
     no_copy_source = True
-    # The first defines the compiled targets, which the consumer builds with its own flags. The package stays header-only.
-    _build_modules = ("perdure-compiled.cmake", "perdure-gcc12.cmake")
+    # This file defines the compiled targets, which the consumer builds with its own flags. The package stays header-only.
+    _build_module = "perdure-compiled.cmake"
     # clone: for a public registry, packaging/registries.py replaces this block with a download.
     _sources = "."
     exports_sources = "LICENSE", "cmake/*", "include/*"
@@ -56,9 +56,9 @@ class PerdureConan(ConanFile):
         self.version = self.version or project.split("\n  VERSION ")[1].split()[0]
 
     def _check_standard(self):
-        """Conan's default profile says C++17. That suffices to package headers, and a consumer's target may ask for more."""
-        if self.settings.get_safe("compiler.cppstd") and not build.valid_min_cppstd(self, 20):
-            self.output.warning("perdure needs C++20; set compiler.cppstd=20, or cxx_std_23 on your targets")
+        """Conan's default profile says C++20 or less. That suffices to package headers, and a consumer's target may ask for more."""
+        if self.settings.get_safe("compiler.cppstd") and not build.valid_min_cppstd(self, 23):
+            self.output.warning("perdure needs C++23; set compiler.cppstd=23, or cxx_std_23 on your targets")
     # end of clone
 
     @property
@@ -119,31 +119,31 @@ class PerdureConan(ConanFile):
         basic_layout(self, src_folder=self._sources)
 
     def requirements(self):
-        self.requires("boost/1.91.0")
-        self.requires("xxhash/0.8.3")
-        if self.options.with_openssl:
-            self.requires("openssl/[>=1.1 <4]")
-        if self.options.with_pugixml:
-            self.requires("pugixml/1.15")
-        if self.options.with_lz4:
-            self.requires("lz4/1.10.0")
-        if self.options.with_zstd:
-            self.requires("zstd/[~1.5]")
-        if self.options.with_protobuf:
-            self.requires("protobuf/3.21.12")
-        if self.options.with_sqlite:
-            self.requires("sqlite3/3.53.4")
-        if self.options.with_rocksdb:
-            self.requires("rocksdb/10.5.1")
+        self.requires("boost/1.93.0")
+        self.requires("xxhash/0.8.4")
         if self.options.with_postgresql:
-            self.requires("libpq/17.7")
+            self.requires("libpq/17.11")
+        if self.options.with_rocksdb:
+            self.requires("rocksdb/11.1.1")
+        if self.options.with_protobuf:
+            self.requires("protobuf/7.36.2")
+        if self.options.with_sqlite:
+            self.requires("sqlite3/3.55.0")
+        if self.options.with_pugixml:
+            self.requires("pugixml/1.16")
+        if self.options.with_openssl:
+            self.requires("openssl/[>=1.1 <5]")
+        if self.options.with_lz4:
+            self.requires("lz4/[>=1.9.4 <2]")
+        if self.options.with_zstd:
+            self.requires("zstd/[>=1.5 <2]")
 
     def package_id(self):
         self.info.clear()
 
     def validate(self):
         self._check_standard()
-        minimum = {"gcc": "12", "clang": "16"}.get(str(self.settings.compiler))
+        minimum = {"gcc": "16", "clang": "22"}.get(str(self.settings.compiler))
         if minimum and Version(self.settings.compiler.version) < minimum:
             raise ConanInvalidConfiguration(
                 f"{self.ref} needs {self.settings.compiler} {minimum} or newer; this is {self.settings.compiler.version}")
@@ -161,14 +161,14 @@ class PerdureConan(ConanFile):
     def package(self):
         files.copy(self, "LICENSE", src=self.source_folder, dst=os.path.join(self.package_folder, "licenses"))
         files.copy(self, "*.hpp", src=os.path.join(self.source_folder, "include"), dst=os.path.join(self.package_folder, "include"))
-        for module in self._build_modules:
-            files.copy(self, module, src=os.path.join(self.source_folder, "cmake"), dst=os.path.join(self.package_folder, "lib", "cmake"))
+        files.copy(self, self._build_module, src=os.path.join(self.source_folder, "cmake"),
+                   dst=os.path.join(self.package_folder, "lib", "cmake"))
 
     def package_info(self):
         self.cpp_info.bindirs = []
         self.cpp_info.libdirs = []
         self.cpp_info.set_property("cmake_file_name", "perdure")
-        self.cpp_info.set_property("cmake_build_modules", [os.path.join("lib", "cmake", module) for module in self._build_modules])
+        self.cpp_info.set_property("cmake_build_modules", [os.path.join("lib", "cmake", self._build_module)])
         # If only some dependencies come from the platform, Conan would report those as unused.
         self.cpp_info.ignored_requires = [r.ref.name for r, _ in self.dependencies.items() if r.ref.name not in self._packages]
         for name, (_, requires, threads) in self._active_components.items():

@@ -45,10 +45,11 @@ externals = {
     "PostgreSQL::PostgreSQL": ("libpq::pq", "with_postgresql", "libpq", "postgresql",
                                "PostgreSQL databases that take part in transactions"),
 }
-# The versions that Conan's registry pins; a range is allowed there for a few packages only.
-conan_references = {"boost": "boost/1.91.0", "xxhash": "xxhash/0.8.3", "pugixml": "pugixml/1.15", "lz4": "lz4/1.10.0",
-                    "zstd": "zstd/[~1.5]", "openssl": "openssl/[>=1.1 <4]", "libpq": "libpq/17.7", "protobuf": "protobuf/3.21.12",
-                    "sqlite3": "sqlite3/3.53.4", "rocksdb": "rocksdb/10.5.1"}
+# The newest versions in Conan's registry; a range is allowed there for a few packages only. The recipe requires them in this order.
+# Conan takes the newest version of a range and never retries, so a package comes before those that its own recipe restricts.
+conan_references = {"boost": "boost/1.93.0", "xxhash": "xxhash/0.8.4", "libpq": "libpq/17.11", "rocksdb": "rocksdb/11.1.1",
+                    "protobuf": "protobuf/7.36.2", "sqlite3": "sqlite3/3.55.0", "pugixml": "pugixml/1.16",
+                    "openssl": "openssl/[>=1.1 <5]", "lz4": "lz4/[>=1.9.4 <2]", "zstd": "zstd/[>=1.5 <2]"}
 conan_defaults = {"with_serialization": True}
 # A Boost library is the first directory under boost/, with these exceptions.
 boost_library = {"archive": "serialization", "version": "config"}
@@ -112,13 +113,9 @@ def conan_options():
     used = dict.fromkeys(externals[t][1] for p in parts.values() for t in p[2] if externals[t][1])
     names = "".join(f'        "{o}": [True, False],\n' for o in used)
     defaults = "".join(f'        "{o}": {conan_defaults.get(o, False)},\n' for o in used)
-    requirements = ""
-    for option in used:
-        references = dict.fromkeys(conan_references[externals[t][0].split("::")[0]]
-                                   for p in parts.values() for t in p[2] if externals[t][1] == option)
-        for reference in references:
-            if not reference.startswith("boost/"):
-                requirements += f'        if self.options.{option}:\n            self.requires("{reference}")\n'
+    option_of = {component.split("::")[0]: option for component, option, *_ in externals.values() if option in used}
+    requirements = "".join(f'        if self.options.{option_of[package]}:\n            self.requires("{reference}")\n'
+                           for package, reference in conan_references.items() if package != "boost" and package in option_of)
     return (f"    options = {{\n{names}    }}\n    default_options = {{\n{defaults}    }}\n",
             f'    def requirements(self):\n        self.requires("{conan_references["boost"]}")\n'
             f'        self.requires("{conan_references["xxhash"]}")\n{requirements}')
@@ -157,10 +154,10 @@ def check_conan(fix):
         breach(recipe, "does not package the licence")
     if not re.search(r"def package_id\(self\):\n        self\.info\.clear\(\)", text):
         breach(recipe, "package_id() must clear the info of a header-only package")  # C5
-    if re.search(r"\.cmake\b|\.pc\"", re.sub(r"(parts|perdure-compiled|perdure-gcc12)\.cmake", "", text)):
-        breach(recipe, "packages CMake or pkg-config files other than its build modules; targets are declared in package_info()")  # C6
+    if re.search(r"\.cmake\b|\.pc\"", re.sub(r"(parts|perdure-compiled)\.cmake", "", text)):
+        breach(recipe, "packages CMake or pkg-config files other than its build module; targets are declared in package_info()")  # C6
     for reference in re.findall(r'self\.requires\("([^"]+)"', text):
-        if "[" in reference and reference.split("/")[0] not in ("openssl", "cmake", "zlib", "zstd", "libcurl"):
+        if "[" in reference and reference.split("/")[0] not in ("openssl", "cmake", "zlib", "zstd", "lz4", "libcurl"):
             breach(recipe, f"{reference}: a version range is not allowed for it")  # C7
     for word in ("python_requires", "build_testing", "generators ="):
         if word in text:

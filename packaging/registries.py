@@ -26,7 +26,7 @@ CONAN_SOURCE = """\
         files.get(self, **self.conan_data["sources"][self.version], strip_root=True)
 
     def _check_standard(self):
-        build.check_min_cppstd(self, 20)
+        build.check_min_cppstd(self, 23)
 """
 VCPKG_SOURCE = """\
 vcpkg_from_github(

@@ -2,8 +2,8 @@
 # Copyright (c) 2026 The perdure authors
 # SPDX-License-Identifier: BSL-1.0
 # Runs `conan create .` on this clone, with Conan 2 from its Python package.
-#   packaging/conan/run.sh                        with the compilers that are installed
-#   packaging/conan/run.sh g++-12 clang++-16      with these
+#   packaging/conan/run.sh                        with g++ and system-clang, which tests/run.sh describes
+#   packaging/conan/run.sh g++                    with these
 # With PERDURE_TEST_COMPILED=1, the test package builds all engines, not only those of the log and snapshots.
 #
 # Boost and the others come from the system, in both ways that Conan knows: as platform requirements, by the manual's profile,
@@ -12,21 +12,20 @@
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 source scripts/system.sh
+source scripts/toolchains.sh
 place=$PWD/build/conan
 refresh_package_lists
 need_build_tools
 need_protobuf
 need_databases
-need python3 python3
+need make make
+need_python
 python3 -c 'import ensurepip' 2>/dev/null || perdure_packages+=(python3-venv)
 install_needed
 
 mkdir -p "$place"
-if [[ ! -x $place/venv/bin/conan ]]; then
-    python3 -m venv "$place/venv"
-    "$place/venv/bin/pip" install -q 'conan>=2.4,<3'
-fi
-PATH=$place/venv/bin:$PATH
+python_packages conan 'conan>=2.36,<3'
+PATH=$toolchains/conan/bin:$PATH
 export CONAN_HOME=$place/home CMAKE_CXX_COMPILER_LAUNCHER=ccache
 rm -rf "$place/home" "$place/public"
 conan --version
@@ -66,6 +65,7 @@ compiler.cppstd=$4
 build_type=Release
 [conf]
 tools.build:compiler_executables={"cpp": "$5", "c": "$5"}
+tools.build:jobs=${CMAKE_BUILD_PARALLEL_LEVEL:-$(nproc)}
 PROFILE
 }
 as_wrapped() {
@@ -79,16 +79,14 @@ options=$(sed -n 's/^        "\(with_[a-z0-9]*\)": \[True, False\],/\1/p' conanf
 all=() none=()
 for option in $options; do all+=(-o "&:$option=True"); none+=(-o "&:$option=False"); done
 compilers=("$@")
-if (( ! ${#compilers[@]} )); then
-    for c in g++-12 g++-13 g++-14 g++-15 clang++-16 clang++-17 clang++-18 clang++-19 clang++-20; do
-        if command -v "$c" >/dev/null; then compilers+=("$c"); fi
-    done
-fi
+if (( $# == 0 )); then compilers=(g++ system-clang); fi
 for compiler in "${compilers[@]}"; do
-    kind=${compiler%%-*} major=${compiler##*-}
-    [[ $kind == g++ ]] && kind=gcc || kind=clang
-    profile detected "$kind" "$major" gnu17 "$compiler" # As `conan profile detect` writes it.
-    profile wrapped "$kind" "$major" 20 "$compiler"
+    if [[ $compiler == system-clang ]]; then need_clang; compiler=$clang; fi
+    need_compiler "$compiler"
+    kind=gcc major=$("$compiler" -dumpversion | cut -d . -f 1)
+    if [[ $("$compiler" --version) == *"clang version"* ]]; then kind=clang; fi
+    profile detected "$kind" "$major" gnu20 "$compiler" # As `conan profile detect` writes it.
+    profile wrapped "$kind" "$major" 23 "$compiler"
     as_wrapped >>"$place/wrapped"
     step "$compiler, platform requirements" conan create . -pr:a "$place/manual" -pr:a "$place/detected" -nr
     grep -E '^(user:1|loaded)' "$place/log"
@@ -128,10 +126,10 @@ grep -m 1 "^ *$boost#" "$place/log" || { cat "$place/log"; echo "FAILED: Conan d
 refused "another Boost without force" "Version conflict" install_with "self.requires(\"$boost\")"
 
 # What does not compile is refused before anything is built.
-profile old gcc 11 20 g++; as_wrapped >>"$place/old"
-refused "GCC 11" "needs gcc 12" conan create "$recipe" --version "$version" -pr:a "$place/old" -nr --build=missing
-profile old gcc 12 17 g++; as_wrapped >>"$place/old"
-refused "C++17" "C++" conan create "$recipe" --version "$version" -pr:a "$place/old" -nr --build=missing
+profile old gcc 15 23 g++; as_wrapped >>"$place/old"
+refused "GCC 15" "needs gcc 16" conan create "$recipe" --version "$version" -pr:a "$place/old" -nr --build=missing
+profile old gcc 16 20 g++; as_wrapped >>"$place/old"
+refused "C++20" "required C++ standard (23)" conan create "$recipe" --version "$version" -pr:a "$place/old" -nr --build=missing
 
 diff -r include "$(ls -dt "$CONAN_HOME"/p/b/perdu*/p | sed -n 1p)/include"
 

@@ -14,7 +14,7 @@ need_build_tools
 need_protobuf
 need_databases
 need git git
-need python3 python3
+need_python
 need pkg-config pkg-config
 install_needed
 conda_packages vcpkg vcpkg

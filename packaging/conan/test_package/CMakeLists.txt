@@ -1,5 +1,6 @@
 cmake_minimum_required(VERSION 4.4)
 project(test_package LANGUAGES CXX)
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF) # There are none, and Clang would need another program for the scan.
 
 find_package(perdure REQUIRED CONFIG)
 
