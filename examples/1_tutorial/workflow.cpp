@@ -74,8 +74,8 @@ asio::awaitable<void> serve(asio::io_context& io, int process)
     auto const report = co_await orders.async_open();
     std::cout << "process " << process << ": " << report << std::endl;
 
-    order const lamp{"lamp", 1999};
-    co_await orders.async_start("order-17", buy, lamp); // No effect if it has started before.
+    // This has no effect if the workflow has started before.
+    co_await orders.async_start("order-17", buy, order{"lamp", 1999});
     auto const result = co_await orders.async_result("order-17");
     std::cout << "order-17: " << (result.failed() ? result.error() : result.get<std::string>())
               << std::endl;

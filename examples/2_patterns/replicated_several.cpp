@@ -49,8 +49,7 @@ boost::asio::awaitable<void> run(boost::asio::io_context& io)
     co_await orders.async_open();
     //]
 
-    delivery const apples{"apples", 20};
-    std::cout << "in stock: " << co_await shop.async_execute(apples) << '\n';
+    std::cout << "in stock: " << co_await shop.async_execute(delivery{"apples", 20}) << '\n';
     {
         auto const lock = co_await locks.async_lock("stocktaking");
         std::cout << "stocktaking: " << (lock.held() ? "by this process" : "by another one")

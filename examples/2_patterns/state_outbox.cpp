@@ -72,18 +72,15 @@ asio::awaitable<void> run(asio::io_context& io, mail_service& mail)
     perdure::durable<shop, command> state(io, {.directory = "outbox.state"});
     co_await state.async_open(use_awaitable);
     if (mail.seen.empty())
-        for (auto const* const customer : {"Ada", "Bo", "Cy"}) {
-            command const sale = sell{customer};
-            co_await state.async_execute(sale, use_awaitable);
-        }
+        for (auto const* const customer : {"Ada", "Bo", "Cy"})
+            co_await state.async_execute(sell{customer}, use_awaitable);
 
     //[ send
     auto const waiting =
         co_await state.async_query([](shop const& s) { return s.outbox; }, use_awaitable);
     for (auto const& [id, text] : waiting) {
         mail.send(id, text);
-        command const done = sent{id};
-        co_await state.async_execute(done, use_awaitable);
+        co_await state.async_execute(sent{id}, use_awaitable);
     }
     //]
     auto const left =

@@ -4,7 +4,10 @@
 cmake_minimum_required(VERSION 4.4)
 project(starter LANGUAGES CXX)
 
-find_package(perdure 0.7 REQUIRED COMPONENTS durable replicated)
+# Otherwise CMake passes -fmodules-ts, and GCC then silently ignores precompiled headers.
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)
+
+find_package(perdure 0.9 REQUIRED COMPONENTS durable replicated)
 
 # The compiled targets build perdure's engines once, so an edit compiles only your own code.
 # Precompile only headers that a program uses and that you never edit. A broad list makes GCC slower.

@@ -39,11 +39,10 @@ perdure::durable_options options()
 awaitable<void> write_state(boost::asio::io_context& io)
 {
     durable_counter counter(io, options());
-    starter::add const two{.amount = 2}, three{.amount = 3};
     co_await counter.async_open();
-    co_await counter.async_execute(two);
+    co_await counter.async_execute(starter::add{.amount = 2});
     co_await counter.async_snapshot();
-    co_await counter.async_execute(three);
+    co_await counter.async_execute(starter::add{.amount = 3});
     co_await counter.async_close();
 }
 

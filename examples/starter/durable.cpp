@@ -47,11 +47,10 @@ boost::asio::awaitable<void> count(boost::asio::io_context& io)
     perdure::durable<starter::counter, starter::add> total(io, {.directory = "counter.state"});
     co_await total.async_open();
     while (true) {
-        starter::add const one{.amount = 1}; // GCC 12 needs commands created outside co_await.
         // If the disk stalls, the call throws after 10 s. The command may still take effect.
         time_limit const limit(io, std::chrono::seconds(10));
-        long const value = co_await total.async_execute(one, limit.token()); // on disk by now
-        std::cout << "count " << value << '\n' << std::flush;
+        long const value = co_await total.async_execute(starter::add{.amount = 1}, limit.token());
+        std::cout << "count " << value << '\n' << std::flush; // on disk by now
         boost::asio::steady_timer pause(io, std::chrono::milliseconds(200));
         co_await pause.async_wait(boost::asio::deferred);
     }

@@ -26,9 +26,8 @@ boost::asio::awaitable<void> count(boost::asio::io_context& io, perdure::member_
              .members = {{1, "127.0.0.1:7101"}, {2, "127.0.0.1:7102"}, {3, "127.0.0.1:7103"}}});
     co_await total.async_open(); // needs only this member's disk
     while (true) {
-        starter::add const one{.amount = 1}; // GCC 12 needs commands created outside co_await.
         // The command is on two disks when this returns. Without a majority, it throws after 10 s.
-        long const value = co_await total.async_execute(one);
+        long const value = co_await total.async_execute(starter::add{.amount = 1});
         std::cout << "count " << value << '\n' << std::flush;
         boost::asio::steady_timer pause(io, std::chrono::milliseconds(200));
         co_await pause.async_wait(boost::asio::deferred);

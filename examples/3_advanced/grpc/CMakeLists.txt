@@ -1,9 +1,10 @@
 # Install perdure and gRPC, copy this directory, and run: cmake -B build -G Ninja && cmake --build build
 cmake_minimum_required(VERSION 4.4)
 project(stock LANGUAGES CXX)
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF) # The scan takes time, and defeats ccache and precompiled headers.
 
 if(NOT TARGET perdure::perdure) # An enclosing project may have it already.
-  find_package(perdure 0.7 REQUIRED COMPONENTS backup replicated snapshot_protobuf)
+  find_package(perdure 0.9 REQUIRED COMPONENTS backup replicated snapshot_protobuf)
 endif()
 find_package(PkgConfig REQUIRED)
 pkg_check_modules(GRPC REQUIRED IMPORTED_TARGET grpc++ protobuf)

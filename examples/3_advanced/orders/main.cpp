@@ -126,7 +126,7 @@ private:
         auto const parts = r.path.size();
         r.path.resize(4);
         auto const& name = r.path[1];
-        response result; // A variable, because GCC 12 mishandles co_await inside braces.
+        response result;
         // A longer path names something else: /orders/a/b is not the order a.
         auto const is = [&](char const* method, char const* what, std::size_t arguments = 0) {
             if (r.path[0] != what || parts != 1 + arguments || (arguments != 0 && name.empty()))
@@ -159,9 +159,9 @@ private:
         }
 
         if (is("POST", "stock", 2)) {
-            command const delivery = restock{name, count};
             time_limit const limit(io_, 5s); // After the 503, the client repeats its key elsewhere.
-            result.text = co_await shop_.async_execute_once(r.key, delivery, limit.token());
+            result.text =
+                co_await shop_.async_execute_once(r.key, restock{name, count}, limit.token());
         } else if (is("GET", "stock", 1)) {
             result.text = std::to_string(co_await shop_.async_query(&shop::left, name));
         } else if (is("POST", "orders", 2)) {
