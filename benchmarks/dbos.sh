@@ -15,7 +15,7 @@ install)
     cd "$root"
     source scripts/system.sh
     refresh_package_lists
-    need python3 python3
+    need_python
     python3 -c 'import ensurepip' 2>/dev/null || perdure_packages+=(python3-venv)
     need /usr/lib/postgresql postgresql
     install_needed

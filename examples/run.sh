@@ -7,12 +7,12 @@ source scripts/system.sh
 
 usage() {
     cat <<'USAGE'
-examples/run.sh: builds and runs a demonstration; installs what is missing on Debian and Ubuntu.
+examples/run.sh: builds and runs a demonstration; it needs GCC 16 or Clang 22, and installs missing libraries on Debian and Ubuntu.
 
   examples/run.sh                    runs three cache servers, and kills and freezes one: examples/1_tutorial/cache.cpp
   examples/run.sh --help             this text
 
-Any other argument runs the failover test, which kills, freezes and restarts six processes under load:
+Any other argument runs the failover test, which kills, freezes and restarts six processes under load. It needs CMake 4.4:
 
   examples/run.sh --failover         stores the first 100 MB of the system's C and C++ headers
   examples/run.sh DIRECTORY          stores that directory tree instead
@@ -20,7 +20,7 @@ Any other argument runs the failover test, which kills, freezes and restarts six
   examples/run.sh --minutes 5        draws faults from exponential times for five minutes
   examples/run.sh -- --help          shows that program's own options
 
-Exit status: 0 nothing acknowledged was lost, 1 something was, 2 wrong usage, 3 something cannot be installed here.
+Exit status: 0 nothing acknowledged was lost, 1 something was, 2 wrong usage, 3 a tool is too old, or something cannot be installed here.
 USAGE
 }
 
@@ -37,14 +37,15 @@ build=build/examples
 # One command without CMake, as you would compile a copy of the program.
 run_cache() {
     local source=examples/1_tutorial/cache.cpp program=$build/cache
-    need g++ g++
+    need_compiler "${CXX:-g++}"
+    refresh_package_lists
     need /usr/include/xxhash.h libxxhash-dev
     need_boost
     install_needed
     if [[ ! -x $program || -n $(find include "$source" -newer "$program" -print -quit) ]]; then
         say "building $source: about a minute"
         mkdir -p "$build"
-        with_clock "${CXX:-g++}" -std=c++23 -I include "${boost_flags[@]}" "$source" -o "$program" -lboost_serialization -pthread || exit 3
+        with_clock ${CXX:-g++} ${CXXFLAGS:-} -std=c++23 -I include "${boost_flags[@]}" "$source" -o "$program" -lboost_serialization -pthread || exit 3
     fi
     say "running it"
     exec "$program"
@@ -53,6 +54,7 @@ run_cache() {
 run_failover() {
     local log
     need_build_tools
+    refresh_package_lists
     install_needed
     say "configuring $build"
     follow_boost "$build"
@@ -64,7 +66,6 @@ run_failover() {
 }
 
 case ${1:-} in --help|-h) usage; exit 0 ;; esac
-refresh_package_lists
 if (( $# == 0 )); then run_cache; fi
 if [[ $1 == --failover ]]; then shift; fi
 if [[ ${1:-} == -- ]]; then shift; fi

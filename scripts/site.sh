@@ -20,6 +20,7 @@ case $* in
     *) echo "scripts/site.sh: unknown argument '$*'" >&2; usage >&2; exit 2 ;;
 esac
 
+need_python
 refresh_package_lists
 need doxygen doxygen
 python3 -c 'import ensurepip' 2>/dev/null || perdure_packages+=(python3-venv)

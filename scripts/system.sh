@@ -2,6 +2,8 @@
 # SPDX-License-Identifier: BSL-1.0
 # Sourced by tests/run.sh and examples/run.sh: finds what is missing on this system and installs it.
 
+source "$(dirname "${BASH_SOURCE[0]}")/required.sh"
+
 say() { printf '\033[1m== %s\033[0m\n' "$*"; }
 
 # need <command or file> <Debian package> : remembers the package when the thing is missing.
@@ -148,8 +150,7 @@ unpack_boost() {
 }
 
 need_build_tools() {
-    need g++ g++
-    need cmake cmake
+    need_all need_compiler need_cmake
     need ninja ninja-build
     need ccache ccache
     need /usr/include/xxhash.h libxxhash-dev
@@ -188,11 +189,11 @@ need_grpc() {
 }
 
 need_test_tools() {
+    need_all need_compiler need_cmake need_python
     need_build_tools
     need_protobuf
     need_databases
     need /usr/include/nlohmann/json.hpp nlohmann-json3-dev
-    need python3 python3
     need pgrep procps
     need openssl openssl
     need strace strace # It watches that simulated programs leave the real system alone.
@@ -207,7 +208,7 @@ install_needed() {
     if ! command -v apt-get >/dev/null || [[ $(id -u) != 0 && -z $(command -v sudo) ]]; then
         echo "This system lacks what perdure is built with, and this script cannot install it here." >&2
         echo "Install these, under the names your system gives them, then run this command again:" >&2
-        echo "  a C++20 compiler (GCC 12, Clang 16 or newer), CMake 3.25, ninja, Boost 1.81 with Serialization, JSON and ProgramOptions," >&2
+        echo "  ninja, Boost 1.81 with Serialization, JSON and ProgramOptions," >&2
         echo "  xxHash (headers), pugixml, ICU, Catch2 (2.13.5 or 3) for the tests" >&2
         echo "In Debian's names: ${perdure_packages[*]}" >&2
         exit 3

@@ -3,6 +3,8 @@
 # Sourced by the checks that need newer tools than Debian has. It installs most from conda-forge with micromamba, or from PyPI.
 # The README's commands never use this file.
 
+source "$(dirname "${BASH_SOURCE[0]}")/required.sh"
+
 toolchains=${XDG_CACHE_HOME:-$HOME/.cache}/perdure/toolchains
 
 # conda_packages <name> <packages...>: installs the packages in $toolchains/<name>, unless exactly these are there.
@@ -25,6 +27,7 @@ conda_packages() {
 python_packages() {
     local prefix=$toolchains/$1 wanted
     shift
+    need_python
     wanted="$(python3 --version) $*"
     if [[ -e $prefix/perdure-packages && $(<"$prefix/perdure-packages") == "$wanted" ]]; then return; fi
     echo "installing $* in $prefix" >&2
@@ -47,32 +50,17 @@ need_newest_clang() {
     newest_clang=$toolchains/clang/bin/clang++
 }
 
-# Sets $lts and $lts_gcc likewise, for the versions of Ubuntu 24.04. Debian 13 and RHEL 10 have that Boost too.
-# Newer builds of Catch2 need a newer C++ library than GCC 13 links.
-need_lts_gcc() {
-    conda_packages lts gxx_linux-64=13 libboost-devel=1.83 catch2=3.5 xxhash openssl lz4-c zstd pugixml libpq cereal
-    lts=$toolchains/lts
-    lts_gcc=$lts/bin/x86_64-conda-linux-gnu-g++
-}
-
-# require <name> <least version> <command that prints its version...>: for the languages that you install yourself.
-require() {
-    local name=$1 least=$2 printed
-    shift 2
-    if printed=$("$@" 2>/dev/null) && [[ $printed =~ [0-9]+(\.[0-9]+)* ]] && sort -C -V <<<"$least"$'\n'"${BASH_REMATCH[0]}"; then return; fi
-    echo "This needs $name $least or newer on PATH, but '$*' ${printed:+printed }${printed:-failed}" | head -n 1 >&2
-    exit 3
-}
-
-need_go() { require Go 1.27 go version; }
-need_rust() { require Rust 1.100 cargo --version; }
-need_maven() { need_java; require Maven 3.10 mvn --batch-mode --version; }
-
-# Also sets JAVA_HOME. Without it, Hadoop's containers would run /bin/java, which may be older.
-need_java() {
-    require Java 25 javac --version
-    JAVA_HOME=$(java -XshowSettings:properties --version 2>&1 | sed -n 's/^ *java\.home = //p')
-    export JAVA_HOME
+# Sets $clang, the path of the same Clang for the system's Boost and other libraries. It keeps its own GCC's C++ library.
+need_clang() {
+    need_newest_clang
+    local prefix=$toolchains/clang script
+    clang=$toolchains/system-clang/clang++
+    script=$(printf '#!/usr/bin/env bash\nexec %q --no-default-config --sysroot=/ --start-no-unused-arguments --gcc-install-dir=%q -Wl,-rpath,%q %s' \
+        "$newest_clang" "$(echo "$prefix"/lib/gcc/*/*)" "$prefix/lib" '--end-no-unused-arguments "$@"')
+    if [[ -x $clang && $(<"$clang") == "$script" ]]; then return; fi # ccache takes a newer file for another compiler.
+    mkdir -p "${clang%/*}"
+    echo "$script" >"$clang"
+    chmod +x "$clang"
 }
 
 # Sets $newest_etcd, the path of the newest etcd. It is built from its Go module, because conda-forge's is older than Debian's.

@@ -1,13 +1,14 @@
 #!/usr/bin/env bash
 # Copyright (c) 2026 The perdure authors
 # SPDX-License-Identifier: BSL-1.0
-# Proves README on systems that nobody prepared. Needs root and debootstrap; each system is made once, under build/bare.
+# Proves README on systems that nobody prepared. Needs root, debootstrap and micromamba; each system is made once, under build/bare.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
 usage() {
     cat <<'USAGE'
 tests/bare.sh: makes bare Debian systems and runs README's commands in each, from a clean clone of the checked out commit.
+Each system gets GCC 16, CMake 4.4 and Python 3.15 from conda-forge, and the C library's headers. Our scripts must install all else.
 
   tests/bare.sh                              Debian 12 and 13, both README commands
   tests/bare.sh trixie                       only that one (bookworm is 12, trixie is 13)
@@ -39,11 +40,15 @@ done
 (( ${#systems[@]} )) || systems=(bookworm trixie)
 [[ $(id -u) == 0 ]] || { echo "tests/bare.sh must run as root: it makes and enters root file systems" >&2; exit 2; }
 source scripts/system.sh
+source scripts/toolchains.sh
 refresh_package_lists
 need debootstrap debootstrap
 need git git
 need unshare util-linux
 install_needed
+# Python brings its own OpenSSL and SQLite. They must not lie beside the C++ library, where our programs would load them.
+conda_packages bare/gcc gxx_linux-64=16
+conda_packages bare/tools cmake=4.4 python=3.15
 
 checkout=$PWD place=$PWD/build/bare variant=${with:+-$with}${reader:+-reader}
 mkdir -p "$place"
@@ -57,7 +62,7 @@ make_system() { # <suite>
     [[ -e $there/.made ]] && return
     say "making a bare Debian $1"
     rm -rf "$there"
-    debootstrap --variant=minbase --include=ca-certificates "$1" "$there" "$mirror" >"$place/$1.log" 2>&1 \
+    debootstrap --variant=minbase --include=ca-certificates,libc6-dev "$1" "$there" "$mirror" >"$place/$1.log" 2>&1 \
         || { tail -20 "$place/$1.log"; exit 3; }
     if [[ -n $with ]]; then
         enter "$1" bash -c 'apt-get update && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-remove --no-install-recommends "$0"' "$with" \
@@ -66,21 +71,37 @@ make_system() { # <suite>
     touch "$there/.made"
 }
 
+# offer <suite> <name> <command...>: puts that command on the system's PATH.
+offer() {
+    local program=$place/$1$variant/usr/local/bin/$2
+    printf '#!/usr/bin/env bash\nexec %s"$@"\n' "$(printf '%q ' "${@:3}")" >"$program"
+    chmod +x "$program"
+}
+
+offer_tools() { # <suite>
+    local gcc=$toolchains/bare/gcc name
+    for name in g++ c++ gcc cc; do offer "$1" $name "$gcc/bin/x86_64-conda-linux-gnu-$name" --sysroot=/ "-Wl,-rpath,$gcc/lib"; done
+    for name in ar ranlib nm objdump; do offer "$1" $name "$gcc/bin/x86_64-conda-linux-gnu-$name"; done
+    for name in cmake ctest python3; do offer "$1" $name "$toolchains/bare/tools/bin/$name"; done
+}
+
 # enter <suite> <command...>: in a mount namespace of its own, so that nothing stays mounted whatever happens.
 enter() {
     local there=$place/$1$variant
     shift
     cp /etc/resolv.conf "$there/etc/resolv.conf"
     echo '127.0.0.1 localhost' >"$there/etc/hosts" # An installer writes that file, but debootstrap does not.
+    mkdir -p "$there$toolchains/bare"
     local cache=
     if [[ -z ${CCACHE_DISABLE:-} ]] && command -v ccache >/dev/null; then
         cache=$(ccache --get-config cache_dir)
         mkdir -p "$there/ccache" "$cache"
     fi
-    PERDURE_THERE=$there PERDURE_CACHE=$cache unshare --mount --pid --fork --kill-child bash -c '
+    PERDURE_THERE=$there PERDURE_CACHE=$cache PERDURE_TOOLS=$toolchains/bare unshare --mount --pid --fork --kill-child bash -c '
         mount --make-rprivate /
         mount -t proc proc "$PERDURE_THERE/proc"
         mount --rbind /dev "$PERDURE_THERE/dev"
+        mount --bind -o ro "$PERDURE_TOOLS" "$PERDURE_THERE$PERDURE_TOOLS"
         if [[ -n $PERDURE_CACHE ]]; then mount --bind "$PERDURE_CACHE" "$PERDURE_THERE/ccache"; fi
         there=$PERDURE_THERE cache=$PERDURE_CACHE
         exec env -i PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin HOME=/root LANG=C.UTF-8 \
@@ -157,8 +178,8 @@ reader_of() { # <suite>
 failed=0
 page="# Verified on bare systems
 
-Written by \`tests/bare.sh --write\`: each system was made by debootstrap with nothing but the base, the commit cloned into it,
-and the commands run there. Lines of the package manager and of single compilations and tests are left out.
+Written by \`tests/bare.sh --write\`: each system was made by debootstrap with nothing but the base, and given GCC, CMake and Python.
+The commit was cloned into it, and the commands ran there. Lines of the package manager and of single compilations and tests are left out.
 
 Commit $(git log -1 --format='%h, %s'), run on $(date -u +%Y-%m-%d) on $(nproc) cores of
 $(sed -n 's/^model name[^:]*: //p' /proc/cpuinfo | head -1), with a compiler cache shared with the machine: times are not
@@ -167,6 +188,7 @@ those of a first run.
 for suite in "${systems[@]}"; do
     if [[ -n $reader ]]; then rm -rf "$place/$suite$variant"; fi # Nothing of an earlier run may help.
     make_system "$suite"
+    offer_tools "$suite"
     clone "$suite"
     pages=()
     if [[ -n $reader ]]; then

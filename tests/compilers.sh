@@ -5,10 +5,11 @@ set -uo pipefail
 cd "$(dirname "$0")/.."
 source scripts/system.sh
 source scripts/stages.sh
+source scripts/toolchains.sh
 
 usage() {
     cat <<'USAGE'
-tests/compilers.sh: tries each supported compiler that this Debian offers, with the system's Boost.
+tests/compilers.sh: tries compilers with the system's Boost; by default g++ and system-clang, which tests/run.sh describes.
 
   tests/compilers.sh [COMPILER...]            runs tests/run.sh with each
   tests/compilers.sh --short [COMPILER...]    each compiles every header in two files of one program, and builds and runs the tutorial
@@ -24,15 +25,10 @@ all_tests() { tests/run.sh --compiler "$1" --with large; }
 
 # One cell of the table. Not the tests, but everything that a user includes.
 short() {
-    local compiler=$1 build=build/table-${1//+/x}-$boost log linker=
+    local compiler=$1 build=build/table-$(basename "${1//+/x}")-$boost log
     log=$(mktemp)
-    # A compiler beside the system's may bring an older C++ library to link with than the system's Boost was built with (g++-13
-    # of Debian 13). The one that programs are run with has what is missing.
-    if ! "$compiler" -x c++ - -Wl,--no-as-needed -lboost_serialization -o "$log" <<<'int main() {}' 2>/dev/null; then
-        linker=-Wl,--allow-shlib-undefined
-    fi
+    if [[ $compiler == system-clang ]]; then need_clang; compiler=$clang; fi
     if ! { cmake -S . -B "$build" -G Ninja -DCMAKE_BUILD_TYPE=Debug -DCMAKE_CXX_FLAGS_DEBUG=-O0 -DCMAKE_CXX_COMPILER="$compiler" \
-               -DCMAKE_EXE_LINKER_FLAGS="$linker" \
                -DPERDURE_BUILD_TESTS=ON -DPERDURE_BUILD_EXAMPLES=ON &&
            targets=$(ninja -C "$build" -t targets all | sed -n 's/^\(example_1_tutorial_[a-z_]*\): .*/\1/p') &&
            ninja -C "$build" test_headers_linked $targets &&
@@ -47,12 +43,7 @@ short() {
 refresh_package_lists
 need_test_tools
 compilers=("$@")
-if (( $# == 0 )); then
-    for compiler in g++-{12..16} clang++-{16..22}; do
-        if command -v "$compiler" >/dev/null || offered "${compiler/clang++/clang}"; then compilers+=("$compiler"); fi
-    done
-fi
-for compiler in "${compilers[@]}"; do need "$compiler" "${compiler/clang++/clang}"; done
+if (( $# == 0 )); then compilers=(g++ system-clang); fi
 install_needed
 boost=$(boost_release)
 for compiler in "${compilers[@]}"; do stage "$compiler, Boost $boost" "$try" "$compiler"; done

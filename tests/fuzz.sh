@@ -4,10 +4,11 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 source scripts/system.sh
+source scripts/toolchains.sh
 
 usage() {
     cat <<'USAGE'
-tests/fuzz.sh: builds the fuzzers with Clang, runs them, and keeps the inputs that reach new code in tests/fuzz/corpus.
+tests/fuzz.sh: builds the fuzzers with the newest Clang, runs them, and keeps the inputs that reach new code in tests/fuzz/corpus.
 
   tests/fuzz.sh [FUZZER...]            each until 10 minutes bring no new coverage and 10 000 000 inputs were run; hours
   tests/fuzz.sh --seconds 60 [...]     each for that long
@@ -47,13 +48,13 @@ for f in "${fuzzers[@]}"; do [[ " ${all[*]} " == *" $f "* ]] || { echo "tests/fu
 if [[ -n $minutes ]]; then seconds=$(((60 * minutes - 1) / ${#fuzzers[@]} + 1)); fi
 
 refresh_package_lists
-need_build_tools
-need clang++-16 clang-16
-if ! compgen -G '/usr/lib/llvm-16/lib/clang/16/lib/linux/libclang_rt.fuzzer-*' >/dev/null; then perdure_packages+=(libclang-rt-16-dev); fi
+need_newest_clang
+CXX=$newest_clang need_build_tools
 install_needed
 
 build=build/fuzz found=$PWD/build/fuzz/found status=0
-cmake --preset fuzz -B "$build" -DPERDURE_FUZZ_QUICKLY=$quick >/dev/null
+cmake --preset fuzz -B "$build" -DCMAKE_CXX_COMPILER="$newest_clang" -DCMAKE_PREFIX_PATH="$newest" -DBoost_ROOT="$newest" \
+    -DPERDURE_FUZZ_QUICKLY=$quick >/dev/null
 mkdir -p "$found"
 # Of allocations only the newest are remembered, and none with where it was made: the input that breaks something is kept, and shows
 # it under the defaults.

@@ -7,8 +7,8 @@ source scripts/system.sh
 
 usage() {
     cat <<'USAGE'
-tests/run.sh: builds and runs tests, with fixed seeds and short searches. It needs no server, and installs missing
-compilers and libraries on Debian and Ubuntu. CONTRIBUTING.md describes the slower checks.
+tests/run.sh: builds and runs tests, with fixed seeds and short searches. It needs GCC 16 or Clang 22, CMake 4.4 and Python 3.15,
+but no server. It installs missing libraries on Debian and Ubuntu. CONTRIBUTING.md describes the slower checks.
 
   tests/run.sh                             the five components, durable states, the simulator, and each service's search
   tests/run.sh --with extended             also the other tests of the services; every other choice includes these too
@@ -23,12 +23,12 @@ compilers and libraries on Debian and Ubuntu. CONTRIBUTING.md describes the slow
   --list                 only prints the names of the chosen tests
   --sanitizer address    AddressSanitizer and UndefinedBehaviorSanitizer; pure arithmetic only with --all
   --sanitizer thread     ThreadSanitizer, on the tests that use threads
-  --compiler NAME        such as clang++-16. newest-gcc and newest-clang come with the newest Boost and Catch2, and lts-gcc is
-                         GCC 13 with Boost 1.83. These three need micromamba
+  --compiler NAME        a program, or one of these, which need micromamba: newest-gcc and newest-clang come with the newest Boost
+                         and Catch2, and system-clang is the newest Clang with the system's libraries
 
 PERDURE_SEED sets the first seed of a search, and PERDURE_SEEDS their number. PERDURE_THOROUGH=1 makes all searches long.
 
-Exit status: 0 all passed, 1 a test failed or was skipped, 2 wrong usage, 3 something cannot be installed here.
+Exit status: 0 all passed, 1 a test failed or was skipped, 2 wrong usage, 3 a tool is too old, or something cannot be installed here.
 USAGE
 }
 
@@ -54,21 +54,17 @@ done
 case $sanitizer in ''|address|thread) ;; *) echo "--sanitizer is '$sanitizer'; allowed are address and thread" >&2; exit 2 ;; esac
 if [[ -z $sanitizer$compiler${choice[*]} ]]; then choice=(--without=extended); fi
 
-refresh_package_lists
-need_test_tools
 preset=${sanitizer:-dev}
 build=build/$preset${compiler:+-$(basename "${compiler//+/x}")}
 options=("-DPERDURE_SANITIZE_ALL=$all")
 use_toolchain() { compiler=$1 options+=("-DCMAKE_PREFIX_PATH=$2" "-DBoost_ROOT=$2"); }
 case $compiler in
-    '') ;;
     newest-gcc) source scripts/toolchains.sh; need_newest_gcc; use_toolchain "$newest_gcc" "$newest" ;;
     newest-clang) source scripts/toolchains.sh; need_newest_clang; use_toolchain "$newest_clang" "$newest" ;;
-    lts-gcc) source scripts/toolchains.sh; need_lts_gcc; use_toolchain "$lts_gcc" "$lts" ;;
-    clang++-*) need "$compiler" "clang-${compiler#clang++-}" ;;
-    g++-*) need "$compiler" "$compiler" ;;
-    *) command -v "$compiler" >/dev/null || { echo "compiler '$compiler' is not installed, and this script does not know its package" >&2; exit 3; } ;;
+    system-clang) source scripts/toolchains.sh; need_clang; compiler=$clang ;;
 esac
+CXX=${compiler:-${CXX:-}} need_test_tools
+refresh_package_lists
 install_needed
 
 say "configuring $build" >&2

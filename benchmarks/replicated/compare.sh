@@ -11,7 +11,7 @@ build=$PWD/build/benchmarks
 {
     refresh_package_lists
     need_build_tools
-    need python3 python3
+    need_python
     need /etc/ssl/certs/ca-certificates.crt ca-certificates
     install_needed
     need_go

@@ -16,7 +16,7 @@ USAGE
 fi
 program=choosing_avoidance libraries=()
 if [[ ${1:-} == --copies ]]; then program=choosing_copies libraries=(-lboost_serialization -lpthread); shift; fi
-need g++ g++
+need_compiler g++
 need /usr/include/xxhash.h libxxhash-dev
 need_boost
 if (( ${#perdure_packages[@]} )); then refresh_package_lists; fi

@@ -6,8 +6,6 @@
 Without flags, the tool must give the downtime of every site, or ask. With the flags that choose a site, it must give that site's.
 """
 
-from __future__ import annotations
-
 import csv
 import dataclasses
 import io

@@ -4,7 +4,7 @@
 
 # prepare MEGABYTES: `program`, 8 `files`, and a directory `work` that vanishes in the end with all that runs in the background.
 prepare() {
-    need g++ g++
+    need_compiler g++
     need curl curl
     need_boost
     refresh_package_lists

@@ -16,6 +16,7 @@ USAGE
 fi
 need_java
 prepare "${1:-400}"
+need_python
 if ! python3 -c 'import ensurepip' 2>/dev/null; then perdure_packages+=(python3-venv); fi
 install_needed
 if [[ ! -x build/spark/bin/spark-submit ]]; then

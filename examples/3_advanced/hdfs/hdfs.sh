@@ -14,7 +14,7 @@ USAGE
     exit 0
 fi
 need_maven
-need g++ g++
+need_compiler g++
 need curl curl
 need /usr/include/xxhash.h libxxhash-dev
 need_boost

@@ -11,8 +11,6 @@ order, though transactions use their key.
 Exit status: 0 all was right; else what was wrong is printed.
 """
 
-from __future__ import annotations
-
 import random
 import sys
 import threading
