@@ -21,7 +21,7 @@ lint | the linters on all files; CI then leaves the unchanged ones out of clang-
 ci | everything that a change must pass | .ci/run
 full | the regression checks | tests/full.sh
 released | stored data, the last release's examples, and upgrades from it | tests/full.sh released
-compilers | Debian's compilers | tests/compilers.sh
+compilers | GCC and Clang with Debian's Boost | tests/compilers.sh
 compilers | the newest GCC and Boost | tests/run.sh --compiler newest-gcc --with large
 services durable | states in SQLite 3.55 | tests/databases/newest_sqlite.sh
 foreign | formats on a big-endian and on a 32-bit machine | tests/foreign.sh

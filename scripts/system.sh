@@ -215,7 +215,7 @@ install_needed() {
     fi
     [[ $(id -u) == 0 ]] || sudo=sudo
     say "installing ${perdure_packages[*]}"
-    $sudo env DEBIAN_FRONTEND=noninteractive apt-get install -y -q --no-remove --no-install-recommends "${perdure_packages[@]}" \
+    $sudo env DEBIAN_FRONTEND=noninteractive apt-get install -y -q -o DPkg::Lock::Timeout=600 --no-remove --no-install-recommends "${perdure_packages[@]}" \
         || { echo "installing ${perdure_packages[*]} failed; see the lines above" >&2; exit 3; }
 }
 

@@ -21,6 +21,7 @@ but no server. It installs missing libraries on Debian and Ubuntu. CONTRIBUTING.
   --with LABEL           also the slow tests with this label
   --without LABEL        no tests with this label
   --list                 only prints the names of the chosen tests
+  --build-only           only builds their programs
   --sanitizer address    AddressSanitizer and UndefinedBehaviorSanitizer; pure arithmetic only with --all
   --sanitizer thread     ThreadSanitizer, on the tests that use threads
   --compiler NAME        a program, or one of these, which need micromamba: newest-gcc and newest-clang come with the newest Boost
@@ -32,7 +33,7 @@ Exit status: 0 all passed, 1 a test failed or was skipped, 2 wrong usage, 3 a to
 USAGE
 }
 
-sanitizer= compiler= list= all=OFF choice=()
+sanitizer= compiler= only= all=OFF choice=()
 while (( $# )); do
     case $1 in
         --sanitizer|--compiler|--label|--with|--without|--filter)
@@ -41,7 +42,7 @@ while (( $# )); do
         --compiler) compiler=$2; shift ;;
         --label|--with|--without) choice+=("$1=$2"); shift ;;
         --filter) choice+=("--name=$2"); shift ;; # The same as a name.
-        --list) list=--list ;;
+        --list|--build-only) only=$1 ;;
         --quick) ;; # The same as nothing.
         --all) all=ON choice+=(--all) ;;
         --) shift; choice+=("${@/#/--argument=}"); break ;;
@@ -70,4 +71,4 @@ install_needed
 say "configuring $build" >&2
 follow_boost "$build"
 log=$(cmake --preset "$preset" -B "$build" "${options[@]}" ${compiler:+"-DCMAKE_CXX_COMPILER=$compiler"} 2>&1) || { echo "$log"; exit 3; }
-exec python3 tests/support/run.py "$build" $list "${choice[@]}"
+exec python3 tests/support/run.py "$build" $only "${choice[@]}"

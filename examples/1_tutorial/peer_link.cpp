@@ -46,7 +46,8 @@ asio::awaitable<void> ask(perdure::peer_link& peers)
     co_await peers.async_send(2, "Who are you?", asio::use_awaitable);
     co_await peers.async_send(3, "Who are you?", asio::use_awaitable);
     for (int i = 0; i != 2; ++i) {
-        auto const [from, bytes] = co_await peers.async_receive(asio::use_awaitable);
+        auto const message = co_await peers.async_receive(asio::use_awaitable);
+        auto const& [from, bytes] = message;
         std::cout << "member " << from << " says: " << perdure::as_text(bytes) << '\n';
     }
 }

@@ -9,7 +9,15 @@
 #include <perdure/secret.hpp>
 #include <perdure/sharded.hpp>
 
-#include <boost/asio.hpp>
+#include <boost/asio/as_tuple.hpp>
+#include <boost/asio/co_spawn.hpp>
+#include <boost/asio/detached.hpp>
+#include <boost/asio/io_context.hpp>
+#include <boost/asio/ip/tcp.hpp>
+#include <boost/asio/read_until.hpp>
+#include <boost/asio/signal_set.hpp>
+#include <boost/asio/use_awaitable.hpp>
+#include <boost/asio/write.hpp>
 
 #include <cstdlib>
 #include <iostream>
@@ -83,10 +91,11 @@ asio::awaitable<void> run(asio::io_context& io, service& meters, unsigned self)
     tcp::acceptor port(io, {asio::ip::address_v4::loopback(), asio::ip::port_type(6600 + self)});
     asio::signal_set signals(io, SIGINT, SIGTERM);
     signals.async_wait([&port](perdure::error_code ec, int) { ec ? void() : port.close(); });
-    while (port.is_open())
-        if (auto [ec, client] = co_await port.async_accept(asio::as_tuple(asio::use_awaitable));
-            !ec)
+    while (port.is_open()) {
+        auto accepted = co_await port.async_accept(asio::as_tuple(asio::use_awaitable));
+        if (auto& [ec, client] = accepted; !ec)
             asio::co_spawn(io, serve(meters, std::move(client)), asio::detached);
+    }
     co_await meters.async_close();
     io.stop();
 }

@@ -9,7 +9,7 @@ source scripts/system.sh
 
 refresh_package_lists
 need_build_tools
-need python3 python3
+need_python
 need scram scram
 install_needed
 if [[ -z $tool ]]; then

@@ -12,7 +12,7 @@ if(CMAKE_SYSTEM_NAME STREQUAL "Linux" AND NOT PERDURE_SANITIZER)
 endif()
 
 # A change of the headers that a planted bug no longer fits shows here, and not only when the bugs are replayed.
-find_package(Python3 3.10 COMPONENTS Interpreter QUIET)
+find_package(Python3 COMPONENTS Interpreter QUIET)
 if(Python3_FOUND)
   add_test(NAME evidence/edits COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/bugs.py check)
   set_tests_properties(evidence/edits PROPERTIES LABELS "core")

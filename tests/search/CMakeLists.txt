@@ -16,7 +16,7 @@ perdure_test(sharded.cpp PARTS sharded simulation LABELS sim extended) # Its see
 perdure_test(workflow.cpp PARTS workflow ${packing} LABELS sim search address)
 perdure_test(transaction.cpp PARTS transaction ${packing} LABELS sim search address)
 
-find_package(Python3 3.10 COMPONENTS Interpreter QUIET)
+find_package(Python3 COMPONENTS Interpreter QUIET)
 if(Python3_FOUND)
   add_test(NAME search/options COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/options.py)
   set_tests_properties(search/options PROPERTIES LABELS core)

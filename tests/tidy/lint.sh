@@ -94,9 +94,14 @@ is_test() {
 
 # mypy takes one script at a time, because scripts in different directories have the same name.
 check_types() {
-    local script status=0
+    local script older status=0
     for script; do
-        mypy --config-file .mypy.ini --cache-dir "$work/mypy" --no-error-summary "$script" || status=1
+        case $script in # See .ruff.toml.
+            examples/3_advanced/grpc/* | examples/3_advanced/orders/bank.py | tests/support/operating.py | tests/system/orders/books.py | \
+                tests/system/orders/rolling_update.py | tests/system/store/money.py) older=(--python-version 3.11) ;;
+            *) older=() ;;
+        esac
+        mypy --config-file .mypy.ini "${older[@]}" --cache-dir "$work/mypy" --no-error-summary "$script" || status=1
     done
     return $status
 }

@@ -12,7 +12,7 @@ perdure_program(perdure_watch_check SOURCES watch.cpp PARTS detector)
 add_test(NAME tools/watch COMMAND perdure_watch_check $<TARGET_FILE:perdure-watch>)
 set_tests_properties(tools/watch PROPERTIES LABELS tools TIMEOUT 120)
 
-find_package(Python3 3.9 COMPONENTS Interpreter QUIET)
+find_package(Python3 COMPONENTS Interpreter QUIET)
 if(Python3_FOUND AND UNIX)
   perdure_program(perdure_ctl_member SOURCES ctl_member.cpp PARTS replicated replicated_tls standby wal_aes_gcm)
   add_test(NAME tools/ctl

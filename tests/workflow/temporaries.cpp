@@ -196,7 +196,8 @@ perdure::workflow<void> second_round(perdure::steps& run, note first)
                  })
         .retry({.attempts = 2, .backoff = {.first = 1ms}})
         .undo_even_if_failed(
-            "undo", [mine = std::make_shared<owned>('W')](note const& n) -> asio::awaitable<void> {
+            "undo",
+            [mine = std::make_shared<owned>('W')](note const& n) -> asio::awaitable<void> {
                 co_await later();
                 written_by_steps += mine->letter();
                 write_down(n);

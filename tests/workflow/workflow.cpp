@@ -94,8 +94,7 @@ TEST_CASE("workflow: steps, a signal and a result", "[workflow][sim]")
         CHECK(!ec);
         first = b;
     });
-    s.now()->async_start("17", buy,
-                         order{"lamp", 5})([&](error_code, bool b) { second = b; });
+    s.now()->async_start("17", buy, order{"lamp", 5})([&](error_code, bool b) { second = b; });
     s.until([&] { return first && second; });
     CHECK(*first);
     CHECK_FALSE(*second); // The same id.
@@ -151,8 +150,8 @@ TEST_CASE("workflow: it goes on wherever the power was lost", "[workflow][sim]")
             CAPTURE(item, crash);
             shop s(add_buy);
             bool begun = false;
-            s.now()->async_start("1", buy, order{item, 1999})(
-                [&](error_code ec, bool) { begun = !ec; });
+            s.now()->async_start("1", buy,
+                                 order{item, 1999})([&](error_code ec, bool) { begun = !ec; });
             s.machines.run_for(crash * 100us);
             s.crash();
             if (!begun) { // Its starter does not know, and asks again.

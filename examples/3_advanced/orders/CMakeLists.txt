@@ -9,4 +9,4 @@ endif()
 
 add_executable(orders main.cpp fulfil.cpp http.cpp settings.cpp)
 target_link_libraries(orders PRIVATE
-  perdure::compiled_backup perdure::compiled_detector perdure::compiled_workflow perdure::replicated_tls perdure::secret perdure::snapshot_s3)
+  perdure::compiled_backup perdure::compiled_detector perdure::compiled_workflow perdure::replicated_tls perdure::compiled_secret perdure::snapshot_s3)

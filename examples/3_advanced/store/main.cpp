@@ -62,7 +62,8 @@ asio::awaitable<void> serve(store::node& node, std::size_t self, asio::ip::addre
     tcp::acceptor acceptor(executor, {at, static_cast<std::uint16_t>(store::ports::redis(self))});
     int const clients_max = web::share_of_descriptors(2); // The log and the groups need some too.
     for (int clients = 0;;) {
-        auto [ec, socket] = co_await acceptor.async_accept(asio::as_tuple(asio::use_awaitable));
+        auto accepted = co_await acceptor.async_accept(asio::as_tuple(asio::use_awaitable));
+        auto& [ec, socket] = accepted;
         if (ec) { // No descriptors, say.
             asio::steady_timer pause(executor, std::chrono::milliseconds(100));
             co_await pause.async_wait(asio::use_awaitable);

@@ -82,8 +82,8 @@ public:
         requires detail::braces_make<Made, Change, Args...>
     [[nodiscard]] auto async_change(Args&&... args)
     {
-        return store_.async_execute(
-            command{did::at_once, {}, {detail::make_command<Change, Made>(std::forward<Args>(args)...)}});
+        return store_.async_execute(command{
+            did::at_once, {}, {detail::make_command<Change, Made>(std::forward<Args>(args)...)}});
     }
     /// The same with a completion token last.
     template <class Made = Change, class... Args>
@@ -116,14 +116,16 @@ public:
     template <asio::completion_token_for<void(error_code, bool)> Token = asio::deferred_t>
     [[nodiscard]] auto async_force(std::string key, bool commit, Token&& token = {})
     {
-        return store_.async_execute(command{commit ? did::force_commit : did::force_abort, std::move(key), {}},
-                       std::forward<Token>(token));
+        return store_.async_execute(
+            command{commit ? did::force_commit : did::force_abort, std::move(key), {}},
+            std::forward<Token>(token));
     }
     /// Removes a heuristic decision from in_doubt(). As async_force.
     template <asio::completion_token_for<void(error_code, bool)> Token = asio::deferred_t>
     [[nodiscard]] auto async_forget(std::string key, Token&& token = {})
     {
-        return store_.async_execute(command{did::forget, std::move(key), {}}, std::forward<Token>(token));
+        return store_.async_execute(command{did::forget, std::move(key), {}},
+                                    std::forward<Token>(token));
     }
 
 protected:

@@ -72,9 +72,8 @@ public:
         requires(!std::convertible_to<First, step_retry>)
     step undo(std::string const&, F, First const&, Others const&...) const
     {
-        static_assert(false,
-                      "an undo gets the result of its step, and no other arguments: "
-                      "return what it needs from the step, or use undo_even_if_failed");
+        static_assert(false, "an undo gets the result of its step, and no other arguments: "
+                             "return what it needs from the step, or use undo_even_if_failed");
         return *this;
     }
 
@@ -413,7 +412,8 @@ private:
         auto& s = ask(std::move(name));
         s.work = std::make_shared<detail::step_work>();
         s.work->type = detail::fingerprint_of<result>();
-        s.work->begin = [f = std::move(f), ... args = std::move(args)](detail::attempt_ptr const& a) {
+        s.work->begin = [f = std::move(f),
+                         ... args = std::move(args)](detail::attempt_ptr const& a) {
             auto const& info = a->info;
             try {
                 if constexpr (!std::same_as<made, result>)

@@ -54,7 +54,9 @@ workflow<void> wrong(steps& run, std::vector<long> numbers)
     // error: an undo gets the result of its step, and no other arguments
     co_await run("charge", charge, 1).undo("refund", refund, receipt);
     // error: so capture by value
-    co_await run("charge", charge, 1).undo("refund", [&receipt](std::string const&) { refund(receipt); });
+    co_await run("charge", charge, 1).undo("refund", [&receipt](std::string const&) {
+        refund(receipt);
+    });
     // error: so capture by value
     co_await run("charge", charge, 1).undo_even_if_failed("refund", [&] { refund(receipt); });
     // error: without the result of the step

@@ -26,8 +26,8 @@ void restore_node(World const& world, sharded_options const& options,
 {
     validate(options);
     option_check{"sharded_options::"}(options.self != 0 && options.joins == 0, "joins",
-                                              options.joins,
-                                              "a restore founds a new cluster on a node's disk");
+                                      options.joins,
+                                      "a restore founds a new cluster on a node's disk");
     auto files = world.blocking_files();
     auto const check = [](error_code ec, std::string const& what) {
         if (ec)
@@ -43,8 +43,7 @@ void restore_node(World const& world, sharded_options const& options,
         write_small_file(files, found.path, node_directory::restoring_mark, {}, ec);
     for (auto const n : found.copies) // The earlier attempt may have had other nodes or times.
         if (!ec)
-            node_directory::remove(files, found.path, name_of_group(n), world.entropy(),
-                                   ec);
+            node_directory::remove(files, found.path, name_of_group(n), world.entropy(), ec);
     check(ec, "restoring into " + options.directory);
 
     auto const first = first_map(options);
@@ -53,8 +52,8 @@ void restore_node(World const& world, sharded_options const& options,
             continue;
         auto const name = backup_name(n, options.shards);
         auto const storage = connect(name);
-        restore_directory(*storage, found.path + '/' + name_of_group(n), to, world.entropy(),
-                       ec, files);
+        restore_directory(*storage, found.path + '/' + name_of_group(n), to, world.entropy(), ec,
+                          files);
         check(ec, "restoring " + name + ", whose name must have the backup's number of shards");
     }
     files.rename(restoring, found.path + '/' + node_directory::restored_mark, rename_mode::replace,

@@ -25,7 +25,7 @@ struct tls_connection : asio::ssl::stream<any_stream> {
     {
         // A certificate is for a name or for an address.
         if (X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(native_handle()), host.c_str()) != 1) {
-            SSL_set1_host(native_handle(), host.c_str());
+            X509_VERIFY_PARAM_set1_host(SSL_get0_param(native_handle()), host.c_str(), 0);
             SSL_set_tlsext_host_name(native_handle(), host.c_str());
         }
     }
