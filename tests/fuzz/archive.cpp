@@ -7,6 +7,7 @@
 // Input: one byte that chooses the type and the sizes of the pieces, then the archive.
 
 #include "fuzz/fuzz.hpp"
+#include "fuzz/standard_values.hpp"
 #include "snapshot/golden.hpp"
 #include "snapshot/run_types.hpp"
 #include <perdure/snapshot/codec.hpp>
@@ -16,6 +17,8 @@
 #include <boost/serialization/vector.hpp>
 #include <boost/unordered/unordered_flat_map.hpp>
 
+#include <algorithm>
+#include <functional>
 #include <list>
 #include <map>
 #include <memory>
@@ -55,6 +58,15 @@ void try_type(std::span<std::span<std::byte const> const> pieces)
     if constexpr (std::is_same_v<T, golden_types::all>)
         while (value.one.size() > 1)
             value.one.erase(value.one.begin());
+    if constexpr (std::is_same_v<T, fuzz::standard_values>) {
+        auto const& keys = value.results.keys();
+        using heap = detail::adaptor_members<decltype(value.heap)>;
+        fuzz::require(std::ranges::adjacent_find(keys, std::greater_equal()) == keys.end() &&
+                          keys.size() == value.results.values().size() &&
+                          std::ranges::is_sorted(value.sizes) &&
+                          std::ranges::is_heap(heap::elements(value.heap)),
+                      "containers keep their invariants");
+    }
     memory_sink first;
     portable_codec{limits}.encode(value, first);
     auto const saved = first.release();
@@ -126,6 +138,7 @@ PERDURE_FUZZER(std::uint8_t const* data, std::size_t size)
                       "runs load and save as single elements do");
         return 0;
     default:
+        try_type<fuzz::standard_values>(pieces);
         return try_type<std::string>(pieces), 0;
     }
 }

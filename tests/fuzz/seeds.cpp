@@ -5,6 +5,7 @@
 
 #include "replicated/consensus/records.hpp"
 #include "replicated/group/group_examples.hpp"
+#include "fuzz/standard_values.hpp"
 #include "snapshot/golden.hpp"
 #include "snapshot/run_types.hpp"
 #include "support/memory_files.hpp"
@@ -171,6 +172,7 @@ void archive_seeds()
     put(3, encoded(std::vector<std::shared_ptr<golden_types::point>>{p, nullptr, p}));
     put(4, encoded(std::vector<bool>{true, false, true}));
     put(6, encoded(std::string("text")));
+    put(6 | 3 << 3, encoded(fuzz::standard_values()));
     put(7, encoded(run_types::sample<std::vector>(std::mt19937_64(1), 8)));
     put(7 | 9 << 3, encoded(boost::unordered_flat_map<std::string, run_types::padded>{{"a", {}}, {"b", {}}}));
     put(1, std::vector<std::byte>(16));

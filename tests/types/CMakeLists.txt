@@ -1,5 +1,8 @@
 # Types that perdure gets from other libraries.
 perdure_test(own_bytes.cpp PARTS snapshot LABELS core extended format)
+perdure_test(standard_types.cpp PARTS snapshot LABELS core extended format)
+perdure_test(own_functions.cpp PARTS snapshot LABELS core extended format ALONE) # Its functions would replace the archive's in other files.
+perdure_test(expected_results.cpp PARTS workflow LABELS asio extended)
 
 add_library(test_types_model SHARED model.cpp)
 perdure_link(test_types_model PARTS snapshot HEADER_ONLY)

@@ -37,27 +37,17 @@ template <std::integral Integer>
 inline Integer load_little(std::byte const* from) noexcept
 {
     Integer value;
-    if constexpr (std::endian::native == std::endian::little) {
-        std::memcpy(&value, from, sizeof value);
-    } else {
-        auto* const native = reinterpret_cast<std::byte*>(&value);
-        for (std::size_t i = 0; i != sizeof value; ++i)
-            native[sizeof value - 1 - i] = from[i];
-    }
-    return value;
+    std::memcpy(&value, from, sizeof value);
+    return std::endian::native == std::endian::little ? value : std::byteswap(value);
 }
 
 /// Writes an integer to sizeof(Integer) bytes at `to`, which need not be aligned.
 template <std::integral Integer>
 inline void store_little(std::byte* to, Integer value) noexcept
 {
-    if constexpr (std::endian::native == std::endian::little) {
-        std::memcpy(to, &value, sizeof value);
-    } else {
-        auto const* const native = reinterpret_cast<std::byte const*>(&value);
-        for (std::size_t i = 0; i != sizeof value; ++i)
-            to[i] = native[sizeof value - 1 - i];
-    }
+    if constexpr (std::endian::native != std::endian::little)
+        value = std::byteswap(value);
+    std::memcpy(to, &value, sizeof value);
 }
 
 /** Reads fields from the front of a buffer and never beyond it.

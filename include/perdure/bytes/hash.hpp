@@ -177,21 +177,16 @@ inline std::uint64_t hash_key(Integer key, std::uint64_t seed = 0) noexcept
         wide = static_cast<std::uint64_t>(static_cast<std::int64_t>(key));
     else
         wide = key;
-    unsigned char bytes[8];
-    if constexpr (std::endian::native == std::endian::little) {
-        std::memcpy(bytes, &wide, 8);
-    } else {
-        for (int i = 0; i != 8; ++i)
-            bytes[i] = static_cast<unsigned char>(wide >> (8 * i));
-    }
-    return xxh3_64(bytes, sizeof bytes, seed);
+    if constexpr (std::endian::native != std::endian::little)
+        wide = std::byteswap(wide);
+    return xxh3_64(&wide, sizeof wide, seed);
 }
 
 template <class Enum>
     requires std::is_enum_v<Enum>
 inline std::uint64_t hash_key(Enum key, std::uint64_t seed = 0) noexcept
 {
-    return hash_key(static_cast<std::underlying_type_t<Enum>>(key), seed);
+    return hash_key(std::to_underlying(key), seed);
 }
 
 /** A key with a stable hash.

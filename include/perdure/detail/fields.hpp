@@ -15,6 +15,7 @@
 #include <span>
 #include <string_view>
 #include <type_traits>
+#include <utility>
 #include <vector>
 
 /* Encodes a struct whose static member fields(io, self) names its fields in their order. One list serves reader and writer, so they
@@ -37,7 +38,7 @@ struct field_writer {
     void put(T const& v)
     {
         if constexpr (std::is_enum_v<T>) {
-            put(static_cast<std::underlying_type_t<T>>(v));
+            put(std::to_underlying(v));
         } else if constexpr (std::is_integral_v<T>) {
             std::array<std::byte, sizeof(T)> raw{};
             store_little(raw.data(), v);

@@ -8,9 +8,12 @@
 #include <perdure/snapshot/detail/archive/archive_reader.hpp>
 #include <perdure/snapshot/detail/archive/archive_types.hpp>
 #include <perdure/snapshot/detail/archive/boost_tables.hpp>
+#include <perdure/snapshot/detail/archive/built_in_loader.hpp>
 #include <perdure/snapshot/detail/archive/bulk_types.hpp>
 #include <perdure/snapshot/detail/archive/has_serialize.hpp>
 #include <perdure/snapshot/detail/archive/held_versions.hpp>
+#include <perdure/snapshot/detail/archive/pointee_serializers.hpp>
+#include <perdure/snapshot/detail/archive/saved_type.hpp>
 #include <perdure/snapshot/detail/archive/serializer_map.hpp>
 #include <perdure/snapshot/detail/archive/std_types.hpp>
 #include <perdure/snapshot/own_bytes.hpp>
@@ -34,6 +37,7 @@
 
 #include <algorithm>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
@@ -68,6 +72,7 @@ class portable_iarchive : public boost::archive::detail::common_iarchive<portabl
     friend class boost::archive::detail::common_iarchive<portable_iarchive>;
     friend class boost::archive::load_access;
     friend class detail::command_archives;
+    friend struct detail::built_in_loader<portable_iarchive>;
     using base = boost::archive::detail::common_iarchive<portable_iarchive>;
 
 public:
@@ -235,13 +240,25 @@ private:
     static constexpr bool made_by_default =
         std::is_default_constructible_v<T> || !std::is_class_v<T>;
 
+    template <class T>
+    static consteval bool lacks_serialize()
+    {
+        if constexpr (requires(portable_iarchive& ar, T& v) {
+                          { ar.get(v) } -> std::same_as<detail::user_object>;
+                      })
+            return !detail::saved_class<T, portable_iarchive>;
+        else
+            return false;
+    }
+
     // Calls use(element) with a fresh element, which says where it put it; one without a default constructor is made by
     // load_construct_data. What can be made in its place should be: pointers in it to its own parts then stay right.
+    // `known_version` is that of the construct data, if no class version precedes it.
     template <class T, class Use>
-    void with_element(Use&& use)
+    void with_element(Use&& use, [[maybe_unused]] std::optional<unsigned> known_version = {})
     {
         std::size_t const first_part = parts_;
-        auto const place = [&](T& v) {
+        [[maybe_unused]] auto const place = [&](T& v) {
             void const* const from = &v;
             T const& to = use(std::move(v));
             move_parts(from, &to, sizeof(T), first_part);
@@ -250,8 +267,12 @@ private:
             T v{};
             get(v);
             place(v);
+        } else if constexpr (detail::built_in_value<T>) {
+            detail::built_in_loader<portable_iarchive>{*this}.template with_new<T>(use);
+        } else if constexpr (lacks_serialize<T>()) {
+            detail::refuse_type<T>();
         } else {
-            unsigned const version = get_class_version<T>();
+            unsigned const version = known_version ? *known_version : get_class_version<T>();
             alignas(T) std::byte storage[sizeof(T)];
             T* const v = reinterpret_cast<T*>(storage);
             boost::serialization::load_construct_data_adl(*this, v, version);
@@ -381,31 +402,50 @@ private:
         skip_padding(start, n);
     }
 
-    template <detail::set_or_map S>
-    void get(S& v)
+    // Calls set_order(comparator) if one was saved.
+    template <class S, class SetOrder>
+    std::size_t get_order_and_count([[maybe_unused]] S const& v, [[maybe_unused]] SetOrder set_order)
     {
-        using key = typename S::key_type;
-        remember(v);
         auto count = get_number<std::uint64_t>();
         if constexpr (detail::has_saved_order<S, portable_iarchive>) {
             if (count == detail::order_mark) { // Releases before 0.8.0 saved no comparator.
                 auto order = v.key_comp();
                 get(order);
-                S(order, v.get_allocator()).swap(v);
+                set_order(order);
                 count = get_number<std::uint64_t>();
             }
         }
-        std::size_t const n = checked_count(count);
+        return checked_count(count);
+    }
+
+    template <class S>
+    static constexpr bool may_lose_order =
+        detail::has_stateful_order<S> && !detail::has_saved_order<S, portable_iarchive>;
+
+    // For keys that arrive out of order. The writer's comparator may have had another value than
+    // this one. Stored data must load all the same, so only new bytes are refused.
+    template <class S>
+    void refuse_lost_order() const
+    {
+        if (may_lose_order<S> && is_trial())
+            detail::throw_archive_error(errc::malformed,
+                                        "the keys of a set or map arrive out of order, because its "
+                                        "comparator has lost its state; give the comparator a serialize");
+    }
+
+    template <detail::set_or_map S>
+    void get(S& v)
+    {
+        using key = typename S::key_type;
+        remember(v);
+        std::size_t const n =
+            get_order_and_count(v, [&v](auto const& order) { S(order, v.get_allocator()).swap(v); });
         auto const start = remaining();
         v.clear();
-        // The writer's comparator may have had another value than this one. Stored data must load
-        // all the same, so only new bytes are refused.
         auto const in_order = [&](typename S::iterator at) {
-            if constexpr (detail::has_stateful_order<S> && !detail::has_saved_order<S, portable_iarchive>)
-                if (is_trial() && at != std::prev(v.end()))
-                    detail::throw_archive_error(errc::malformed,
-                                                "the keys of a set or map arrive out of order, because its "
-                                                "comparator has lost its state; give the comparator a serialize");
+            if constexpr (may_lose_order<S>)
+                if (at != std::prev(v.end()))
+                    refuse_lost_order<S>();
             return at;
         };
         if constexpr (detail::hashed<S>) // That reserves only the buckets.
@@ -539,17 +579,26 @@ private:
         v = std::chrono::time_point<C, D>(since);
     }
 
+    template <detail::built_in_value T>
+    void get(T& v)
+    {
+        detail::built_in_loader<portable_iarchive>{*this}.get(v);
+    }
+
     // -- wrappers of Boost.Serialization ---------------------------------------------------------
 
     template <class T>
     void get(boost::serialization::nvp<T> const& v)
     {
+        // Boost passes the new object of a pointer without a name, once its constructor has run.
+        if (v.name() == nullptr && std::addressof(v.value()) == constructing_)
+            constructing_ = nullptr;
         get(v.value());
     }
     template <class T>
     void get(boost::serialization::nvp<T>& v)
     {
-        get(v.value());
+        get(std::as_const(v));
     }
 
     template <class T>
@@ -613,7 +662,7 @@ private:
     template <class T>
     unsigned get_class_version([[maybe_unused]] void const* object = nullptr)
     {
-        if constexpr (detail::has_class_version<T>) {
+        if constexpr (detail::has_class_version<T> && !detail::unversioned_collection<T>) {
             void const* const key = detail::class_table::key<T>();
             auto* known = versions_.find(key, typeid(T));
             if (!known)
@@ -634,22 +683,15 @@ private:
     }
 
     template <class T>
-        requires(detail::other_class<T> && !detail::only_bytes<T>)
+        requires(detail::other_class<T> && !detail::only_bytes<T> && !detail::built_in_value<T>)
     detail::user_object get(T& v)
     {
         using object = std::remove_const_t<T>;
-        static_assert(detail::has_own_bytes<T> || detail::bare_table<T, portable_iarchive> ||
-                          detail::has_serialize<portable_iarchive, object>(),
-                      "the type cannot be serialized: give it a member serialize(archive, version), "
-                      "or a function of that name, as Boost.Serialization wants it, "
-                      "or specialize perdure::own_bytes");
         static_assert(!std::is_const_v<T> || boost::serialization::is_wrapper<object>::type::value,
                       "loading into a const object: it is no wrapper of Boost.Serialization");
         static_assert(detail::level_of<object> >= boost::serialization::object_serializable,
                       "the archive cannot copy a class byte by byte (implementation level "
                       "primitive_type): give it a serialize function");
-        if (static_cast<void const*>(&v) == constructing_)
-            constructing_ = nullptr;
         deeper const guard(*this);
         auto const* const outer = std::exchange(within_, &typeid(object));
         unsigned const version = get_class_version<object>(std::addressof(v));
@@ -666,12 +708,8 @@ private:
         deeper const guard(*this);
         auto const* const outer = std::exchange(within_, &typeid(object));
         unsigned const version = get_class_version<object>();
-        for (; n != 0; --n) {
-            T* const v = next(1);
-            if (static_cast<void const*>(v) == constructing_)
-                constructing_ = nullptr;
-            get_members(const_cast<object&>(*v), version);
-        }
+        for (; n != 0; --n)
+            get_members(const_cast<object&>(*next(1)), version);
         within_ = outer;
     }
 
@@ -683,8 +721,12 @@ private:
             get_own_bytes(v, version);
         else if constexpr (detail::bare_table<T, portable_iarchive>)
             detail::serialize_table(*this, v);
-        else
+        else if constexpr (detail::built_in_collection<T>)
+            detail::built_in_loader<portable_iarchive>{*this}.get(v);
+        else if constexpr (detail::has_serialize<portable_iarchive, T>())
             boost::serialization::serialize_adl(*this, v, version);
+        else
+            detail::refuse_type<T>();
         if (depth_ <= watched_depth_) [[unlikely]]
             end_watched_object();
     }
@@ -714,7 +756,11 @@ private:
                 own_bytes<T>::schema::check_loaded(v);
     }
 
-    void get(long double&) = delete; // Its format differs between platforms: load a double.
+    template <detail::unsaved_scalar T>
+    void get(T&)
+    {
+        detail::refuse_type<T>();
+    }
 
     // -- pointers --------------------------------------------------------------------------------
 
@@ -733,10 +779,16 @@ private:
         requires std::is_pointer_v<P>
     void get(P& p)
     {
-        using object = std::remove_const_t<std::remove_pointer_t<P>>;
-        static_assert(detail::pointee<object>,
-                      "a pointer is loaded as the object that it points to: void, functions and C "
-                      "strings are none (use std::string)");
+        if constexpr (detail::raw_pointee<std::remove_const_t<std::remove_pointer_t<P>>, portable_iarchive>)
+            get_raw(p);
+        else
+            detail::refuse_pointer<P>();
+    }
+
+    template <class T>
+    void get_raw(T*& p)
+    {
+        using object = std::remove_const_t<T>;
         if constexpr (!std::is_polymorphic_v<object>)
             static_cast<void>(&detail::pointers_to<portable_iarchive, serializer_for<object>>::noted);
         auto const kind = get_number<std::uint8_t>();
@@ -754,7 +806,9 @@ private:
     {
         using object = std::remove_const_t<T>;
         p.reset();
-        if (auto const id = get_object<object>(get_number<std::uint8_t>())) {
+        if constexpr (!detail::pointee<T>) {
+            detail::refuse_pointer<std::unique_ptr<T, D>>();
+        } else if (auto const id = get_object<object>(get_number<std::uint8_t>())) {
             object* const raw = as<object>(*id);
             own_alone(*id);
             p.reset(raw);
@@ -766,7 +820,9 @@ private:
     {
         using object = std::remove_const_t<T>;
         p.reset();
-        if (auto const id = get_object<object>(get_number<std::uint8_t>()))
+        if constexpr (!detail::pointee<T>)
+            detail::refuse_pointer<std::shared_ptr<T>>();
+        else if (auto const id = get_object<object>(get_number<std::uint8_t>()))
             p = share<object>(*id, as<object>(*id));
     }
 

@@ -7,11 +7,14 @@
 #include <perdure/snapshot/archive_io.hpp>
 #include <perdure/snapshot/detail/archive/archive_types.hpp>
 #include <perdure/snapshot/detail/archive/boost_tables.hpp>
+#include <perdure/snapshot/detail/archive/built_in_saver.hpp>
 #include <perdure/snapshot/detail/archive/bulk_types.hpp>
 #include <perdure/snapshot/detail/archive/class_checks.hpp>
 #include <perdure/snapshot/detail/archive/has_serialize.hpp>
 #include <perdure/snapshot/detail/archive/member_kind.hpp>
 #include <perdure/snapshot/detail/archive/member_watch.hpp>
+#include <perdure/snapshot/detail/archive/pointee_serializers.hpp>
+#include <perdure/snapshot/detail/archive/saved_type.hpp>
 #include <perdure/snapshot/detail/archive/serializer_map.hpp>
 #include <perdure/snapshot/detail/archive/std_types.hpp>
 #include <perdure/snapshot/detail/archive/versioned_class.hpp>
@@ -58,7 +61,9 @@ struct saved_pointers;
  *
  *  Standard containers, `std::string`, `pair`, `tuple`, `array`, `optional`, `variant`, `bitset`,
  *  `complex`, `chrono` durations and the smart pointers are written by the archive itself, so their bytes do
- *  not depend on the version of Boost. Boost's own types go through Boost's headers.
+ *  not depend on the version of Boost. So are `expected`, the flat containers, `filesystem::path`, the calendar
+ *  types, `queue`, `stack`, `priority_queue` and `valarray`, unless the program has a `serialize` or own_bytes for
+ *  them. Boost's own types go through Boost's headers.
  *
  *  @par Class versions  The version of a class (BOOST_CLASS_VERSION) is written with its first object.
  *  @par Comparators     That of a set or map is saved if it has state and a `serialize`.
@@ -76,6 +81,7 @@ class portable_oarchive : public boost::archive::detail::common_oarchive<portabl
     friend class boost::archive::detail::common_oarchive<portable_oarchive>;
     friend class boost::archive::save_access;
     friend class detail::command_archives;
+    friend struct detail::built_in_saver<portable_oarchive>;
     using base = boost::archive::detail::common_oarchive<portable_oarchive>;
 
 public:
@@ -223,7 +229,7 @@ private:
         requires std::is_enum_v<T> && (!detail::wire_number<T>)
     void put(T v)
     {
-        put(static_cast<std::underlying_type_t<T>>(v));
+        put(std::to_underlying(v));
     }
 
     template <class T>
@@ -294,7 +300,7 @@ private:
     template <class T>
     void put_element(T const& v)
     {
-        if constexpr (!std::is_default_constructible_v<T> && std::is_class_v<T>)
+        if constexpr (detail::has_construct_data<T>)
             boost::serialization::save_construct_data_adl(*this, &v, put_class_version<T>());
         put(v);
     }
@@ -378,11 +384,17 @@ private:
             if (sorts_unordered())
                 return put_sorted(v);
         remember(v);
+        put_order(v);
+        put_elements(v, v.size());
+    }
+
+    template <class S>
+    void put_order([[maybe_unused]] S const& v)
+    {
         if constexpr (detail::has_saved_order<S, portable_oarchive>) {
             put_number(detail::order_mark);
             put(v.key_comp());
         }
-        put_elements(v, v.size());
     }
 
     template <class T, std::size_t N>
@@ -498,6 +510,13 @@ private:
         put(v.time_since_epoch());
     }
 
+    template <detail::built_in_value T>
+    void put(T const& v)
+    {
+        remember(v);
+        detail::built_in_saver<portable_oarchive>{*this}.put(v);
+    }
+
     // -- wrappers of Boost.Serialization ---------------------------------------------------------
 
     template <class T>
@@ -556,7 +575,7 @@ private:
     template <class T>
     unsigned put_class_version([[maybe_unused]] void const* object = nullptr)
     {
-        if constexpr (detail::has_class_version<T>) {
+        if constexpr (detail::has_class_version<T> && !detail::unversioned_collection<T>) {
             void const* const key = detail::class_table::key<T>();
             auto* known = versions_.find(key, typeid(T));
             if (!known) {
@@ -584,14 +603,9 @@ private:
     }
 
     template <class T>
-        requires(detail::other_class<T> && !detail::only_bytes<T>)
+        requires(detail::other_class<T> && !detail::only_bytes<T> && !detail::built_in_value<T>)
     detail::user_object put(T const& v)
     {
-        static_assert(detail::has_own_bytes<T> || detail::bare_table<T, portable_oarchive> ||
-                          detail::has_serialize<portable_oarchive, std::remove_const_t<T>>(),
-                      "the type cannot be serialized: give it a member serialize(archive, version), "
-                      "or a function of that name, as Boost.Serialization wants it, "
-                      "or specialize perdure::own_bytes");
         static_assert(detail::level_of<T> >= boost::serialization::object_serializable,
                       "the archive cannot copy a class byte by byte (implementation level "
                       "primitive_type): give it a serialize function");
@@ -647,8 +661,12 @@ private:
             put_own_bytes(v, version);
         else if constexpr (detail::bare_table<T, portable_oarchive>)
             detail::serialize_table(*this, const_cast<T&>(v));
-        else
+        else if constexpr (detail::built_in_collection<T>)
+            detail::built_in_saver<portable_oarchive>{*this}.put(v);
+        else if constexpr (detail::has_serialize<portable_oarchive, T>())
             boost::serialization::serialize_adl(*this, const_cast<T&>(v), version);
+        else
+            detail::refuse_type<T>();
         if (depth_ <= watched_depth_) [[unlikely]]
             end_watched_object();
     }
@@ -674,8 +692,11 @@ private:
                                         "own_bytes::save writes only the newest version");
     }
 
-    void put(long double) = delete; // Its format differs between platforms: save a double.
-    void put(std::nullptr_t) = delete;
+    template <detail::unsaved_scalar T>
+    void put(T const&)
+    {
+        detail::refuse_type<T>();
+    }
 
     // -- pointers --------------------------------------------------------------------------------
 
@@ -692,29 +713,37 @@ private:
     void put(P p)
     {
         using object = std::remove_const_t<std::remove_pointer_t<P>>;
-        static_assert(detail::pointee<object>,
-                      "a pointer is saved as the object that it points to: void, functions and C "
-                      "strings are none (use std::string)");
-        static_cast<void>(&detail::raw_pointers::noted<object>);
-        if constexpr (!std::is_polymorphic_v<object>)
-            static_cast<void>(&tracking<object>::noted);
-        put_pointer<object>(p, detail::pointer_kind::raw, tracked<object>);
+        if constexpr (detail::raw_pointee<object, portable_oarchive>) {
+            static_cast<void>(&detail::raw_pointers::noted<object>);
+            if constexpr (!std::is_polymorphic_v<object>)
+                static_cast<void>(&tracking<object>::noted);
+            put_pointer<object>(p, detail::pointer_kind::raw, tracked<object>);
+        } else {
+            detail::refuse_pointer<P>();
+        }
     }
 
     template <class T, class D>
     void put(std::unique_ptr<T, D> const& p)
     {
-        put_pointer<std::remove_const_t<T>>(p.get(), detail::pointer_kind::unique,
-                                            tracked<std::remove_const_t<T>>);
+        if constexpr (detail::pointee<T>)
+            put_pointer<std::remove_const_t<T>>(p.get(), detail::pointer_kind::unique,
+                                                tracked<std::remove_const_t<T>>);
+        else
+            detail::refuse_pointer<std::unique_ptr<T, D>>();
     }
 
     template <class T>
     void put(std::shared_ptr<T> const& p)
     {
-        if constexpr (!std::is_polymorphic_v<T>)
-            static_cast<void>(&tracking<std::remove_const_t<T>>::noted_shared);
-        put_pointer<std::remove_const_t<T>>(p.get(), detail::pointer_kind::shared, true,
-                                            detail::shared_owner(p));
+        if constexpr (detail::pointee<T>) {
+            if constexpr (!std::is_polymorphic_v<T>)
+                static_cast<void>(&tracking<std::remove_const_t<T>>::noted_shared);
+            put_pointer<std::remove_const_t<T>>(p.get(), detail::pointer_kind::shared, true,
+                                                detail::shared_owner(p));
+        } else {
+            detail::refuse_pointer<std::shared_ptr<T>>();
+        }
     }
 
     template <class T>

@@ -10,6 +10,7 @@
 
 #include <any>
 #include <array>
+#include <expected>
 #include <filesystem>
 #include <map>
 #include <memory>
@@ -67,6 +68,18 @@ static_assert(holds_view<std::vector<std::pair<int, std::string_view>>>());
 static_assert(holds_view<std::tuple<int, std::reference_wrapper<int>>>());
 static_assert(!holds_view<std::vector<std::pair<int, std::string>>>());
 static_assert(!holds_view<tree>() && !holds_view<owning>() && !holds_view<std::monostate>());
+
+template <class Result>
+struct reply {
+    int code = 0;
+    Result result;
+};
+static_assert(holds_view<std::expected<std::string_view, int>>());
+static_assert(holds_view<std::expected<void, std::string_view>>());
+static_assert(holds_view<reply<std::expected<std::string_view, int>>>());
+static_assert(holds_view<reply<std::expected<int, std::string_view>>>());
+static_assert(!holds_view<std::expected<void, std::string>>());
+static_assert(!holds_view<reply<std::expected<int, std::string>>>());
 
 } // namespace
 

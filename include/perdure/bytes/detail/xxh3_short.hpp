@@ -24,10 +24,7 @@ template <class Word>
 {
     Word w;
     std::memcpy(&w, from, sizeof w);
-    if constexpr (std::endian::native == std::endian::big)
-        w = sizeof w == 8 ? static_cast<Word>(__builtin_bswap64(w))
-                          : static_cast<Word>(__builtin_bswap32(static_cast<std::uint32_t>(w)));
-    return w;
+    return std::endian::native == std::endian::little ? w : std::byteswap(w);
 }
 
 /// Precondition: 4 <= size <= 8.
@@ -35,7 +32,7 @@ template <class Word>
                                                         std::uint64_t seed) noexcept
 {
     auto const* const p = static_cast<unsigned char const*>(data);
-    seed ^= std::uint64_t{__builtin_bswap32(static_cast<std::uint32_t>(seed))} << 32;
+    seed ^= std::uint64_t{std::byteswap(static_cast<std::uint32_t>(seed))} << 32;
     auto const joined = little_word<std::uint32_t>(p + size - 4) +
                         (std::uint64_t{little_word<std::uint32_t>(p)} << 32);
     auto h = joined ^ (0xc73ab174c5ecd5a2 - seed);
@@ -55,7 +52,7 @@ template <class Word>
     auto const high = little_word<std::uint64_t>(p + size - 8) ^ (0xaf56bc3b0996523a - seed);
     __extension__ using wide = unsigned __int128;
     auto const product = static_cast<wide>(low) * high;
-    auto h = size + __builtin_bswap64(low) + high +
+    auto h = size + std::byteswap(low) + high +
              (static_cast<std::uint64_t>(product) ^ static_cast<std::uint64_t>(product >> 64));
     h ^= h >> 37;
     h *= 0x165667919e3779f9;

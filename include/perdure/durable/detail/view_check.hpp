@@ -6,6 +6,7 @@
 
 #include <cstddef>
 #include <exception>
+#include <expected>
 #include <functional>
 #include <tuple>
 #include <type_traits>
@@ -41,13 +42,14 @@ template <int Depth>
 struct member_probe {
     template <class T>
         requires(!holds_view<T, Depth>())
-    operator T() const // NOLINT(google-explicit-constructor)
+    operator T() const& // NOLINT(google-explicit-constructor)
     {
         std::terminate();
     }
+    /// With `&&`, a constructor that takes any value does not win, such as that of std::expected.
     template <class T>
         requires(holds_view<T, Depth>())
-    operator T() const = delete; // NOLINT(google-explicit-constructor)
+    operator T() && = delete; // NOLINT(google-explicit-constructor)
 };
 
 template <int Depth, std::size_t>
@@ -79,6 +81,8 @@ inline constexpr bool part_holds_view<std::tuple<Parts...>, Depth> =
 template <class... Parts, int Depth>
 inline constexpr bool part_holds_view<std::variant<Parts...>, Depth> =
     (holds_view<Parts, Depth>() || ...);
+template <class T, class Error, int Depth>
+inline constexpr bool part_holds_view<std::expected<T, Error>, Depth> = holds_view<Error, Depth>();
 
 template <class T, int Depth>
 constexpr bool holds_view()
@@ -91,7 +95,7 @@ constexpr bool holds_view()
         return true;
     else if constexpr (view_type<type> || part_holds_view<type, Depth - 1>)
         return true;
-    else if constexpr (requires { typename type::value_type; }) // Containers and std::optional.
+    else if constexpr (requires { typename type::value_type; }) // Also optional and expected.
         return holds_view<typename type::value_type, Depth - 1>();
     else if constexpr (std::is_aggregate_v<type>)
         return detail::member_holds_view<type, Depth - 1>(std::index_sequence<0>());

@@ -43,7 +43,7 @@ inline constexpr bool left_to_archive<C<N>> = true;
 template <class T>
 consteval bool may_be_saved()
 {
-    if constexpr (left_to_archive<T>)
+    if constexpr (left_to_archive<T> || standard_value<T>)
         return !std::is_same_v<T, char const*>;
     else
         return only_bytes<T> || has_own_bytes<T> || has_serialize<portable_oarchive, T>();

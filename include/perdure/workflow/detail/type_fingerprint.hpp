@@ -4,6 +4,9 @@
 #ifndef PERDURE_WORKFLOW_DETAIL_TYPE_FINGERPRINT_HPP
 #define PERDURE_WORKFLOW_DETAIL_TYPE_FINGERPRINT_HPP
 
+#include <perdure/snapshot/detail/archive/built_in_types.hpp>
+#include <perdure/snapshot/detail/archive/member_kind.hpp>
+
 #include <boost/serialization/nvp.hpp>
 
 #include <array>
@@ -148,8 +151,30 @@ private:
                                  typename T::value_type;
                              }) {
             add_list<typename T::value_type>('s');
+        } else if constexpr (built_in_value<T>) {
+            add_built_in<T>();
         } else {
             give_up();
+        }
+    }
+
+    /// A type with the bytes of a map, a string or a duration has that one's fingerprint.
+    template <class T>
+    void add_built_in()
+    {
+        if constexpr (is_expected<T>) {
+            if constexpr (std::is_void_v<typename T::value_type>)
+                add_list<typename T::error_type>('x');
+            else
+                add_list<typename T::value_type, typename T::error_type>('x');
+        } else if constexpr (flat_type<T>) {
+            add_list<typename T::value_type>('s');
+        } else if constexpr (path_type<T>) {
+            add_list<char>('s');
+        } else if constexpr (is_time_of_day<T>) {
+            describe(static_cast<decltype(detail::duration_of(std::declval<T>()))*>(nullptr));
+        } else {
+            add(kind_of_date<T>);
         }
     }
 

@@ -150,11 +150,12 @@ constexpr std::size_t wire_width() noexcept
 template <class T>
 using wire_type = typename unsigned_of_size<wire_width<T>()>::type;
 
-// Numbers that have a wire form: everything arithmetic but bool (validated) and long double (its
-// format differs between platforms); std::byte as well.
+// Numbers that have a wire form: everything arithmetic of up to 8 bytes but bool (validated) and
+// long double (its format differs between platforms); std::byte as well.
 template <class T>
 concept wire_number =
-    (std::is_arithmetic_v<T> && !std::is_same_v<T, bool> && !std::is_same_v<T, long double>) ||
+    (std::is_arithmetic_v<T> && sizeof(T) <= 8 && !std::is_same_v<T, bool> &&
+     !std::is_same_v<T, long double>) ||
     std::is_same_v<T, std::byte>;
 
 // Arrays of these are copied as they lie in memory.
@@ -165,14 +166,7 @@ concept wire_bulk =
 template <class U>
 constexpr U to_little(U v) noexcept
 {
-    if constexpr (std::endian::native == std::endian::little || sizeof(U) == 1) {
-        return v;
-    } else {
-        U r = 0;
-        for (std::size_t i = 0; i < sizeof(U); ++i)
-            r = static_cast<U>(r << 8 | (v >> 8 * i & 0xff));
-        return r;
-    }
+    return std::endian::native == std::endian::little ? v : std::byteswap(v);
 }
 
 template <wire_number T>

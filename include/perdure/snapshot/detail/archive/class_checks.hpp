@@ -5,6 +5,7 @@
 #define PERDURE_SNAPSHOT_DETAIL_ARCHIVE_CLASS_CHECKS_HPP
 
 #include <perdure/snapshot/detail/archive/archive_types.hpp>
+#include <perdure/snapshot/detail/archive/has_serialize.hpp>
 #include <perdure/snapshot/detail/archive/member_list.hpp>
 #include <perdure/snapshot/own_bytes.hpp>
 
@@ -56,12 +57,19 @@ struct checked_class {
 };
 
 template <class T>
+concept versioned_without_serialize =
+    class_version_of<T> != 0 && !has_serialize<portable_oarchive, T>();
+
+template <class T>
 constexpr class_checks make_checks()
 {
     using its = checked_class<T>;
     constexpr auto version = class_version_of<T>;
+    // NOLINTBEGIN(bugprone-branch-clone): the later tests need not compile for these types.
     if constexpr (has_own_bytes<T>)
-        return {}; // NOLINT(bugprone-branch-clone): the later tests need not compile for this type.
+        return {};
+    else if constexpr (versioned_without_serialize<T>)
+        return {};
     else if constexpr (version != 0 && listable<T>)
         return {&typeid(T), version,        its::make, its::destroy,
                 its::list,  its::serialize, UINT32_MAX};
@@ -73,6 +81,7 @@ constexpr class_checks make_checks()
         return {&typeid(T), version, its::make, its::destroy, nullptr, its::serialize};
     else
         return {};
+    // NOLINTEND(bugprone-branch-clone)
 }
 
 template <class T>

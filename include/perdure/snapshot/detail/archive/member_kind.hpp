@@ -5,6 +5,7 @@
 #define PERDURE_SNAPSHOT_DETAIL_ARCHIVE_MEMBER_KIND_HPP
 
 #include <perdure/snapshot/detail/archive/archive_types.hpp>
+#include <perdure/snapshot/detail/archive/built_in_types.hpp>
 #include <perdure/snapshot/detail/archive/std_types.hpp>
 
 #include <boost/serialization/array_wrapper.hpp>
@@ -84,6 +85,31 @@ template <class C, class D>
 inline constexpr std::uint32_t kind_of<std::chrono::time_point<C, D>> = kind_of<D>;
 
 template <class T>
+inline constexpr std::uint32_t kind_of_date = kind_of<T>;
+template <calendar_type T>
+inline constexpr std::uint32_t kind_of_date<T> = kind_of_date<calendar_parts_of<T>>;
+template <class... Parts>
+inline constexpr std::uint32_t kind_of_date<std::tuple<Parts...>> =
+    kind_from('y', kind_of_date<Parts>...);
+
+/// With the program's own `serialize`, such a type is a class like any other.
+template <built_in_value T>
+constexpr std::uint32_t kind_of_built_in()
+{
+    if constexpr (is_expected<T>)
+        return kind_from('x', kind_of<std::remove_cv_t<typename T::value_type>>,
+                         kind_of<typename T::error_type>);
+    else if constexpr (flat_type<T>)
+        return kind_from('s', kind_of<typename T::value_type>);
+    else if constexpr (path_type<T>)
+        return kind_of<std::string>;
+    else if constexpr (is_time_of_day<T>)
+        return kind_of<decltype(detail::duration_of(std::declval<T>()))>;
+    else
+        return kind_of_date<T>;
+}
+
+template <class T>
 constexpr std::uint32_t kind_of_other()
 {
     if constexpr (std::is_array_v<T>)
@@ -99,6 +125,8 @@ constexpr std::uint32_t kind_of_other()
                          wire_width<T>());
     else if constexpr (plain_sequence<T> || set_or_map<T>)
         return kind_from('s', kind_of<typename T::value_type>);
+    else if constexpr (built_in_value<T>)
+        return kind_of_built_in<T>();
     else
         return kind_from('c'); // A class has its own shape, also behind a pointer.
 }

@@ -4,6 +4,7 @@
 #ifndef PERDURE_SNAPSHOT_DETAIL_ARCHIVE_MEMBER_LIST_HPP
 #define PERDURE_SNAPSHOT_DETAIL_ARCHIVE_MEMBER_LIST_HPP
 
+#include <perdure/snapshot/detail/archive/built_in_types.hpp>
 #include <perdure/snapshot/detail/archive/std_types.hpp>
 
 #include <boost/preprocessor/arithmetic/inc.hpp>
@@ -197,7 +198,7 @@ struct container_digest {
     static std::uint64_t of(Container const& elements) { return !elements.empty(); }
 };
 template <class T>
-    requires plain_sequence<T> || set_or_map<T>
+    requires plain_sequence<T> || set_or_map<T> || flat_type<T> || adaptor_type<T>
 struct value_digest<T> : container_digest<T> {};
 template <class T, class A>
 struct value_digest<std::vector<T, A>> : container_digest<std::vector<T, A>> {};
@@ -228,6 +229,50 @@ struct value_digest<std::chrono::time_point<C, D>> {
     static std::uint64_t of(std::chrono::time_point<C, D> time)
     {
         return value_digest<D>::of(time.time_since_epoch());
+    }
+};
+template <class T, class E>
+struct value_digest<std::expected<T, E>> {
+    static constexpr bool exists = !is_link<T> && !is_link<E>;
+    static std::uint64_t of(std::expected<T, E> const& result)
+    {
+        if constexpr (!std::is_void_v<T>)
+            if constexpr (value_digest<std::remove_cv_t<T>>::exists)
+                if (result.has_value())
+                    return 2 * value_digest<std::remove_cv_t<T>>::of(*result) + 1;
+        return result.has_value();
+    }
+};
+template <valarray_type T>
+struct value_digest<T> {
+    static constexpr bool exists = true;
+    static std::uint64_t of(T const& numbers) { return numbers.size() != 0; }
+};
+template <path_type T>
+struct value_digest<T> {
+    static constexpr bool exists = true;
+    static std::uint64_t of(T const& path)
+    {
+        return value_digest<typename T::string_type>::of(path.native());
+    }
+};
+template <calendar_type T>
+struct value_digest<T> {
+    static constexpr bool exists = true;
+    static std::uint64_t of(T date)
+    {
+        std::uint64_t digest = 0;
+        detail::for_calendar_numbers(
+            date, [&digest](auto n) { digest = digest_of_bytes(&n, sizeof n, digest); });
+        return digest;
+    }
+};
+template <class D>
+struct value_digest<std::chrono::hh_mm_ss<D>> {
+    static constexpr bool exists = value_digest<D>::exists;
+    static std::uint64_t of(std::chrono::hh_mm_ss<D> const& time)
+    {
+        return value_digest<D>::of(detail::duration_of(time));
     }
 };
 

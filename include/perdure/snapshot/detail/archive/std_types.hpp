@@ -102,10 +102,14 @@ inline constexpr bool may_be_named = std::is_class_v<T>;
 template <class C, class R, class A>
 inline constexpr bool may_be_named<std::basic_string<C, R, A>> = false;
 
-// What a pointer may point to in an archive.
+// What a smart pointer may point to in an archive.
 template <class T>
-concept pointee = std::is_object_v<T> && !std::is_same_v<T, char> && !std::is_same_v<T, wchar_t> &&
-                  !std::is_pointer_v<T> && !std::is_array_v<T>;
+concept pointee = std::is_object_v<T> && !std::is_array_v<T>;
+
+template <class T>
+inline constexpr bool is_bit_vector = false;
+template <class A>
+inline constexpr bool is_bit_vector<std::vector<bool, A>> = true;
 
 } // namespace perdure::detail
 
