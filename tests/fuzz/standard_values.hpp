@@ -5,6 +5,7 @@
 #define PERDURE_TESTS_FUZZ_STANDARD_VALUES_HPP
 
 #include <chrono>
+#include <deque>
 #include <expected>
 #include <filesystem>
 #include <flat_map>

@@ -73,7 +73,6 @@ void load_construct_data(auto& archive, ticket* t, unsigned version)
 BOOST_CLASS_VERSION(types_test::ticket, 2)
 
 namespace types_test {
-namespace {
 
 template <class Adaptor>
 Adaptor pushed(std::initializer_list<typename Adaptor::value_type> elements)
@@ -116,7 +115,6 @@ inline void check_collections()
     CHECK(perdure::detail::kind_of<std::queue<short>> == perdure::detail::kind_from('c'));
 }
 
-} // namespace
 } // namespace types_test
 
 #endif

@@ -56,8 +56,9 @@ public:
     std::pair<error_code, outcome> book(std::string key, booking b)
     {
         std::pair<error_code, outcome> answer{perdure::errc::malformed, 0};
-        state_.async_execute_once(std::move(key), std::move(b),
-                                  [&](error_code ec, outcome o) { answer = {ec, std::move(o)}; });
+        state_.async_execute_once(std::move(key), std::move(b), [&](error_code ec, outcome o) {
+            answer = {ec, std::move(o)};
+        });
         wait();
         return answer;
     }

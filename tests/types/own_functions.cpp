@@ -54,9 +54,9 @@ TEST_CASE("own functions: Boost's headers write the same bytes as the archive", 
 
 TEST_CASE("own functions: they win, even if they are declared after their use", "[types]")
 {
-    CHECK(golden(path("a"), "00000000 0100000000000000 61") == "a");
-    CHECK(golden(year_month_day(1970y / 1 / 3), "00000000 02000000") == 1970y / 1 / 3);
-    CHECK(golden(outcome(5), "01000000 0500") == 5);
+    CHECK((golden(path("a"), "00000000 0100000000000000 61") == "a"));
+    CHECK((golden(year_month_day(1970y / 1 / 3), "00000000 02000000") == 1970y / 1 / 3));
+    CHECK((golden(outcome(5), "01000000 0500") == 5));
     CHECK(golden(std::flat_set{'a', 'b'}, "00000000 0200000000000000 6261").size() == 2);
 }
 

@@ -194,8 +194,9 @@ TEST_CASE("standard types: hh_mm_ss has the bytes of its duration", "[types]")
 TEST_CASE("standard types: adaptors and valarrays need no header of Boost", "[types]")
 {
     check_collections();
-    CHECK(from_bytes<std::priority_queue<char>>(from_hex("0200000000000000 00000000 61 62"))
-              .top() == 'b');
+    CHECK(
+        from_bytes<std::priority_queue<char>>(from_hex("0200000000000000 00000000 61 62")).top() ==
+        'b');
     CHECK(error_of<std::queue<int>>(from_hex("0000000000000001 00000000")) == errc::too_large);
     CHECK(error_of<std::valarray<int>>(from_hex("0200000000000000 01000000")) == errc::too_large);
 }
@@ -216,13 +217,32 @@ TEST_CASE("standard types: smart pointers to numbers, strings and containers", "
           errc::truncated);
 }
 
+struct bare_interface {
+    virtual ~bare_interface() = default;
+    virtual void run() = 0;
+};
+
+TEST_CASE("standard types: an abstract class behind a raw pointer needs no serialize", "[types]")
+{
+    same(static_cast<bare_interface*>(nullptr), "00");
+}
+
 /// It only has the name of a standard class.
 struct queue : std::queue<short> {
     char mark = 'm';
     void serialize(auto& archive, unsigned) { archive& mark; }
 };
 struct longer_path : std::filesystem::path {};
-static_assert(!perdure::detail::path_type<longer_path>);
+struct named_members {
+    using stack = int;
+    template <class>
+    struct queue {};
+    enum valarray {};
+    int path = 0;
+};
+static_assert(!perdure::detail::path_type<longer_path> &&
+              !perdure::detail::built_in_value<named_members> &&
+              !perdure::detail::built_in_collection<named_members>);
 
 TEST_CASE("standard types: a derived class keeps its serialize", "[types]")
 {

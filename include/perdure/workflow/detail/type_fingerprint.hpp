@@ -4,8 +4,7 @@
 #ifndef PERDURE_WORKFLOW_DETAIL_TYPE_FINGERPRINT_HPP
 #define PERDURE_WORKFLOW_DETAIL_TYPE_FINGERPRINT_HPP
 
-#include <perdure/snapshot/detail/archive/built_in_types.hpp>
-#include <perdure/snapshot/detail/archive/member_kind.hpp>
+#include <perdure/snapshot/portable_oarchive.hpp>
 
 #include <boost/serialization/nvp.hpp>
 

@@ -69,7 +69,8 @@ struct adaptor_members : Adaptor {
 
 /// A program may include only one of the archives.
 template <class T, class Archive>
-concept has_function_for = requires(T*) { sizeof(Archive); } && serialize_probe::function<Archive, T>;
+concept has_function_for =
+    requires(T*) { sizeof(Archive); } && serialize_probe::function<Archive, T>;
 
 /// Ask only in the body of a function template, because the function may be declared later.
 template <class T>
@@ -86,7 +87,7 @@ concept built_in_value = standard_value<T> && !saved_by_program<T>;
 
 /// It has the bytes that Boost's header for it would write, so it is an object of a class.
 template <class T>
-concept built_in_collection = (adaptor_type<T> || valarray_type<T>) && !saved_by_program<T>;
+concept built_in_collection = (adaptor_type<T> || valarray_type<T>)&&!saved_by_program<T>;
 
 template <class T>
 inline constexpr bool has_default_arguments = false;

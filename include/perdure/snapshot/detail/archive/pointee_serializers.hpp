@@ -32,8 +32,8 @@ template <class Base, class T>
 class pointee_serializer : public Base {
 public:
     pointee_serializer()
-        : Base(boost::serialization::singleton<typename boost::serialization::
-                                                   type_info_implementation<T>::type>::
+        : Base(boost::serialization::singleton<
+               typename boost::serialization::type_info_implementation<T>::type>::
                    get_const_instance())
     {
     }

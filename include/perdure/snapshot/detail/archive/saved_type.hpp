@@ -31,13 +31,13 @@ concept has_construct_data =
 template <class T>
 concept unsaved_scalar =
     !std::is_class_v<T> && !std::is_union_v<T> && !std::is_array_v<T> && !std::is_enum_v<T> &&
-    !std::is_pointer_v<T> && !std::is_same_v<T, bool> && !wire_number<T>;
+    !std::is_pointer_v<T> && !std::is_same_v<std::remove_cv_t<T>, bool> && !wire_number<T>;
 
 /// The archive notes where these lie, so a raw pointer finds them again. It would be too slow to
 /// note every number and string.
 template <class T, class Archive>
-concept raw_pointee = serialize_probe::function<Archive, T> ||
-                      ((std::is_class_v<T> || std::is_union_v<T>) && saved_class<T, Archive>);
+concept raw_pointee = serialize_probe::function<Archive, T> || std::is_abstract_v<T> ||
+                      ((std::is_class_v<T> || std::is_union_v<T>)&&saved_class<T, Archive>);
 
 /// Makes the compiler print the type after the message.
 template <class T>
