@@ -72,7 +72,7 @@ template <class T>
 perdure::error_code error_of(std::span<std::byte const> b, perdure::archive_limits limits = {})
 {
     try {
-        from_bytes<T>(b, limits);
+        static_cast<void>(from_bytes<T>(b, limits));
         return {};
     } catch (boost::system::system_error const& e) {
         return e.code();
