@@ -41,7 +41,7 @@ struct perdure::own_bytes<std::flat_set<char>> {
     static std::string save(std::flat_set<char> const& s) { return {s.rbegin(), s.rend()}; }
     static void load(std::string_view text, std::flat_set<char>& s)
     {
-        s = {text.begin(), text.end()};
+        s = std::flat_set<char>(text.begin(), text.end());
     }
 };
 

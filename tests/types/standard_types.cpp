@@ -160,6 +160,8 @@ TEST_CASE("standard types: paths and dates", "[types]")
 #if !defined(_WIN32)
     same(std::filesystem::path("\xff"), "0100000000000000 ff");
 #endif
+    static_assert(perdure::detail::kind_of<std::filesystem::path> ==
+                  perdure::detail::kind_of<std::string>);
     same(31d, "1f");
     same(May, "05");
     same(year(-2), "feff");

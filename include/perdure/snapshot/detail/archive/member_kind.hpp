@@ -102,7 +102,7 @@ constexpr std::uint32_t kind_of_built_in()
     else if constexpr (flat_type<T>)
         return kind_from('s', kind_of<typename T::value_type>);
     else if constexpr (path_type<T>)
-        return kind_of<std::string>;
+        return kind_from('s', kind_from('u', 1)); // As a std::string, on every system.
     else if constexpr (is_time_of_day<T>)
         return kind_of<decltype(detail::duration_of(std::declval<T>()))>;
     else
