@@ -264,7 +264,7 @@ TEST_CASE("SQLite: records of perdure 0.6 keep their plans, until the first newe
     CHECK(perdure::as_text(record) == std::string("\x0f") + std::string(23, '\0') + "PLAN");
 
     CHECK(!s.stamp.has_rules_of_0_8());
-    s.stamp.ask_for_rules_of_0_8(); // perdure 0.7 must still find its mark.
+    s.stamp.ask_for_rules_of_0_8();
     CHECK(perdure::as_text(s.stamp.seed) == std::string(8, '\0') + "\xff\xff\xff\xffPLAN");
 }
 

@@ -747,13 +747,6 @@ TEST_CASE("SQLite: a table is rebuilt with its children, and the command leaves 
     CHECK(s.all("id", "child") == "1,7");
     CHECK(s.run("DELETE FROM t WHERE id = 1") == "ok");
     CHECK(s.all("id", "child") == "7");
-    s.base.commit();
-    s.base.close();
-    // 0.7.0 reads from this note that the database has stamps.
-    namespace sqlite = perdure::detail::sqlite;
-    auto const outside = sqlite::open_connection(s / "state.sqlite", SQLITE_OPEN_READWRITE);
-    auto const note = sqlite::prepare(outside.get(), "SELECT 1 FROM perdure_notes WHERE key = -2");
-    CHECK(sqlite3_step(note.get()) == SQLITE_ROW);
 }
 
 TEST_CASE("SQLite: a transaction that begins without foreign keys never cascades")

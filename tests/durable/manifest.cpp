@@ -58,7 +58,6 @@ TEST_CASE("manifest: version 1.0 is read, even with a second directory", "[durab
         bytes.push_back(static_cast<std::byte>(std::stoi(stored.substr(i, 2), nullptr, 16)));
     error_code ec;
     CHECK(manifest_format::decode(bytes, ec) == example());
-    // perdure 0.7 writes tombstones at once only if the last field says 1.
     bytes = manifest_format::encode(example());
     CHECK(bytes.at(bytes.size() - 5) == std::byte{1});
 }

@@ -277,7 +277,7 @@ TEST_CASE("replay: the bytes of a digest and of a skip", "[durable][format]")
     std::vector<std::byte> record;
     detail::logged_digest{256, 258, 3, 4}.prepend_to(record);
     CHECK(hex_of(record) == "0f000000020100000000008002000000030000000400000000000000");
-    CHECK(detail::stamp_of(record)); // So perdure 0.7 skips it.
+    CHECK(detail::stamp_of(record));
     CHECK(hex_of(skip_record{skip_record::step::vote, 2, 258}.encode()) ==
           "1f000300020000000201000000000000");
 }

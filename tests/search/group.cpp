@@ -841,7 +841,6 @@ private:
         if (!poll(is_level, recovery_time()))
             fail("a member that cannot store collects entries;", statuses());
 
-#if __has_include(<perdure/replicated/shared_log.hpp>) // against.sh builds with older headers.
         pass(3 * options_.consensus.election_timeout); // A status judges by a moment ago.
         auto const is_voter = [](member const* m) { return m->role == member_role::voter; };
         auto const needs_all = std::ranges::count_if(healthy, is_voter) ==
@@ -855,7 +854,6 @@ private:
                 if (needs_all && is_voter(other) && seen_by(*m, *other).can_stop)
                     fail("a member that the group needs can stop; on ", m->host.name, statuses());
         }
-#endif
         when_open(faulty, [this, &faulty] {
             workload_.execute_small({faulty.host, ledger_of(faulty)}, random_, [](error_code) {});
             read_on(faulty);

@@ -9,6 +9,7 @@
 #include "search/storage_options.hpp"
 #include <perdure/replicated/client_options.hpp>
 #include <perdure/replicated/options.hpp>
+#include <perdure/replicated/shared_log.hpp>
 
 #include <algorithm>
 #include <chrono>
@@ -62,12 +63,10 @@ inline void draw(run const& r, cluster& c, perdure::replicated_options& o)
     // Not drawn: directory, self, because each member has its own.
     // Not drawn: joins, because group_members sets it once the group exists.
     r.draw("group", o.group, {"ledgers"});
-#if __has_include(<perdure/replicated/shared_log.hpp>) // against.sh builds with older headers.
     if (r.has("shared_log", 2)) {
         o.group = "ledgers";
         o.log = std::make_shared<perdure::shared_log>(perdure::wal_options{.directory = "disk0"});
     }
-#endif
     r.draw("listen", o.listen, {"0.0.0.0"});
     r.draw("patience", o.patience, {500ms, 2s}, 3);
     r.draw("spare_delay", o.spare_delay, {0ms, 1s}, 3);
@@ -85,18 +84,13 @@ inline void draw(run const& r, cluster& c, perdure::replicated_options& o)
 }
 
 /// Gives a member its own shared log, if one was drawn. Returns whether it was.
-template <class Options>
-bool renew_shared_log([[maybe_unused]] Options& o)
+inline bool renew_shared_log(perdure::replicated_options& o)
 {
-    if constexpr (requires { o.log; }) {
-        auto log = o.storage.log;
-        log.directory = "disk0";
-        if (o.log)
-            o.log = std::make_shared<typename decltype(o.log)::element_type>(log);
-        return o.log != nullptr;
-    } else {
-        return false;
-    }
+    auto log = o.storage.log;
+    log.directory = "disk0";
+    if (o.log)
+        o.log = std::make_shared<perdure::shared_log>(log);
+    return o.log != nullptr;
 }
 
 inline void draw(run const& r, cluster& c, perdure::replicated_client_options& o)

@@ -238,9 +238,7 @@ private:
     {
         auto const operation = waiting_.extract(id);
         require(!operation.empty(), "a handler was called twice, or after its process ended");
-        constexpr auto broken_invariant =
-            errc{90}; // The search also builds against 0.3.0, which lacks the name.
-        require(ec != broken_invariant, "a check failed: ", ec.what());
+        require(ec != errc::broken_invariant, "a check failed: ", ec.what());
         if (ec) {
             reached("error: " + ec.message());
             note("  ", name, ": ", operation.mapped(), ": ", ec);

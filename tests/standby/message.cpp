@@ -79,9 +79,9 @@ TEST_CASE("standby message: the bytes of version 1.3", "[standby][core][format]"
                                                   "0300000000000000"
                                                   "0400000000000000" +
                                                       history + "010101");
-    auto const old = encode(hello{.level = detail::protocol_level::v0_7});
+    auto old = encode(hello{});
+    old.pop_back();
     error_code ec;
-    CHECK(old.size() + 1 == encode(hello{}).size());
     CHECK(decode<hello>(old, ec).level == detail::protocol_level::v0_7);
     CHECK(whole(hello{.disk = 5}) == whole(hello{}) + "0500000000000000");
     CHECK(whole(place_taken{1}) == "0b0108000100000000000000");

@@ -122,7 +122,7 @@ TEST_CASE("primary core: a standby is away from its last progress on, even in a 
     CHECK(!p.core.refusal(p.now, true));
 }
 
-TEST_CASE("primary core: a standby of perdure 0.7 gets a taken place only with the log",
+TEST_CASE("primary core: a standby without a disk gets a taken place only with the log",
           "[standby][core]")
 {
     lead p;
@@ -136,13 +136,23 @@ TEST_CASE("primary core: a standby of perdure 0.7 gets a taken place only with t
         return !answers.messages.empty() &&
                standby_format::is(standby_format::kind::welcome, answers.messages[0].bytes);
     };
-    constexpr auto old = detail::protocol_level::v0_7;
-    CHECK(is_welcome({.session = 7, .level = old}, 0));
+    CHECK(is_welcome({.session = 7}, 0));
     CHECK(is_welcome({.session = 9, .log = {7, 8}, .disk = 3}, 3));
     CHECK(!is_welcome({.session = 11, .log = {7, 8}, .disk = 5}, 3));
-    CHECK(!is_welcome({.session = 13, .level = old}, 3));
-    CHECK(p.core.level() == detail::protocol_level::own);
-    CHECK(is_welcome({.session = 15, .log = {7, 8}, .level = old}, 3));
+    CHECK(!is_welcome({.session = 13}, 3));
+    CHECK(is_welcome({.session = 15, .log = {7, 8}}, 3));
+}
+
+TEST_CASE("primary core: a standby of perdure 0.7 gets no welcome, but its epoch counts",
+          "[standby][core]")
+{
+    lead p;
+    standby_format::hello old{.session = 7, .log = {7, 8}, .level = detail::protocol_level::v0_7};
+    p.hear(old);
+    CHECK(p.step().messages.empty());
+    old.epochs.begin({4, 2, 9, 1});
+    p.hear(old);
+    CHECK(p.core.refusal(p.now, true) == errc::deposed);
 }
 
 TEST_CASE("primary core: it reads the disk for a lagging standby, until that is silent",

@@ -8,12 +8,12 @@
 
 namespace perdure::detail {
 
-/// The release whose records and messages a process announces that it understands. Those of a new
-/// release begin once all peers have announced it, so a service upgrades one process at a time.
-/// A newer peer may announce a higher number.
+/// The release whose records and messages a process announces that it understands. A newer peer may
+/// announce a higher number, and writes its new records once all peers have announced that.
 enum class protocol_level : std::uint8_t {
-    v0_7, ///< It announces nothing.
+    v0_7, ///< No level is stated. Stored settings may have it.
     v0_8,
+    oldest_peer = v0_8, ///< A process with a lower level is refused.
     own = v0_8,
 };
 

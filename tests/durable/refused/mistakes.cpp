@@ -56,12 +56,6 @@ class secretive_shop : public shop {
 // error: apply_is_strong must be public
 static_assert((perdure::detail::require_public_declarations<secretive_shop>(), true));
 
-struct patient_shop : shop {
-    static constexpr bool cancellable_waits = false;
-};
-// error: cancellable_waits is gone
-static_assert((perdure::detail::require_public_declarations<patient_shop>(), true));
-
 class secretive_change : public change {
     using previous_version = change;
 };

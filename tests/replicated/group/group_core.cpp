@@ -770,7 +770,10 @@ TEST_CASE("group core: a member that is too old is refused until it reconnects",
     auto& leader = g.leader().core;
     auto const old = g.follower().options.self;
     std::vector<std::byte> bytes;
-    if (GENERATE(true, false)) { // Its heartbeat response lacks the stored commit index.
+    auto const age = GENERATE(0, 1, 2);
+    if (age == 0) { // Its announcement has no level, as in perdure 0.7.
+        leader.receive(old, kind::announcement, encode(detail::announcement()), g.now);
+    } else if (age == 1) { // Its heartbeat response lacks the stored commit index.
         encode_message(message_of(g.at(old), detail::message_kind::answer, 1), bytes);
         leader.receive(old, kind::consensus, bytes, g.now);
     } else { // Its announcement ends after the versions.

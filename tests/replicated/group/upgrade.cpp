@@ -571,51 +571,22 @@ TEST_CASE("settings: one member tightens a limit, and only all relax it", "[repl
     CHECK(one.proposed() == low);
 }
 
-TEST_CASE("settings: the log allows tombstones only while all members do", "[replicated][core]")
-{
-    group_settings const without{}, with{.limits = {.tombstones = true}};
-    auto bytes = detail::encode(without);
-    bytes.push_back(std::byte{1});
-    CHECK(detail::encode(with) == bytes);
-
-    negotiator one(with);
-    one.commit(detail::encode(without));
-    one.hear(2, with);
-    CHECK_FALSE(one.proposed()); // Member 3 is down.
-    one.hear(3, without);
-    CHECK_FALSE(one.proposed());
-    CHECK_FALSE(one.is_older(3));
-    one.hear(3, with);
-    CHECK(one.proposed() == with);
-    one.commit(one.proposal().value());
-    one.hear(3, without);
-    CHECK(one.proposed() == without);
-}
-
-TEST_CASE("settings: the level rises with the last member, and falls with the first",
-          "[replicated][core]")
+TEST_CASE("settings: a stored level rises once all members have met", "[replicated][core]")
 {
     using detail::protocol_level;
-    group_settings const older{.limits = {.tombstones = true}};
-    group_settings const newer{.limits = {.tombstones = true, .level = protocol_level::v0_8}};
-    auto bytes = detail::encode(older);
-    bytes.push_back(std::byte{1});
-    CHECK(detail::encode(newer) == bytes);
+    group_settings const own{.limits = {.level = protocol_level::own}};
+    auto stored = detail::encode(own);
+    stored.resize(stored.size() - GENERATE(1U, 2U)); // As perdure 0.7 and 0.4 wrote them.
+    REQUIRE(detail::decode_group_settings(stored) == group_settings());
 
-    negotiator one(newer);
-    one.commit(detail::encode(older));
-    one.hear(2, newer);
-    CHECK_FALSE(one.proposed()); // Member 3 is down.
-    CHECK(one.level_of(2) == protocol_level::v0_8);
-    CHECK(one.level_of(3) == protocol_level::v0_7);
-    one.hear(3, newer);
-    CHECK(one.level() == protocol_level::v0_7); // The log does not have it yet.
-    one.commit(one.proposal().value());
-    one.on_disconnected(3);
-    CHECK(one.level() == protocol_level::v0_8);
-    one.hear(3, older);
-    CHECK(one.level() == protocol_level::v0_7);
-    CHECK(one.proposed() == older);
+    negotiator one(own);
+    one.commit(stored);
+    one.hear(2, own);
+    CHECK_FALSE(one.proposed());                                           // Member 3 is down.
+    one.hear(3, group_settings{.limits = {.level = protocol_level{200}}}); // Of a later release.
+    auto raised = detail::encode(group_settings());
+    raised.insert(raised.end(), {std::byte{1}, std::byte{1}});
+    CHECK(one.proposal() == raised);
 }
 
 TEST_CASE("settings: no stamps are written while a member lacks them", "[replicated][core]")

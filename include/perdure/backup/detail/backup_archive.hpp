@@ -439,9 +439,6 @@ private:
             (verdict_ == verdict::ask && seen_lock_.holder != 0 && !storage_->is_open()) ||
             newest_ + 1 == 0 || is_stale_copy(state, next))
             return false;
-        // perdure 0.7 stores no class, and would not take its next turn.
-        if (verdict_ == verdict::contest && stored_->state.owner.name.empty())
-            return false;
         // A higher epoch proves that a standby has replaced this primary.
         auto const epochs = source_.directory.read_epochs(files, ec);
         return !ec && epochs.newest().number >= stored_->epochs.newest().number;

@@ -44,21 +44,9 @@ constexpr void require_public_versions() noexcept
     }
 }
 
-[[deprecated("cancellable_waits is gone, because every wait can be cancelled; delete that "
-             "line")]] constexpr void
-warn_of_cancellable_waits(auto*) noexcept
-{
-}
-
 template <class T>
 constexpr void require_public_declarations() noexcept
 {
-    if constexpr (requires { T::cancellable_waits; }) {
-        static_assert(T::cancellable_waits,
-                      "cancellable_waits is gone, and every wait can be "
-                      "cancelled; delete that line, and bind no cancellation");
-        warn_of_cancellable_waits(static_cast<T*>(nullptr));
-    }
     require_public_versions<T>();
     if constexpr (derivable<T>) {
         PERDURE_REQUIRE_CONSTANT(exactly_once);

@@ -60,8 +60,7 @@ struct command_stamp {
     /// It depends on the time, so that seeds repeat no more often than without it.
     std::uint32_t mark_of_0_8() const noexcept { return ~static_cast<std::uint32_t>(time); }
 
-    /// See logged_effects. They take the place of the statistics' mark, because perdure 0.7 must
-    /// still read the record.
+    /// See logged_effects. They take the place of the statistics' mark.
     std::uint32_t earlier_effects() const noexcept
     {
         return has_rules_of_0_8() && !has_statistics_mark() ? load_little<std::uint32_t>(&seed[12])
@@ -98,7 +97,6 @@ enum class command_effect : std::uint8_t { unknown, failed, no_rows, rows };
 struct command_outcome {
     command_effect effect = command_effect::unknown;
     bool has_missed_name = false; ///< SQLite lacked a function, a collation or a module for it.
-    bool leaves_stale_statistics = false;
 };
 
 /// A second base of an embedded_database whose commands take stamps.

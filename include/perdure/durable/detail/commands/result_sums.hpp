@@ -22,8 +22,7 @@ namespace perdure::detail {
 /* A digest of the results of earlier commands, in front of a later command's record. So it takes no
  * position and no sync: docs/formats/durable.md#digests-of-results.
  *
- * It has the kind and the size of a command_stamp, which perdure 0.7 skips in the records of a
- * state without a database. So a service can go back to that release.
+ * It has the kind and the size of a command_stamp, which a state without a database never writes.
  */
 struct logged_digest {
     static constexpr std::size_t size = command_stamp::size;

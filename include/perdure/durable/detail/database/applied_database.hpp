@@ -66,7 +66,6 @@ public:
         std::optional<std::uint64_t> client; ///< If sessions open late.
         bool is_refused = false;             ///< See refused_clients.
         command_effect effect = command_effect::unknown;
-        bool leaves_stale_statistics = false;
         logged_effects logged{}; ///< Those of earlier commands, in this record.
     };
 
@@ -204,7 +203,6 @@ public:
         out.ec = apply_record(c, is_replay);
         auto sql = command_.sql_outcome();
         out.effect = sql.effect;
-        out.leaves_stale_statistics = sql.leaves_stale_statistics;
         sql.has_missed_name = sql.has_missed_name && is_replay;
         if (is_checked)
             effects_.on_applied(c.at, sql);

@@ -150,7 +150,7 @@ std::vector<std::byte> encode(Manifest const& m)
     }
     out.u64(m.end.sequence);
     out.u64(m.end.durable);
-    out.u8(1); // All standbys read tombstones. perdure 0.7 writes none without this.
+    out.u8(1); // Readers skip it.
     if (minor >= 2)
         m.epochs.encode(bytes);
     if (minor >= 3) {

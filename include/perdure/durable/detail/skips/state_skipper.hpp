@@ -8,7 +8,6 @@
 // Qt's macros are hidden until the end of this file.
 
 #include <perdure/detail/new_shared.hpp>
-#include <perdure/detail/protocol_level.hpp>
 #include <perdure/detail/shortage.hpp>
 #include <perdure/durable/detail/skips/late_answers.hpp>
 #include <perdure/durable/detail/skips/skip_decision.hpp>
@@ -96,7 +95,6 @@ public:
     {
         bool const is_own = c.awaited || c.is_own;
         if (is_active() || !parts_.state.may_skip() ||
-            parts_.rules().level < protocol_level::v0_8 ||
             !(is_own || parts_.member || runner_.following_))
             return false;
         error_code ignored;

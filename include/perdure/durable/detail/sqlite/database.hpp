@@ -111,11 +111,7 @@ public:
     }
     bool is_command_rolled_back() const noexcept override { return is_rolled_back_; }
 
-    void set_stamp(std::optional<command_stamp> const& stamp) override
-    {
-        stamp_ = stamp;
-        has_stamps_ = stamp.has_value();
-    }
+    void set_stamp(std::optional<command_stamp> const& stamp) override { stamp_ = stamp; }
     command_outcome last_outcome() const noexcept override { return outcome_; }
     bool must_commit() const noexcept override { return must_commit_; }
     std::string take_doubtful_refusal() override { return std::exchange(doubtful_refusal_, {}); }
@@ -276,12 +272,10 @@ public:
         if (thread_errors::suspects_index && !are_indexes_sound())
             fail_locally(thread_errors::first_local != SQLITE_OK ? thread_errors::first_local
                                                                  : SQLITE_CORRUPT);
-        outcome_.leaves_stale_statistics = true;
         if (!keep && !is_in_transaction())
             return false;
         if (has_savepoint_)
             run_kept(release_, "RELEASE command");
-        outcome_.leaves_stale_statistics = statistics_.may_be_stale();
         with_hash(&row_hash::settle);
         return true;
     }
@@ -297,11 +291,6 @@ public:
 
     void commit() override
     {
-        if (has_noted_stamps_ != has_stamps_) {
-            has_noted_stamps_ = has_stamps_;
-            own(has_noted_stamps_ ? "REPLACE INTO perdure_notes VALUES (-2, '')"
-                                  : "DELETE FROM perdure_notes WHERE key = -2");
-        }
         find_refused_sql();
         with_hash(&row_hash::store);
         own("COMMIT");
@@ -509,8 +498,6 @@ private:
     void read_own_notes()
     {
         running_as const library(guard_, author::library);
-        has_stamps_ = has_noted_stamps_ =
-            has_notes() && !own<int>("SELECT 1 FROM perdure_notes WHERE key = -2").empty();
         if (hash_)
             hash_->load(has_notes());
     }
@@ -848,8 +835,6 @@ private:
     std::optional<row_hash> hash_;
     bool is_query_interrupted_ = false;
     std::optional<command_stamp> stamp_;
-    bool has_stamps_ = false; ///< perdure 0.7 reads this from the notes.
-    bool has_noted_stamps_ = false;
     bool must_commit_ = false;
     sqlite3_int64 changes_before_ = 0; ///< When the command began.
     command_outcome outcome_;

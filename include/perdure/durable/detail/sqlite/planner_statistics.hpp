@@ -43,17 +43,11 @@ public:
     }
     void on_commit() noexcept { is_uncommitted_ = false; }
 
-    /// No statement is running.
-    bool may_be_stale()
-    {
-        return guard_.may_have_other_statistics ||
-               (exist_ && number("PRAGMA schema_version") != version_);
-    }
-
     /// No statement is running, and virtual tables have written their changes.
     void refresh()
     {
-        if (!may_be_stale())
+        if (!guard_.may_have_other_statistics &&
+            (!exist_ || number("PRAGMA schema_version") == version_))
             return;
         is_uncommitted_ = true;
         unload();

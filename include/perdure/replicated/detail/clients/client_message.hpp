@@ -98,7 +98,7 @@ inline std::vector<std::byte> encode(welcome const& w)
     for (auto const& m : w.members)
         field_writer<byte_writer>{out}(m.id, m.address);
     out.sized_bytes(detail::encode(w.forms));
-    // Without the last byte, a client of 0.7.0 sends no probes.
+    // Readers skip the last byte.
     field_writer<byte_writer>{out}(w.configuration.group, w.configuration.index, true);
     return bytes;
 }

@@ -639,7 +639,7 @@ private:
     void send_ahead_of(std::span<outgoing_message const> messages)
     {
         for (auto const& m : messages)
-            if (replica_.announces_burst(m) && settings_.level_of(m.to) >= protocol_level::v0_8)
+            if (replica_.announces_burst(m) && settings_.is_connected(m.to))
                 next_.control.push_back({m.to, group_message::begin(kind::burst), true});
         for (auto [to, left] : replica_.take_fillers())
             while (left != 0) {
@@ -723,14 +723,12 @@ private:
     void on_announcement(member_id from, bytes body, time_point now)
     {
         verdict_.report_soon();
-        if (auto a = decode_announcement(body))
-            settings_.on_announcement(from, std::move(*a), now);
-        else
-            identities_.refuse(from);
+        auto a = decode_announcement(body);
+        if (!a || a->limits.level < protocol_level::oldest_peer)
+            return identities_.refuse(from);
+        settings_.on_announcement(from, std::move(*a), now);
         // Filler that a full queue drops would make the link look fast.
-        if (settings_.level_of(from) >= protocol_level::v0_8)
-            replica_.allow_filler(from,
-                                  (std::min)(options_.network.waiting_bytes_max / 2, 1U << 20));
+        replica_.allow_filler(from, (std::min)(options_.network.waiting_bytes_max / 2, 1U << 20));
     }
 
     void on_change(member_id from, bytes body, time_point now)

@@ -50,8 +50,7 @@ public:
                 .waits_for_others = true,
                 .returns_records = true,
                 .holds_commands = true,
-                .reads_from_disk = parts_.reads_entries(),
-                .level = core_.settings().level()};
+                .reads_from_disk = parts_.reads_entries()};
     }
     command_forms const* negotiated_versions() const override
     {

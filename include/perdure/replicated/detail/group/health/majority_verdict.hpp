@@ -6,7 +6,6 @@
 
 #include <perdure/detail/fields.hpp>
 #include <perdure/detail/id_map.hpp>
-#include <perdure/detail/protocol_level.hpp>
 #include <perdure/error.hpp>
 #include <perdure/replicated/detail/consensus/replica_core.hpp>
 #include <perdure/replicated/detail/group/group_effects.hpp>
@@ -234,7 +233,7 @@ private:
         group_message::verdict const own{is_outvoted(), wants_state(), fetched_at_};
         for (auto const& m : replica_.members().members)
             if (m.id != self() && (own.is_outvoted || fetched_at_ != 0) &&
-                settings.level_of(m.id) >= protocol_level::v0_8)
+                settings.is_connected(m.id))
                 out.control.push_back({m.id, encode_fields(group_message::kind::verdict, own)});
     }
 

@@ -221,7 +221,7 @@ inline std::vector<std::byte> begin(kind k)
 
 inline std::vector<std::byte> encode(snapshot_ask const& a)
 {
-    // 0.7.0 needs the last two bytes: the state may be fuzzy, and the answer is a checked_part.
+    // Readers skip the last two bytes.
     return encode_fields(kind::snapshot_ask, a, true, true);
 }
 inline std::vector<std::byte> encode(checked_part const& p)

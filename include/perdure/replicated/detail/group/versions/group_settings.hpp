@@ -32,10 +32,7 @@ struct group_limits {
     std::uint64_t keys_for = 1; ///< In milliseconds.
     /// The longest command that can be received.
     std::uint64_t command_bytes = (std::numeric_limits<std::uint64_t>::max)();
-    /// Only members of 0.7.0 consult it, because they can turn tombstones off. They read them in
-    /// any case. Its byte follows the others, and only if it is set.
-    bool tombstones = false;
-    protocol_level level = protocol_level::v0_7; ///< Higher only with `tombstones`.
+    protocol_level level = protocol_level::v0_7; ///< Its bytes follow all others.
 
     bool is_valid() const noexcept
     {
@@ -48,26 +45,24 @@ struct group_limits {
 /// The limits that keep the promises of both: nothing is forgotten early, and every command arrives.
 inline group_limits safe_for_both(group_limits const& a, group_limits const& b) noexcept
 {
-    return {(std::max)(a.clients, b.clients),   (std::max)(a.keys, b.keys),
+    return {(std::max)(a.clients, b.clients), (std::max)(a.keys, b.keys),
             (std::max)(a.keys_for, b.keys_for), (std::min)(a.command_bytes, b.command_bytes),
-            a.tombstones && b.tombstones,       (std::min)(a.level, b.level)};
+            (std::min)(a.level, b.level)};
 }
 
-/// The bytes that end settings and announcements.
-inline void put_late_limits(byte_writer& out, group_limits const& limits)
+/// The bytes that end settings and announcements. Stored settings may end before each of them.
+inline void put_level(byte_writer& out, protocol_level level)
 {
-    if (!limits.tombstones)
+    if (level == protocol_level::v0_7)
         return;
     out.u8(1);
-    if (limits.level != protocol_level::v0_7)
-        out.u8(static_cast<std::uint8_t>(limits.level));
+    out.u8(static_cast<std::uint8_t>(level));
 }
 
-inline void get_late_limits(byte_reader& in, group_limits& limits)
+inline protocol_level get_level(byte_reader& in)
 {
-    limits.tombstones = in.remaining() != 0 && in.u8() == 1;
-    if (limits.tombstones && in.remaining() != 0)
-        limits.level = static_cast<protocol_level>(in.u8());
+    return in.remaining() >= 2 && in.u8() == 1 ? static_cast<protocol_level>(in.u8())
+                                               : protocol_level::v0_7;
 }
 
 /// How a group writes its commands: the value of configuration::settings. For a single member, the
@@ -86,11 +81,8 @@ inline group_limits limits_of(replicated_options const& o)
     std::size_t const message = o.network.message_bytes_max;
     auto const others = (std::min)(message, o.consensus.message_bytes) + 4096;
     auto const& s = o.storage.sessions;
-    return {s.clients,
-            s.keys,
-            static_cast<std::uint64_t>(s.keys_for.count()),
+    return {s.clients, s.keys, static_cast<std::uint64_t>(s.keys_for.count()),
             (std::max)(o.consensus.command_bytes_max, message - (std::min)(message, others)),
-            true,
             protocol_level::own};
 }
 
@@ -140,7 +132,7 @@ inline std::vector<std::byte> encode(group_settings const& s)
     out.u8(1);
     put_fields(out, s.limits);
     out.sized_bytes(encode(s.versions));
-    put_late_limits(out, s.limits);
+    put_level(out, s.limits.level);
     return bytes;
 }
 
@@ -151,7 +143,7 @@ inline std::optional<group_settings> decode_group_settings(std::span<std::byte c
     auto const major = in.u8();
     auto limits = get_fields<group_limits>(in);
     auto versions = decode_command_forms(in.sized_bytes(in.remaining()));
-    get_late_limits(in, limits);
+    limits.level = get_level(in);
     if (!in.ok() || major != 1 || !limits.is_valid() || !versions)
         return std::nullopt;
     return group_settings{std::move(*versions), limits};
@@ -176,7 +168,7 @@ inline std::vector<std::byte> encode(announcement const& a)
     out.u64(a.group);
     put_fields(out, a.limits);
     out.u8(a.has_proof ? 1 : 0);
-    put_late_limits(out, a.limits);
+    put_level(out, a.limits.level);
     return bytes;
 }
 
@@ -192,7 +184,7 @@ inline std::optional<announcement> decode_announcement(std::span<std::byte const
     a.group = in.u64();
     a.limits = get_fields<group_limits>(in);
     a.has_proof = in.boolean();
-    get_late_limits(in, a.limits);
+    a.limits.level = get_level(in);
     if (!in.ok() || !a.limits.is_valid())
         return std::nullopt;
     return a;

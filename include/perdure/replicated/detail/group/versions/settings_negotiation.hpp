@@ -37,7 +37,7 @@ namespace perdure::detail {
  * Invariants:
  * 1. Versions rise, and limits relax, only while every member is connected and has announced so.
  * 2. While the settings in the log count, announcements do not change how this member writes,
- *    except that they can turn stamps off, and lower the level.
+ *    except that they can turn stamps off.
  * 3. Once commands may be encoded, that stays so.
  */
 class settings_negotiation {
@@ -130,15 +130,6 @@ public:
     }
     group_limits const& limits() const noexcept { return limits_; }
 
-    /// The level that all members have announced. It falls if one of them goes back.
-    protocol_level level() const noexcept { return level_; }
-
-    /// The level that a peer has announced on its present connection.
-    protocol_level level_of(member_id who) const
-    {
-        auto const* const a = connected(who);
-        return a ? a->limits.level : protocol_level::v0_7;
-    }
     /// Replaces a member's own limits with the group's. `results` stays, because no effect depends
     /// on it.
     session_options sessions(session_options own) const noexcept
@@ -168,7 +159,7 @@ private:
     /// The announcements of the connected members and of this one, combined.
     struct poll {
         std::vector<command_forms const*> programs; ///< Without duplicates.
-        group_limits limits{.tombstones = true, .level = protocol_level::own};
+        group_limits limits{.level = protocol_level::own};
         bool is_complete = true;
     };
 
@@ -225,10 +216,6 @@ private:
         // The log turns stamps off only while all members are connected.
         for (auto const* const a : others)
             writable_->stamps = writable_->stamps && a->reads.stamps;
-        // A leader of 0.7.0 keeps the level that it finds in the log.
-        level_ = recorded_ ? limits_.level : protocol_level::v0_7;
-        for (auto const* const a : others)
-            level_ = (std::min)(level_, a->limits.level);
         if (writable_ == own_.versions)
             writable_.reset();
     }
@@ -258,7 +245,6 @@ private:
     std::optional<std::vector<std::byte>> proposal_;
     std::optional<command_forms> writable_; ///< Empty: this program's own.
     group_limits limits_ = own_.limits;
-    protocol_level level_ = protocol_level::v0_7;
     bool is_final_ = false; ///< Waiting would not change `writable_` or `limits_`.
     bool is_ready_ = false;
 };
