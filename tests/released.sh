@@ -12,27 +12,39 @@ tests/released.sh checks three things with today's headers. tests/released/commi
 
   stored/     the data of every release opens whole
   example/    the last release's examples build and run. Those that need a server or Java only build
-  upgrade/    a group and a standby upgrade from the last release under load, and go back with their data
+  upgrade/    a group, a standby and a sharded cluster upgrade from the last release under load, and go back with their data.
+              Each build also reads what the other has written
 
   tests/released.sh               all of it
-  tests/released.sh --quick       of the examples, only the counter and the tutorials that the checkout has changed: CI runs this
+  tests/released.sh --quick       all stored data, the upgrades under load, three exchanges of data, the counter, and the tutorials
+                                  that the checkout has changed: CI runs this
   tests/released.sh --filter wal  only the checks whose names match the regular expression; the names are printed
   tests/released.sh --store       only writes the stored data of the last release, with that release's headers
+
+Today's programs link the engines of build/dev, which the script first brings up to date. Two builds must not run there at once, so
+you can take that step apart:
+
+  tests/released.sh --build       only that step. It also installs what --quick needs
+  tests/released.sh --built ...   any of the checks above without it; they only read build/dev
+
+CMAKE_BUILD_PARALLEL_LEVEL limits the number of compilers.
 
 Exit status: 0 all of it works, 1 something does not, or the last release is missing, 2 wrong usage, 3 something cannot be
 installed here.
 USAGE
 }
 
+is_built=
+if [[ ${1:-} == --built ]]; then is_built=1; shift; fi
 case $#:${1:-} in
-    0: | 1:--quick | 1:--store | 2:--filter) options=("$@") ;;
+    0: | 1:--build | 1:--quick | 1:--store | 2:--filter) options=("$@") ;;
     1:--help | 1:-h) usage; exit 0 ;;
     *) usage >&2; exit 2 ;;
 esac
 
-refresh_package_lists
+if [[ ! $is_built ]]; then refresh_package_lists; fi
 need_test_tools
-need clang++-16 clang-16
+need clang++-22 clang-22
 need git git
 need mold mold
 need xz xz-utils
@@ -48,9 +60,14 @@ if ! have_commit "$commit"; then
     echo "$version: commit $commit is neither in this clone nor at its origin; git fetch --unshallow may help" >&2
     exit 1
 fi
+if [[ ! $is_built && ${1:-} != --store ]]; then
+    tests/run.sh --list >/dev/null # It configures build/dev.
+    cmake --build build/dev --target released_engines --parallel "${CMAKE_BUILD_PARALLEL_LEVEL:-$(nproc)}"
+fi
+if [[ ${1:-} == --build ]]; then exit; fi
 if [[ ${1:-} == --quick ]]; then # The checkout's own tests run the tutorials that are unchanged.
     changed=$(git diff --name-only --no-renames "$commit" -- 'examples/1_tutorial/*.cpp' | sed 's/.*\//|/; s/\.cpp$//' | tr -d '\n')
-    options=(--filter "^stored/|^upgrade/|^example/1_tutorial/(counter$changed)")
+    options=(--filter "^stored/|^upgrade/(rolling_|client_members|detector_members|digests)|^example/1_tutorial/(counter$changed)")
 fi
 mapfile -t versions < <(released_commits | cut -d ' ' -f 2)
 exec python3 -B tests/released/check.py --commit "$commit" --versions "${versions[@]}" "${options[@]}" </dev/null

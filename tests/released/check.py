@@ -9,7 +9,8 @@ upgrade  The same programs run with the last release's build and today's. One wr
          Programs named *_members run as three processes of both builds, and rolling_upgrade.py drives those named rolling_*.
 example  The last release's examples are built by their own CMake files, and run.
 
-Every run builds in empty directories. Only the compiler cache carries work from one run to the next.
+Today's programs link the engines of build/dev, which this script only reads. It builds all else in empty directories, so only the
+compiler cache carries work from one run to the next.
 """
 
 import argparse
@@ -33,6 +34,7 @@ import rolling_upgrade
 
 root = pathlib.Path(__file__).resolve().parents[2]
 work = root / "build/released"
+dev = root / "build/dev"
 data_sources = root / "tests/released/data"
 programs = {source.stem: source.read_text() for source in sorted(data_sources.glob("*.cpp")) if source.stem != "main"}
 compiler_bytes = 4 << 30  # of memory, for the data programs
@@ -45,14 +47,18 @@ def extract(commit: str, tree: pathlib.Path, *paths: str) -> None:
     subprocess.run(["tar", "-x"], cwd=tree, input=archive.stdout, check=True)
 
 
+def todays_options() -> list[str]:
+    """The engines' compiler and Boost."""
+    cached = re.findall(r"^(CMAKE_CXX_COMPILER|Boost_DIR):\w+=(.+)$", (dev / "CMakeCache.txt").read_text(), re.M)
+    return [f"-DPERDURE={root}", f"-DENGINES={dev / 'tests/released/engines.cmake'}", "-DCMAKE_CXX_STANDARD=23",
+            *(f"-D{name}={value}" for name, value in cached)]
+
+
 def configure(source: pathlib.Path, directory: pathlib.Path, *options: str) -> None:
-    """All builds have the same flags, so that they share today's engines in the compiler cache."""
     settings = {
-        "CMAKE_CXX_COMPILER": "clang++-16",  # It needs a third less time than GCC.
         "CMAKE_EXE_LINKER_FLAGS": "-fuse-ld=mold",  # GNU's linker takes seconds for each program.
         "CMAKE_BUILD_TYPE": "Release",
         "CMAKE_CXX_FLAGS_RELEASE": "-O0 -DBOOST_ASIO_NO_DEPRECATED -DBOOST_ASIO_DISABLE_BOOST_DATE_TIME",  # Asio parses faster so.
-        "CMAKE_CXX_STANDARD": "20",
         "CMAKE_CXX_EXTENSIONS": "OFF",
         "CMAKE_CXX_SCAN_FOR_MODULES": "OFF",
         "CMAKE_CXX_COMPILER_LAUNCHER": f"env;CCACHE_BASEDIR={root};CCACHE_DEPEND=1;ccache",
@@ -80,24 +86,22 @@ def concurrent_builds() -> int:
     return max(1, min(processors, memory // compiler_bytes))
 
 
-def build_data(directory: pathlib.Path, targets: list[str], *options: str) -> pathlib.Path:
-    configure(data_sources, directory, f"-DPROGRAMS={';'.join(programs)}", *options)
-    if errors := build(directory, targets, 1):  # Both builds run concurrently.
+def build_data(directory: pathlib.Path, names: list[str], *options: str) -> pathlib.Path:
+    configure(data_sources, directory, f"-DPROGRAMS={';'.join(names)}", *options)
+    if errors := build(directory, ["data"], 1):  # Both builds may run concurrently.
         sys.exit(f"{data_sources} {errors}")
     return directory / "data"
 
 
-def build_released_data(commit: str) -> pathlib.Path:
-    """One source file compiles fastest from headers alone."""
+def build_released_data(commit: str, names: list[str]) -> pathlib.Path:
+    """One source file compiles fastest from headers alone, and with Clang."""
     extract(commit, work / "release", "CMakeLists.txt", "cmake", "include")
-    return build_data(work / "data-by-release", ["data"], f"-DPERDURE={work / 'release'}", "-DHEADER_ONLY=ON")
+    return build_data(work / "data-by-release", names, f"-DPERDURE={work / 'release'}",
+                      "-DCMAKE_CXX_COMPILER=clang++-22", "-DCMAKE_CXX_STANDARD=20")
 
 
 def build_todays_data() -> pathlib.Path:
-    """Today's engines are compiled anyway, for the examples."""
-    directory = work / "data-by-today"
-    os.environ["PATH"] = f"{directory / 'perdure/tools'}:{os.environ['PATH']}"  # second_directory.cpp runs perdure-inspect.
-    return build_data(directory, ["data", "perdure-inspect"], f"-DPERDURE={root}")
+    return build_data(work / "data-by-today", list(programs), *todays_options())
 
 
 def commands_of(name: str, action: str, builds: list[pathlib.Path], data: pathlib.Path, host: str) -> list[list[str | pathlib.Path]]:
@@ -154,9 +158,12 @@ def stored_host(version: str) -> Iterator[str]:
         yield host
 
 
+def writers_in(version: str) -> list[str]:
+    return [name for name in programs if numbers_of(version) <= numbers_of(last_writer_of(name) or version)]
+
+
 def store(version: str, released: pathlib.Path) -> None:
-    names = [name for name, text in programs.items() if not name.startswith("rolling_") and "\n// Stores nothing." not in text
-             and numbers_of(version) <= numbers_of(last_writer_of(name) or version)]
+    names = [name for name in writers_in(version) if not name.startswith("rolling_") and "\n// Stores nothing." not in programs[name]]
     with tempfile.TemporaryDirectory() as data, stored_host(version) as host:  # Some files name their own directory.
         for name in names:
             if wrong := run_together(commands_of(name, "write", [released] * 3, pathlib.Path(data) / name, host)):
@@ -186,7 +193,7 @@ def check_stored(version: str, names: list[str], today: pathlib.Path) -> Results
             age = int(time.time() - max(file.stat().st_mtime for file in data.rglob("*"))) - 1
             commands = commands_of(name, "read", [today] * 3, data, host)
             results[f"stored/{version}/{name}"] = run_together([["env", f"DATA_AGE={age}", *command] for command in commands])
-    return results
+    return show(results)
 
 
 def own_host() -> str:
@@ -208,24 +215,21 @@ def check_upgrades(names: list[str], released: pathlib.Path, today: pathlib.Path
         return exchange(name, released, today, work / "upgrade" / name) or exchange(name, today, released, work / "back" / name)
 
     with concurrent.futures.ThreadPoolExecutor(4) as pool:  # The programs mostly wait.
-        return dict(zip((f"upgrade/{name}" for name in names), pool.map(run, names), strict=True))
+        return show(dict(zip((f"upgrade/{name}" for name in names), pool.map(run, names), strict=True)))
 
 
-def check_data(commit: str, stored: dict[str, list[str]], upgraded: list[str]) -> Results:
-    """Stored groups mostly wait for elections, so they run concurrently, and beside the compilers."""
+def start_data_checks(commit: str, stored: dict[str, list[str]], upgraded: list[str],
+                      waiters: concurrent.futures.Executor) -> list[concurrent.futures.Future[Results]]:
+    """Returns once the programs are built. The checks mostly wait for elections, so they run concurrently, and beside the compilers."""
     if not upgraded and not any(stored.values()):
-        return {}
-    results: Results = {}
-    with (concurrent.futures.ThreadPoolExecutor(concurrent_builds()) as builders,
-          concurrent.futures.ThreadPoolExecutor(len(stored)) as readers):
+        return []
+    with concurrent.futures.ThreadPoolExecutor(concurrent_builds()) as builders:
         today = builders.submit(build_todays_data)
-        released = builders.submit(build_released_data, commit) if upgraded else None
-        reads = [readers.submit(check_stored, version, names, today.result()) for version, names in stored.items()]
+        released = builders.submit(build_released_data, commit, upgraded) if upgraded else None
+        checks = [waiters.submit(check_stored, version, names, today.result()) for version, names in stored.items()]
         if released:
-            results |= show(check_upgrades(upgraded, released.result(), today.result()))
-        for read in reads:
-            results |= show(read.result())
-    return results
+            checks.append(waiters.submit(check_upgrades, upgraded, released.result(), today.result()))
+    return checks
 
 
 def executables_of_tests(directory: pathlib.Path) -> dict[str, set[str]]:
@@ -265,7 +269,7 @@ def check_examples(commit: str, wanted: re.Pattern[str]) -> Results:
     tree, directory = work / "examples", work / "examples-built"
     extract(commit, tree, "examples", "LICENSE")
     shutil.copy(root / "tests/released/examples/CMakeLists.txt", tree)
-    configure(tree, directory, f"-DPERDURE={root}")
+    configure(tree, directory, *todays_options())
     results = show({"example/all": build_all_examples(tree, directory)}) if wanted.search("example/all") else {}
 
     without_servers = subprocess.run(["ctest", "--test-dir", directory, "--show-only=json-v1", "-R", "^example/",
@@ -280,10 +284,12 @@ def check_examples(commit: str, wanted: re.Pattern[str]) -> Results:
 
 
 def show(results: Results) -> Results:
+    lines = []  # Several threads show results, so each prints all of its own at once.
     for name, wrong in results.items():
-        print(f"{name:<50} {wrong.strip() or 'passes'}", flush=True)
+        lines.append(f"{name:<50} {wrong.strip() or 'passes'}\n")
         if wrong:
-            print(f"    again: tests/released.sh --filter '^{name}$'", flush=True)
+            lines.append(f"    again: tests/released.sh --filter '^{name}$'\n")
+    print("".join(lines), end="", flush=True)
     return results
 
 
@@ -299,13 +305,18 @@ def main() -> None:
     if asked.store:
         if archive_of(asked.versions[-1]).exists():
             sys.exit(f"{archive_of(asked.versions[-1])} exists, and stored data never changes")
-        store(asked.versions[-1], build_released_data(asked.commit))
+        store(asked.versions[-1], build_released_data(asked.commit, writers_in(asked.versions[-1])))
         return
 
     stored = {version: [name for name in unpack(version) if asked.filter.search(f"stored/{version}/{name}")]
               for version in asked.versions}
     upgraded = [name for name in programs if not last_writer_of(name) and asked.filter.search(f"upgrade/{name}")]
-    results = check_data(asked.commit, stored, upgraded) | check_examples(asked.commit, asked.filter)
+    os.environ["PATH"] = f"{dev / 'tools'}:{os.environ['PATH']}"  # second_directory.cpp runs perdure-inspect.
+    with concurrent.futures.ThreadPoolExecutor(len(stored) + 1) as waiters:
+        checks = start_data_checks(asked.commit, stored, upgraded, waiters)
+        results = check_examples(asked.commit, asked.filter)
+        for check in checks:
+            results |= check.result()
     if not results:
         print(f"no check matches '{asked.filter.pattern}'", file=sys.stderr)
         sys.exit(2)

@@ -1,8 +1,9 @@
 # Copyright (c) 2026 The perdure authors
 # SPDX-License-Identifier: BSL-1.0
-"""Upgrades a group, or a primary and its standbys, under load from the last release to today's build: see data/rolling_*.cpp.
+"""Upgrades a group, a sharded cluster, or a primary and its standbys, under load from the last release to today's build.
 
-One member changes at a time. Every command must succeed, and the others must continue while any member but a primary is down.
+The programs are data/rolling_*.cpp. One member changes at a time. Every command must succeed, and the others must continue while
+any member but a primary is down.
 """
 
 import pathlib

@@ -7,11 +7,11 @@
 
 #include "data.hpp"
 #include "directory_client.hpp"
-#include "internal.hpp"
 #include "run.hpp"
 #include "wallet.hpp"
 #include <perdure/backup/backup.hpp>
 #include <perdure/backup/restore_backup.hpp>
+#include <perdure/snapshot/detail/objects/object_catalogue.hpp>
 
 #include <boost/asio/ip/host_name.hpp>
 #include <boost/asio/redirect_error.hpp>
@@ -62,10 +62,10 @@ std::uint32_t exchange_lease(std::string const& root, std::uint32_t seconds)
 {
     auto const file = root + "/storage/catalogue";
     perdure::error_code ec;
-    auto catalogue = internal::decode_object_catalogue(read_file(file), ec);
+    auto catalogue = perdure::detail::decode_object_catalogue(read_file(file), ec);
     expect(!ec && catalogue.owner != 0, file + " is not locked");
     std::swap(catalogue.lease_seconds, seconds);
-    write_file(file, internal::encode_object_catalogue(catalogue));
+    write_file(file, perdure::detail::encode_object_catalogue(catalogue));
     return seconds;
 }
 

@@ -13,7 +13,8 @@
 /// A source of this folder defines `write` and `read`. It is built against the last release's
 /// headers and against today's. One build writes, and the other one compares every value.
 /// `read` also gets the stored data of each release, so the values never change.
-/// A line such as "// Until 0.7.0." names the last release that can write the program's data.
+/// A line such as "// Until 0.7.0." names the last release that can write the program's data. Once
+/// a later release exists, such a source defines only `read`.
 struct data_program {
     /// Writes what `read` expects into an empty directory.
     void (*write)(std::string const& directory);
@@ -29,9 +30,6 @@ void expect(bool holds, std::string const& what);
 void write_file(std::string const& path, std::span<std::byte const> bytes);
 std::vector<std::byte> read_file(std::string const& path);
 std::string read_text(std::string const& path);
-
-/// The next fdatasync of this process fails with EIO.
-void fail_next_sync();
 
 /// Of a program whose name ends in `_members`: see members.hpp.
 struct member_process {

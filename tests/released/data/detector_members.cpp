@@ -28,7 +28,7 @@ perdure::heartbeats::options_type options_of(unsigned self)
     o.monitor.down_after = std::chrono::hours(1); // So only a leave makes a node down.
     o.description = {"node", std::string(512, 'x')};
     o.watches_closed_ports = true;
-    state_trust(o);
+    o.security = perdure::trusted_network();
     return o;
 }
 

@@ -4,22 +4,20 @@
 // Encrypted snapshots and backups with their manifests, and keys with fingerprints of commands.
 
 #include "data.hpp"
+#include "encryption.hpp"
 #include "ledger.hpp"
 #include "run.hpp"
 #include <perdure/backup/backup.hpp>
 #include <perdure/backup/restore_backup.hpp>
 #include <perdure/durable/durable.hpp>
 #include <perdure/snapshot/directory_backend.hpp>
-#include <perdure/wal/aes_gcm.hpp>
 
 #include <boost/system/system_error.hpp>
 
 #include <chrono>
 #include <cstdint>
 #include <filesystem>
-#include <memory>
 #include <string>
-#include <string_view>
 
 namespace asio = boost::asio;
 
@@ -38,9 +36,7 @@ perdure::durable_options options(std::string const& directory)
     perdure::durable_options o;
     o.directory = directory;
     o.log.segment_bytes = 8192;
-    o.log.packing.encryption =
-        std::make_shared<perdure::aes_gcm_encryption>(1, perdure::aes_gcm_encryption::key{});
-    o.encrypts_copies = true;
+    o.log.packing = encrypted_packing();
     return o;
 }
 
@@ -109,13 +105,7 @@ void write(std::string const& directory)
 
 void read(std::string const& directory)
 {
-    for (auto const& file : std::filesystem::recursive_directory_iterator(directory)) {
-        if (!file.is_regular_file())
-            continue;
-        auto const bytes = read_file(file.path().string());
-        expect(perdure::as_text(bytes).find(account) == std::string_view::npos,
-               file.path().string() + " is not encrypted");
-    }
+    expect_hidden(directory, account);
     run([&](asio::io_context& io) { return restore(io, directory, commands); });
     run([&](asio::io_context& io) { return book(io, directory, commands); });
     run([&](asio::io_context& io) { return restore(io, directory, 2 * commands); });

@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: BSL-1.0
 
 #include "data.hpp"
-#include "internal.hpp"
+#include <perdure/detector/detail/heartbeat_codec.hpp>
 
 #include <array>
 #include <chrono>
@@ -49,8 +49,8 @@ void each(std::string const& directory, Use use)
 void write(std::string const& directory)
 {
     each(directory, [](auto const& path, auto const& h, auto const& keys) {
-        std::array<std::byte, internal::heartbeat_size_written_max> room;
-        write_file(path, internal::encode_heartbeat(h, keys, room));
+        std::array<std::byte, perdure::detail::heartbeat_size_written_max> room;
+        write_file(path, perdure::detail::encode_heartbeat(h, keys, room));
     });
 }
 
@@ -58,7 +58,7 @@ void read(std::string const& directory)
 {
     each(directory, [](auto const& path, auto const& h, auto const& keys) {
         perdure::error_code ec;
-        auto const heard = internal::decode_heartbeat(read_file(path), keys, ec);
+        auto const heard = perdure::detail::decode_heartbeat(read_file(path), keys, ec);
         expect(!ec, path + ": " + ec.message());
         expect(heard == h, path + " has other values");
     });

@@ -33,8 +33,7 @@ inline perdure::replicated_client_options client_options()
     return o;
 }
 
-/// Completes when `leader` leads, and all members vote. One of perdure 0.7 stays `older`, because it
-/// compares no commands by default.
+/// Completes when `leader` leads, and all members vote.
 inline boost::asio::awaitable<void> let_lead(ledger_group& group, unsigned leader,
                                              std::string directory, std::string point)
 {

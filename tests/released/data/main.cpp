@@ -60,7 +60,9 @@ int main(int argc, char** argv)
     try {
         std::filesystem::create_directories(argv[3]);
         auto const& program = data_programs.at(argv[1]);
-        (what == "write" ? program.write : program.read)(argv[3]);
+        auto* const action = what == "write" ? program.write : program.read;
+        expect(action != nullptr, "only an earlier release has written this data");
+        action(argv[3]);
     } catch (std::exception const& e) {
         std::cerr << "cannot " << what << ": " << e.what() << '\n';
         return 1;

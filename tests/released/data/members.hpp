@@ -7,6 +7,7 @@
 #include "data.hpp"
 #include "run.hpp"
 #include <perdure/replicated/options.hpp>
+#include <perdure/world/security.hpp>
 
 #include <boost/asio/awaitable.hpp>
 #include <boost/asio/steady_timer.hpp>
@@ -32,14 +33,6 @@ inline std::string own_directory(std::string const& directory)
     return directory + "/member-" + std::to_string(this_member().self);
 }
 
-/// The upgrade step of a program that has no secret. It must change nothing, even beside the last release.
-void state_trust([[maybe_unused]] auto& options)
-{
-#if __has_include(<perdure/world/security.hpp>)
-    options.security = perdure::trusted_network();
-#endif
-}
-
 /// A group of all of them. Its snapshots come often.
 inline perdure::replicated_options group_options(std::string const& directory,
                                                  unsigned first_port = 7000)
@@ -52,7 +45,7 @@ inline perdure::replicated_options group_options(std::string const& directory,
     o.patience = std::chrono::seconds(30); // The machine may be busy.
     o.consensus.election_timeout = std::chrono::seconds(1);
     o.storage.snapshot_every_bytes = 10'000;
-    state_trust(o.network);
+    o.network.security = perdure::trusted_network();
     return o;
 }
 

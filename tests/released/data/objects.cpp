@@ -3,8 +3,8 @@
 
 #include "data.hpp"
 #include "directory_client.hpp"
-#include "internal.hpp"
 #include <perdure/snapshot/codec.hpp>
+#include <perdure/snapshot/detail/store/catalogue.hpp>
 #include <perdure/snapshot/object_backend.hpp>
 
 #include <filesystem>
@@ -16,8 +16,8 @@ using perdure::error_code;
 constexpr perdure::bytes_codec codec;
 using backend = perdure::object_backend<directory_client>;
 
-internal::snapshot_catalogue<backend> open(std::string const& directory,
-                                           perdure::snapshot_options how)
+perdure::detail::snapshot_catalogue<backend> open(std::string const& directory,
+                                                  perdure::snapshot_options how)
 {
     // The owner that wrote them is gone without a word.
     perdure::object_backend_options options;
@@ -45,14 +45,14 @@ std::vector<std::pair<std::string, perdure::snapshot_options>> kinds()
     return {{"whole", whole}, {"shared", shared}};
 }
 
-void check_newest(internal::snapshot_catalogue<backend>& c, std::uint64_t position)
+void check_newest(perdure::detail::snapshot_catalogue<backend>& c, std::uint64_t position)
 {
     perdure::snapshot_report report;
     error_code ec;
     std::vector<std::byte> loaded;
     auto const info = c.load_newest(
         codec.id(), [](std::uint32_t version) { return codec.reads(version); },
-        [&](internal::snapshot_content const& found, error_code&) {
+        [&](perdure::detail::snapshot_content const& found, error_code&) {
             perdure::segmented_source source(found.bytes());
             codec.decode(source, loaded);
         },
@@ -62,7 +62,7 @@ void check_newest(internal::snapshot_catalogue<backend>& c, std::uint64_t positi
     expect(loaded == content(position), "the bytes are others");
 }
 
-void save(internal::snapshot_catalogue<backend>& c, std::uint64_t position)
+void save(perdure::detail::snapshot_catalogue<backend>& c, std::uint64_t position)
 {
     error_code ec;
     auto writer = c.begin(position, codec.id(), codec.version(), ec);

@@ -4,8 +4,8 @@
 // Two groups share one log in each process, and answer the admin messages of the other build.
 // Their settings and identities outlive the change of builds.
 
-#include "internal.hpp"
 #include "ledger_members.hpp"
+#include <perdure/replicated/detail/group/admin/admin_message.hpp>
 #include <perdure/replicated/peer_link.hpp>
 #include <perdure/replicated/shared_log.hpp>
 

@@ -14,30 +14,22 @@ namespace asio = boost::asio;
 
 namespace {
 
-asio::awaitable<void> pay(asio::io_context& io, std::string directory, bool again)
+asio::awaitable<void> pay(asio::io_context& io, std::string directory)
 {
     perdure::durable_options options;
     options.directory = directory;
-#if PERDURE_VERSION_MINOR == 7
-    options.sessions.tombstones = false;
-#endif
     durable_wallet state(io, options);
     co_await state.async_open();
     std::string const rent = "rent", wage = "wage";
     auto const paid = co_await try_once(state, rent, -30);
-    expect(paid.failed() != again, "the rent ends with " + paid.message());
+    expect(!paid, "the rent ends with " + paid.message());
     co_await try_once(state, wage, 100);
-    expect(state.state().cents == (again ? 70 : 100), "a command is lost or was done twice");
+    expect(state.state().cents == 70, "a command is lost or was done twice");
 }
 
 } // namespace
 
-void write(std::string const& directory)
-{
-    run([&](asio::io_context& io) { return pay(io, directory, false); });
-}
-
 void read(std::string const& directory)
 {
-    run([&](asio::io_context& io) { return pay(io, directory, true); });
+    run([&](asio::io_context& io) { return pay(io, directory); });
 }

@@ -23,31 +23,24 @@ namespace {
 
 using perdure::position;
 
-constexpr position failing = 60, last = 120;
+constexpr position last = 120;
 
 struct sample {
     std::string name;
     bool is_state = false;
-    position trimmed = 0;  // The last record that is trimmed, or that a state's snapshot has.
-    position reopened = 0; // The records after this one are in the first directory again.
-    bool is_closed = false;
+    position trimmed = 0; // The last record that is trimmed, or that a state's snapshot has.
     bool needs_second = true;
 };
 
-std::vector<sample> const samples = {
-    {.name = "log_crashed"},
-    {.name = "log_closed", .is_closed = true},
-    {.name = "log_trimmed_in_first", .trimmed = 40},
-    {.name = "log_trimmed_in_second", .trimmed = 100},
-    {.name = "log_reopened", .reopened = 90, .is_closed = true},
-    {.name = "log_drained",
-     .trimmed = 110,
-     .reopened = 70,
-     .is_closed = true,
-     .needs_second = false},
-    {.name = "state_crashed", .is_state = true},
-    {.name = "state_trimmed", .is_state = true, .trimmed = 100},
-    {.name = "state_reopened", .is_state = true, .reopened = 90, .is_closed = true}};
+std::vector<sample> const samples = {{.name = "log_crashed"},
+                                     {.name = "log_closed"},
+                                     {.name = "log_trimmed_in_first", .trimmed = 40},
+                                     {.name = "log_trimmed_in_second", .trimmed = 100},
+                                     {.name = "log_reopened"},
+                                     {.name = "log_drained", .trimmed = 110, .needs_second = false},
+                                     {.name = "state_crashed", .is_state = true},
+                                     {.name = "state_trimmed", .is_state = true, .trimmed = 100},
+                                     {.name = "state_reopened", .is_state = true}};
 
 std::string record(position p)
 {
@@ -65,47 +58,6 @@ perdure::wal_options log_options(std::string const& directory = {})
 {
     return {.directory = directory, .segment_bytes = 8192, .verify_everything = true};
 }
-
-#if PERDURE_VERSION_MINOR == 7
-asio::awaitable<void> create(asio::io_context& io, std::string path, sample s, position from,
-                             position to)
-{
-    auto how = log_options();
-    how.after_failure = perdure::after_failure::continue_elsewhere;
-    how.second_directory = path + "/second";
-    auto const fill = [&](auto add, auto trim) -> asio::awaitable<void> {
-        for (auto p = from; p <= to; ++p) {
-            if (p == failing) {
-                co_await pause_for(std::chrono::milliseconds(300)); // Other syncs have ended.
-                fail_next_sync();
-            }
-            auto const text = record(p);
-            co_await add(text);
-            if (p == s.trimmed - 1 || p == s.trimmed) // A state keeps the log of two snapshots.
-                co_await trim(p);
-        }
-    };
-    if (s.is_state) {
-        durable_diary state(io, {.directory = path + "/first", .log = how});
-        co_await state.async_open();
-        co_await fill([&](auto& text) { return state.async_execute(text, asio::use_awaitable); },
-                      [&](position) { return state.async_snapshot(asio::use_awaitable); });
-        if (s.is_closed)
-            co_await state.async_close();
-    } else {
-        how.directory = path + "/first";
-        perdure::wal log(io, how);
-        log.open();
-        co_await fill(
-            [&](auto& text) {
-                return log.async_append(perdure::as_bytes(text), asio::use_awaitable);
-            },
-            [&](position p) { return log.async_trim(p, asio::use_awaitable); });
-        if (s.is_closed)
-            co_await log.async_close();
-    }
-}
-#endif
 
 /// Compares all records up to `end`, and appends the next one.
 asio::awaitable<void> check(asio::io_context& io, std::string directory, sample s, position end)
@@ -167,18 +119,6 @@ void read_sample(std::string const& path, sample const& s)
 }
 
 } // namespace
-
-void write([[maybe_unused]] std::string const& directory)
-{
-#if PERDURE_VERSION_MINOR == 7
-    for (auto const& s : samples) {
-        auto const path = directory + '/' + s.name;
-        if (s.reopened != 0)
-            run([&](asio::io_context& io) { return create(io, path, s, 1, s.reopened); });
-        run([&](asio::io_context& io) { return create(io, path, s, s.reopened + 1, last); });
-    }
-#endif
-}
 
 void read(std::string const& directory)
 {

@@ -64,7 +64,7 @@ perdure::primary_options leading()
         if (id != o.self)
             o.standbys.push_back({id, ""});
     o.wait_for = perdure::standbys::all;
-    state_trust(o.network);
+    o.network.security = perdure::trusted_network();
     return o;
 }
 

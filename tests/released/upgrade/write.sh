@@ -13,7 +13,7 @@ work=build/released/upgrade
 [[ -n $commit && ! -e $out ]] || { echo "$version is not released, or $out exists" >&2; exit 2; }
 
 build() { # PROGRAM FLAGS...
-    "${CXX:-g++}" -std=c++20 "${@:2}" tests/released/upgrade/write.cpp -lboost_serialization -pthread -o "$work/$1"
+    "${CXX:-g++}" -std=c++23 "${@:2}" tests/released/upgrade/write.cpp -lboost_serialization -pthread -o "$work/$1"
 }
 mkdir -p "$work/$version"
 git archive "$commit" include | tar -x -C "$work/$version"
