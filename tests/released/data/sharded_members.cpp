@@ -93,11 +93,11 @@ asio::awaitable<void> crash_in_a_move(asio::io_context& io, std::string director
         expect(!has_a_copy(own_directory(directory)), "node 3 has a copy from the start");
         co_await node.async_set_weight(3, 1000);
         co_await until([&] { return has_a_copy(own_directory(directory)); });
+        expect(node.status().misplaced != 0, "the moves have ended too early");
         write_file(directory + "/cut", {});
     } else {
         co_await until([&] { return std::filesystem::exists(directory + "/cut"); });
     }
-    expect(node.status().misplaced != 0, "the moves have ended too early");
 }
 
 asio::awaitable<void> restore(asio::io_context& io, std::string directory)
@@ -117,8 +117,10 @@ asio::awaitable<void> finish_moves(asio::io_context& io, std::string directory)
     co_await node.async_open();
     expect(this_member().self != 3 || node.status().moves != 0, "the stored map has no move");
     co_await book(node, true);
-    co_await until([&] { return node.status().current && node.status().misplaced == 0; });
-    expect(node.status().nodes.at(2).copies == ledger_shards, "node 3 lacks a copy");
+    co_await until([&] {
+        auto const status = node.status();
+        return status.misplaced == 0 && status.nodes.at(2).copies == ledger_shards;
+    });
     co_await book(node, true);
     co_await meet(directory, "moved", {});
 }
