@@ -35,5 +35,6 @@ printf '#include <%s>\n' "${headers[@]#include/}" >"$build/all.cpp"
 "${compile[@]}" -Wall -Wextra -Werror -ferror-limit=0 -c "$build/all.cpp" -o "$build/all.o"
 
 say "building the counter"
+use_serialization
 link_counter
 echo "${#headers[@]} headers compile for macOS, and the counter links"

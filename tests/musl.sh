@@ -23,11 +23,9 @@ need qemu-aarch64 qemu-user
 use_zig build/musl aarch64-linux-musl
 
 say "building the counter"
+use_serialization
 link_counter
 
 say "the counter is killed and restarted"
-# With exec, the signal reaches the emulator itself.
-printf '%s\n' '#!/bin/sh' 'exec qemu-aarch64 "${0%/*}/counter"' >"$build/emulated"
-chmod +x "$build/emulated"
-examples/1_tutorial/counter.sh "$build/emulated"
+restart_counter qemu-aarch64
 echo passed
