@@ -55,7 +55,12 @@ unpack_libraries() {
     rm -rf "$work"
 }
 
-run_cases() { timeout 3600 "${emulator[@]}" "$@"; }
+# The tests' files are in memory. qemu passes ext4's 64-bit offsets of directory entries on to a 32-bit program, and zig builds
+# std::filesystem without _FILE_OFFSET_BITS=64, so it fails with EOVERFLOW there.
+scratch=$(mktemp -d -p /dev/shm)
+trap 'rm -rf "$scratch"' EXIT
+cp -r --parents tests/data "$scratch"
+run_cases() { (cd "$scratch" && TMPDIR=$scratch timeout 3600 "${emulator[@]}" "$@"); }
 
 refresh_package_lists
 for machine in "${machines[@]}"; do

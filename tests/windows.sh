@@ -56,11 +56,11 @@ trap 'wineserver -k 2>/dev/null || true' EXIT
 
 # Now and then Wine fails to start a program. Only a run in which Catch2 reported nothing is repeated.
 run_cases() {
-    local attempt status
+    local attempt status log=$build/attempt.log
     for attempt in 1 2 3; do
-        timeout 1200 wine "$@" '~[posix]' >attempt.log 2>&1 && status=0 || status=$?
-        cat attempt.log
-        if (( status == 0 )) || grep -qE 'Filters:|Catch|test cases:|Unhandled' attempt.log; then break; fi
+        timeout 1200 wine "$@" '~[posix]' >"$log" 2>&1 && status=0 || status=$?
+        cat "$log"
+        if (( status == 0 )) || grep -qE 'Filters:|Catch|test cases:|Unhandled' "$log"; then break; fi
         echo "attempt $attempt ended with status $status before any test"
         wineserver -k 2>/dev/null || true
         wineserver -w || true

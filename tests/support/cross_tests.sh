@@ -46,9 +46,9 @@ compiled() {
     done
 }
 
-# compile_engines <test...>: starts to compile the engines that these tests may need, and adds the objects' names to the array $engines.
-compile_engines() {
-    local test storage= others=
+# compile_shared <test...>: starts to compile the engines and archives that these tests may need. Adds the objects' names to the array $shared.
+compile_shared() {
+    local test name storage= others= archives=
     for test; do
         case $test in
             bytes/* | ring/* | placement/* | availability/*) ;;
@@ -56,14 +56,21 @@ compile_engines() {
             *) storage=yes others=yes ;;
         esac
         if [[ $(declaration "$test") =~ \ (replicated|standby|backup) ]]; then others=yes; fi
+        if grep -qsE 'boost_archive\.hpp|<boost/archive/' "tests/$test.cpp"; then archives=yes; fi
     done
     if [[ -n $others ]]; then
         compile_later other_engines cmake/perdure.cpp -DPERDURE_COMPILE_PART_{DETECTOR,RETRY,BACKUP,LINK,STANDBY,REPLICATED,SHARDED,WORKFLOW}
-        engines+=(other_engines)
+        shared+=(other_engines)
     fi
     if [[ -n $storage ]]; then
         compile_later storage_engines cmake/perdure.cpp -DPERDURE_COMPILE_PART_{WORLD,SNAPSHOT,WAL,DURABLE}
-        engines+=(storage_engines)
+        shared+=(storage_engines)
+    fi
+    if [[ -n $archives ]]; then
+        for name in {binary,text}_{i,o}archive basic_text_{i,o}primitive codecvt_null; do
+            compile_later "$name" "$serialization_sources/$name.cpp"
+            shared+=("$name")
+        done
     fi
 }
 
@@ -89,7 +96,7 @@ run_program() {
     link_program "$1" "${objects[@]}" 2>"$build/$1.log" || { report "$1" 'DOES NOT LINK' "$build/$1.log"; return; }
     for test in "${@:2}"; do
         log=$build/${test//\//-}.run result=passed
-        (cd "$build" && run_cases "./$1$suffix" --file "$test.cpp") >"$log" 2>&1 || result=FAILED
+        run_cases "$PWD/$build/$1$suffix" --file "$test.cpp" >"$log" 2>&1 || result=FAILED
         report "$test" "$result $(tr -d '\r' <"$log" | sed -nE 's/^All tests passed |^(test cases: )/\1/p')" "$log"
     done
 }
@@ -107,17 +114,17 @@ run_counter() {
 
 # run_tests <test...>: builds and runs them, and prints a line for each. Call use_zig first, and define these:
 #   emulator    an array with the command that runs a program of the target
-#   run_cases   a function that takes a program of tests and its arguments, and runs it in that emulator
+#   run_cases   a function that takes a program of tests and its arguments, and runs it in that emulator, in a directory with tests/data
 #   test_flags  optional, an array with flags for the tests' own sources
 run_tests() {
-    local test program engines=() programs=()
+    local test program shared=() programs=()
     local -A tests_of=()
     use_catch
     compile+=(-I tests -I . -I benchmarks -DPERDURE_SEPARATE_COMPILATION -DCATCH_CONFIG_FAST_COMPILE
               -DBOOST_ASIO_NO_DEPRECATED -DBOOST_ASIO_DISABLE_BOOST_DATE_TIME)
     use_serialization
-    compile_engines "$@"
-    compile_later main tests/support/main.cpp "-DPERDURE_TEST_DATA=\"$PWD/tests/data\""
+    compile_shared "$@"
+    compile_later main tests/support/main.cpp '-DPERDURE_TEST_DATA="tests/data"'
 
     # As in tests/CMakeLists.txt, the files of a folder compile as one, because they share most of their templates.
     for test; do
@@ -130,8 +137,8 @@ run_tests() {
     for program in "${programs[@]}"; do compile_program "$program" ${tests_of[$program]}; done
     wait
 
-    compiled main "${engines[@]}" || return 0
-    for program in "${engines[@]}"; do libraries=("$build/$program.o" "${libraries[@]}"); done
+    compiled main "${shared[@]}" || return 0
+    for program in "${shared[@]}"; do libraries=("$build/$program.o" "${libraries[@]}"); done
     for program in "${programs[@]}"; do run_program "$program" ${tests_of[$program]}; done
     if [[ " $* " == *" counter "* ]]; then run_counter; fi
 }

@@ -25,14 +25,14 @@ use_zig() {
 # borrow <header or directory...>: lets the compiler see these headers of this machine. It must not see the others.
 borrow() { ln -s "$@" "$build/include"; }
 
-# Adds Boost.Serialization to $libraries. It is compiled from its sources, because a distribution's build needs GCC's C++ library.
+# Adds the core of Boost.Serialization to $libraries. It is compiled from $serialization_sources, because a distribution's build needs
+# GCC's C++ library.
 use_serialization() {
-    local sources
-    sources=${XDG_CACHE_HOME:-$HOME/.cache}/perdure/boost_serialization-$(boost_version)
-    scripts/boost_serialization.sh "$sources"
+    serialization_sources=${XDG_CACHE_HOME:-$HOME/.cache}/perdure/boost_serialization-$(boost_version)
+    scripts/boost_serialization.sh "$serialization_sources"
     printf '#include "%s.cpp"\n' archive_exception basic_{archive,{i,o}archive,{,pointer_}{i,o}serializer,serializer_map} \
-        extended_type_info{,_typeid} void_cast {binary,text}_{i,o}archive basic_text_{i,o}primitive codecvt_null >"$build/serialization.cpp"
-    "${compile[@]}" -w -I "$sources" -c "$build/serialization.cpp" -o "$build/serialization.o"
+        extended_type_info{,_typeid} void_cast >"$build/serialization.cpp"
+    "${compile[@]}" -w -I "$serialization_sources" -c "$build/serialization.cpp" -o "$build/serialization.o"
     libraries+=("$build/serialization.o")
 }
 
