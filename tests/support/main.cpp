@@ -10,6 +10,8 @@
 #include <catch2/interfaces/catch_interfaces_testcase.hpp>
 #else
 #define CATCH_CONFIG_RUNNER
+#include <new> // Catch2 2 needs it, and libc++ does not include it in passing.
+
 #include <catch2/catch.hpp>
 #endif
 
