@@ -105,7 +105,7 @@ inline std::uint32_t software(std::uint32_t c, std::byte const* p, std::size_t n
 // The register after `Bytes` zero bytes. The product of two reflected 32-bit polynomials stands one
 // bit too low in 64, and the crc instruction multiplies by x^32: hence x^(8 Bytes - 33).
 template <std::size_t Bytes>
-__attribute__((target("sse4.2,pclmul"))) inline std::uint32_t shift(std::uint32_t c) noexcept
+__attribute__((target("sse4.2,crc32,pclmul"))) inline std::uint32_t shift(std::uint32_t c) noexcept
 {
     constexpr std::uint32_t factor = x_to(8 * Bytes - 33);
     auto const product = _mm_clmulepi64_si128(_mm_cvtsi32_si128(static_cast<int>(c)),
@@ -116,7 +116,7 @@ __attribute__((target("sse4.2,pclmul"))) inline std::uint32_t shift(std::uint32_
 
 // Three lanes of `Lane` bytes at a time, as long as they fit.
 template <std::size_t Lane>
-__attribute__((target("sse4.2,pclmul"))) inline std::uint64_t
+__attribute__((target("sse4.2,crc32,pclmul"))) inline std::uint64_t
 three_lanes(std::uint64_t a, std::byte const*& p, std::size_t& n) noexcept
 {
     for (; n >= 3 * Lane; n -= 3 * Lane, p += 3 * Lane) {
@@ -133,7 +133,7 @@ three_lanes(std::uint64_t a, std::byte const*& p, std::size_t& n) noexcept
     return a;
 }
 
-__attribute__((target("sse4.2,pclmul"))) inline std::uint32_t
+__attribute__((target("sse4.2,crc32,pclmul"))) inline std::uint32_t
 hardware(std::uint32_t c, std::byte const* p, std::size_t n) noexcept
 {
     std::uint64_t state = c;

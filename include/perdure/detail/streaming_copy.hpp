@@ -33,7 +33,7 @@ namespace streaming {
 inline constexpr std::size_t line = 64, lane = 1024, stride = 4 * lane;
 
 // Works on the raw register, as crc::hardware does. Precondition: `to` begins a line.
-__attribute__((target("sse4.2,pclmul"))) inline std::uint32_t
+__attribute__((target("sse4.2,crc32,pclmul"))) inline std::uint32_t
 copy_strides(std::uint32_t state, std::byte const* from, std::byte* to, std::size_t size) noexcept
 {
     for (; size != 0; size -= stride, from += stride, to += stride) {
