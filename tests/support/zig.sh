@@ -37,7 +37,8 @@ use_serialization() {
 }
 
 # link_program <name> <objects...>: links them with $libraries as $build/<name>$suffix.
-link_program() { "${compile[@]}" -w "${@:2}" "${libraries[@]}" -o "$build/$1$suffix"; }
+# Without -s, zig would build its C and C++ libraries with debug information, which takes longer.
+link_program() { "${compile[@]}" -w -s "${@:2}" "${libraries[@]}" -o "$build/$1$suffix"; }
 
 # Builds the tutorial's counter.
 link_counter() {
