@@ -148,7 +148,7 @@ class PerdureConan(ConanFile):
             raise ConanInvalidConfiguration(
                 f"{self.ref} needs {self.settings.compiler} {minimum} or newer; this is {self.settings.compiler.version}")
         if str(self.settings.compiler) == "msvc":
-            raise ConanInvalidConfiguration(f"{self.ref} was never compiled by Visual C++; on Windows it needs GCC (MinGW-w64)")
+            raise ConanInvalidConfiguration(f"{self.ref} was never compiled by Visual C++; on Windows it needs MinGW-w64")
         if self.options.with_serialization:
             boost = self._packages.get("boost")
             if boost and (boost.options.get_safe("header_only") or boost.options.get_safe("without_serialization")):

@@ -26,7 +26,7 @@ compilers | the newest GCC and Boost | tests/run.sh --compiler newest-gcc --with
 services durable | states in SQLite 3.55 | tests/databases/newest_sqlite.sh
 foreign | formats on a big-endian and on a 32-bit machine | tests/foreign.sh
 foreign | a counter on aarch64 with musl survives two kills | tests/musl.sh
-windows | Windows, by MinGW-w64 and Wine | tests/windows.sh
+windows | Windows, by zig and Wine | tests/windows.sh
 bare | README's commands on bare Debian 12 and 13 | tests/bare.sh
 bare | the same beside Debian 12's own Boost, which stays | tests/bare.sh bookworm --with libboost-all-dev
 bare | the tutorial and the starter there | tests/bare.sh bookworm --with libboost-all-dev --reader

@@ -27,14 +27,8 @@ perdure_test(golden.cpp PARTS durable LABELS asio format)
 perdure_test(checkpointer.cpp PARTS durable simulation LABELS asio sim)
 perdure_test(consumer_kills.cpp PARTS durable LABELS asio)
 
-# What must not compile, and the first error that says why.
-function(perdure_refused name message)
-  add_test(NAME durable/refused_${name} COMMAND ${CMAKE_CXX_COMPILER} -std=c++23 -fsyntax-only -Wfatal-errors
-    -I${PROJECT_SOURCE_DIR}/include ${CMAKE_CURRENT_SOURCE_DIR}/refused/${name}.cpp)
-  set_tests_properties(durable/refused_${name} PROPERTIES LABELS compiler TIMEOUT 300 PASS_REGULAR_EXPRESSION "${message}")
-endfunction()
-perdure_refused(no_serialize "the type cannot be serialized: give it a member serialize")
-foreach(name IN ITEMS mistakes database_mistakes wrong_apply views)
+# What must not compile, and the errors that say why.
+foreach(name IN ITEMS no_serialize mistakes database_mistakes wrong_apply views)
   add_test(NAME durable/${name}
     COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/refused/mistakes.sh ${CMAKE_CXX_COMPILER} ${PROJECT_SOURCE_DIR}/include ${name})
   set_tests_properties(durable/${name} PROPERTIES LABELS compiler TIMEOUT 300)

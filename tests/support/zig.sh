@@ -8,7 +8,7 @@ source scripts/toolchains.sh
 # The caller may add to the array $libraries, which every program links.
 use_zig() {
     need_build_tools
-    need python3 python3
+    need_python
     python3 -c 'import ensurepip' 2>/dev/null || perdure_packages+=(python3-venv)
     install_needed
     need_zig

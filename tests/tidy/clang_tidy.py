@@ -25,7 +25,6 @@ FLAGS = ["--no-default-config", "-std=c++23", "-Wreserved-identifier", "-Iinclud
          "-DPERDURE_SEPARATE_COMPILATION", '-DPERDURE_TEST_DATA=""', "-DCATCH_CONFIG_FAST_COMPILE",
          "-DBOOST_ASIO_NO_DEPRECATED", "-DBOOST_ASIO_DISABLE_BOOST_DATE_TIME", "-DBOOST_ASIO_SEPARATE_COMPILATION"]
 LINUX = [f"--target={os.uname().machine}-linux-gnu", "--sysroot=/", "-isystem/usr/include/postgresql"]
-WINDOWS = ["--target=x86_64-w64-mingw32", "--sysroot=/usr", "-idirafter/usr/include", "-D_WIN32_WINNT=0x0A00"]
 REPLACED_HEADERS = {
     # With src.hpp, these functions are not inline, and clang-tidy would report each as a definition in a header.
     "perdure/config.hpp": "#include_next <perdure/config.hpp>\n#if PERDURE_BODIES\n#undef PERDURE_DECL\n#define PERDURE_DECL inline\n#endif\n",
@@ -121,14 +120,13 @@ def linux_flags(work: Path) -> list[str]:
     return [*linux, "-include-pch", str(precompiled), f"-I{work}"]
 
 
-def macos_flags() -> list[str]:
-    """Asks zig where Apple's headers are, and which macros configure its libc++."""
-    command = subprocess.run([os.environ["ZIG"], "c++", "-target", "aarch64-macos.11.0", "-###", "-E", "-x", "c++", os.devnull],
+def zig_flags(target: str) -> list[str]:
+    """Asks zig where the headers of that system are, and which macros configure its libc++."""
+    command = subprocess.run([os.environ["ZIG"], "c++", "-target", target, "-###", "-E", "-x", "c++", os.devnull],
                              capture_output=True, text=True, check=True).stderr
     words = shlex.split(command.splitlines()[-1])
     chosen = [option + value for option, value in pairwise(words) if option in ("-isystem", "-D")]
-    return ["--target=arm64-apple-macos11", "-nostdinc", *chosen, "-idirafter/usr/include",
-            "-Xclang", "-fno-cxx-modules"]  # tests/macos.sh says why.
+    return ["-nostdinc", *chosen, "-idirafter/usr/include"]
 
 
 def check(unit: Unit, files: list[str], flags: list[str], work: Path) -> list[str]:
@@ -175,7 +173,9 @@ def main(files: set[str]) -> int:
     with tempfile.TemporaryDirectory() as directory, ThreadPoolExecutor(2) as jobs:
         work = Path(directory)
         linux = linux_flags(work)
-        other_systems = {"Windows": WINDOWS, "macOS": macos_flags()}
+        other_systems = {"Windows": ["--target=x86_64-w64-mingw32", *zig_flags("x86_64-windows-gnu")],
+                         # tests/macos.sh says why modules are off.
+                         "macOS": ["--target=arm64-apple-macos11", *zig_flags("aarch64-macos.11.0"), "-Xclang", "-fno-cxx-modules"]}
         results = jobs.map(lambda unit: check(unit, members[unit], other_systems.get(unit.name, linux), work), units)
         # Several units may report the same line of a header.
         findings = {found.split("\n")[0]: found for unit, result in zip(units, results) for found in result if counts(found, unit, files)}
