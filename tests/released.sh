@@ -21,12 +21,7 @@ tests/released.sh checks three things with today's headers. tests/released/commi
   tests/released.sh --filter wal  only the checks whose names match the regular expression; the names are printed
   tests/released.sh --store       only writes the stored data of the last release, with that release's headers
 
-Today's programs link the engines of build/dev, which the script first brings up to date. Two builds must not run there at once, so
-you can take that step apart:
-
-  tests/released.sh --build       only that step. It also installs what --quick needs
-  tests/released.sh --built ...   any of the checks above without it; they only read build/dev
-
+Today's programs link the engines of build/dev, which the script first brings up to date.
 CMAKE_BUILD_PARALLEL_LEVEL limits the number of compilers.
 
 Exit status: 0 all of it works, 1 something does not, or the last release is missing, 2 wrong usage, 3 something cannot be
@@ -34,15 +29,13 @@ installed here.
 USAGE
 }
 
-is_built=
-if [[ ${1:-} == --built ]]; then is_built=1; shift; fi
 case $#:${1:-} in
-    0: | 1:--build | 1:--quick | 1:--store | 2:--filter) options=("$@") ;;
+    0: | 1:--quick | 1:--store | 2:--filter) options=("$@") ;;
     1:--help | 1:-h) usage; exit 0 ;;
     *) usage >&2; exit 2 ;;
 esac
 
-if [[ ! $is_built ]]; then refresh_package_lists; fi
+refresh_package_lists
 need_test_tools
 need clang++-22 clang-22
 need git git
@@ -60,12 +53,11 @@ if ! have_commit "$commit"; then
     echo "$version: commit $commit is neither in this clone nor at its origin; git fetch --unshallow may help" >&2
     exit 1
 fi
-if [[ ! $is_built && ${1:-} != --store ]]; then
+if [[ ${1:-} != --store ]]; then
     tests/run.sh --list >/dev/null # It configures build/dev.
     cmake --build build/dev --target released_engines --parallel "${CMAKE_BUILD_PARALLEL_LEVEL:-$(nproc)}"
 fi
-if [[ ${1:-} == --build ]]; then exit; fi
-if [[ ${1:-} == --quick ]]; then # The checkout's own tests run the tutorials that are unchanged.
+if [[ ${1:-} == --quick ]]; then # tests/full.sh runs the tutorials that are unchanged.
     changed=$(git diff --name-only --no-renames "$commit" -- 'examples/1_tutorial/*.cpp' | sed 's/.*\//|/; s/\.cpp$//' | tr -d '\n')
     options=(--filter "^stored/|^upgrade/(rolling_|client_members|detector_members|digests)|^example/1_tutorial/(counter$changed)")
 fi

@@ -30,8 +30,8 @@ SYSTEMS: dict[str, Callable[[pathlib.Path, int], Group]] = {
     "perdure": Service, "etcd": Etcd,
     "0.6.0": functools.partial(releases.Release, version="0.6.0"),  # It never replaces a leader for its link.
     "0.7.0": functools.partial(releases.Release, version="0.7.0"),
-    "mixed": functools.partial(releases.Release, version="0.7.0", hosts=[2])}
-RELEASE_OF = {"0.6.0": "0.6.0", "0.7.0": "0.7.0", "mixed": "0.7.0"}
+    "mixed": functools.partial(releases.Release, version="0.8.0", hosts=[2])}
+RELEASE_OF = {"0.6.0": "0.6.0", "0.7.0": "0.7.0", "mixed": "0.8.0"}
 STARTING = threading.Lock()
 
 

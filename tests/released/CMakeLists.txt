@@ -1,4 +1,4 @@
-# tests/released.sh builds its programs in other directories, so that it can run beside a build in this one. They take this build's
+# tests/released.sh builds its programs in other directories, with the release's own CMake files. They take this build's
 # engines, which so compile only once: they include engines.cmake before they add perdure, and perdure-compiled.cmake keeps its targets.
 if(NOT TARGET perdure_asio OR NOT TARGET perdure-inspect)
   return()

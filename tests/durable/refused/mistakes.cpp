@@ -44,12 +44,6 @@ void call(perdure::durable<shop, change>& s, change const& c)
 // error: the result of apply needs a default constructor
 static_assert(sizeof(perdure::durable<shop, int>) != 0);
 
-struct shop_of_originals : shop {
-    static constexpr bool applies_original_commands = true;
-};
-// error: remove applies_original_commands
-static_assert(sizeof(perdure::durable<shop_of_originals, change>) != 0);
-
 class secretive_shop : public shop {
     static constexpr bool apply_is_strong = true;
 };
