@@ -41,7 +41,7 @@ endif()
 add_library(perdure_develop INTERFACE)
 target_compile_options(perdure_develop INTERFACE -Wall -Wextra -Wconversion -Wpedantic -Werror)
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
-  # GCC 12 sees uninitialised and dangling memory in inlined standard containers and coroutines where there is none.
+  # GCC sees uninitialised and dangling memory in inlined standard containers and coroutines where there is none.
   target_compile_options(perdure_develop INTERFACE
     -Wno-maybe-uninitialized -Wno-restrict -Wno-array-bounds -Wno-stringop-overflow -Wno-stringop-overread -Wno-free-nonheap-object
     -Wno-tsan -Wno-interference-size -Wno-mismatched-new-delete)
