@@ -46,7 +46,7 @@ headers | headers: alone, linked twice, and without compiled engines | tests/run
 headers replicated | a group from headers alone, optimised | tests/headers/deployed.sh
 headers compilers | headers with the newest GCC and with libc++ | tests/headers/newest.sh
 headers compilers | all engines with the newest GCC at -O2 | CXXFLAGS='-O2 -DNDEBUG' tests/packages/consumer.sh --all
-address compilers | the address sanitizer on the tests that CI leaves out | tests/run.sh --compiler newest-clang --sanitizer address --without address '^(?!availability/|placement/|ring/)'
+address compilers | the address sanitizer on the tests that CI leaves out | tests/run.sh --compiler newest-clang --sanitizer address --with large --without address '^(?!availability/|placement/|ring/)'
 address compilers availability placement ring | the address sanitizer on arithmetic | tests/run.sh --compiler newest-clang --sanitizer address --all availability/ placement/ ring/
 threads compilers | the thread sanitizer on the tests that CI leaves out | tests/run.sh --compiler newest-clang --sanitizer thread --label large
 packages | the package, a subdirectory, a copy and pkg-config | tests/run.sh --label packages

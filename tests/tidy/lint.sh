@@ -127,7 +127,7 @@ if [[ -n $only_changed ]]; then
     passed=$(awk -F '\t' '$1 == "tests/tidy/lint.sh" {print $2}' scripts/release_passed.tsv)
     have_commit "$passed" || fail 3 "This clone lacks commit '$passed', at which all files passed. Run git fetch --unshallow."
     changed=$(git diff --name-only "$passed" && git ls-files --others --exclude-standard)
-    mapfile -t cpp < <(printf '%s\n' "${cpp[@]}" | grep -xFf <(echo "$changed"))
+    grep -qxF .clang-tidy <<<"$changed" || mapfile -t cpp < <(printf '%s\n' "${cpp[@]}" | grep -xFf <(echo "$changed"))
 fi
 check clang-tidy nice python3 tests/tidy/clang_tidy.py -- "${cpp[@]}"
 if [[ ${failed[*]} == *clang-format* ]]; then echo "tests/tidy/lint.sh --fix formats the C++ files." >&2; fi

@@ -37,10 +37,11 @@ struct outer {
     long double wide = 0;                 // error: cannot be serialized
     int* number = nullptr;                // error: cannot be serialized
     std::unique_ptr<int[]> numbers;       // error: cannot be serialized
+    std::shared_ptr<char> c_string; // error: cannot be serialized
 
     void serialize(auto& archive, unsigned)
     {
-        archive& part& again& newer& elements& owned& derived& view& wide& number& numbers;
+        archive& part& again& newer& elements& owned& derived& view& wide& number& numbers& c_string;
     }
 };
 

@@ -102,9 +102,12 @@ inline constexpr bool may_be_named = std::is_class_v<T>;
 template <class C, class R, class A>
 inline constexpr bool may_be_named<std::basic_string<C, R, A>> = false;
 
-// What a smart pointer may point to in an archive.
+// What a smart pointer may point to in an archive. A character is most likely the first of a C
+// string, whose others would be lost.
 template <class T>
-concept pointee = std::is_object_v<T> && !std::is_array_v<T>;
+concept pointee = std::is_object_v<T> && !std::is_array_v<T> &&
+                  !std::is_same_v<std::remove_cv_t<T>, char> &&
+                  !std::is_same_v<std::remove_cv_t<T>, wchar_t>;
 
 template <class T>
 inline constexpr bool is_bit_vector = false;
