@@ -265,6 +265,11 @@ TEST_CASE("replay: the hash of a result ignores orders, addresses and rounding",
     CHECK(result_hash::of(receipt{1, {"a", "b"}}) == result_hash::of(receipt{1, {"b", "a"}}));
     CHECK(result_hash::of(receipt{1, {"a"}}) != result_hash::of(receipt{1, {"b"}}));
     CHECK(result_hash::of(std::optional<int>()) != result_hash::of(std::optional(0)));
+    using outcome = std::expected<int, int>;
+    CHECK(result_hash::of(outcome(1)) != result_hash::of(outcome(2)));
+    CHECK(result_hash::of(outcome(1)) != result_hash::of(outcome(std::unexpect, 1)));
+    CHECK(result_hash::of(outcome(std::unexpect, 1)) != result_hash::of(outcome(std::unexpect, 2)));
+    CHECK((result_hash::of(std::expected<void, int>()) & result_hash::version_bits) == 1);
     CHECK(result_hash::of(std::make_shared<int>(1)) == 0);
     int buffer = 1; // An array may have unused elements.
     CHECK(result_hash::of(boost::serialization::make_array(&buffer, 1)) == 0);

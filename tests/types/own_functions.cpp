@@ -77,7 +77,6 @@ TEST_CASE("own functions: shapes, fingerprints and digests stay", "[types]")
     check_is_unknown_class<std::stack<int>>();
 
     using perdure::detail::result_hash;
-    CHECK(result_hash::of(outcome(5)) == 0);
     CHECK(result_hash::of(path("a")) == 0);
     CHECK(result_hash::of(std::flat_set{1, 2}) == result_hash::of(std::vector{1, 2}));
 }

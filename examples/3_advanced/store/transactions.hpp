@@ -196,8 +196,9 @@ private:
             todo.emplace_back(shards_[s], std::any(shard_in_transactions::part{
                                               work, {promised, &(*promised)[s]}}));
         auto const id = std::to_string(random_()) + "-" + std::to_string(random_());
-        auto const [ec, result] = co_await decided_.async_commit(id, std::move(todo))(
+        auto const ended = co_await decided_.async_commit(id, std::move(todo))(
             asio::as_tuple(asio::use_awaitable));
+        auto const& [ec, result] = ended;
         got = *promised;
         if (ec) // After other errors it may have committed, so it must not run again with a new id.
             co_return error_of(ec == perdure::errc::closed ? ec : perdure::errc::timed_out);

@@ -13,6 +13,7 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <expected>
 #include <iterator>
 #include <optional>
 #include <span>
@@ -132,6 +133,16 @@ private:
         mix(maybe.has_value() ? 1 : 0);
         if (maybe)
             add(*maybe);
+    }
+    template <class T, class E>
+    void add(std::expected<T, E> const& v)
+    {
+        ++versions_; // 0.8.0 left it out. Digests with other versions are not compared.
+        mix(v.has_value() ? 1 : 0);
+        if (!v)
+            add(v.error());
+        else if constexpr (!std::is_void_v<T>)
+            add(*v);
     }
     template <class... T>
     void add(std::variant<T...> const& one)
