@@ -43,6 +43,7 @@ UNITS = [
     Unit("Windows", r".*/windows\.[ch]pp"),
     Unit("macOS", r".*/macos\.hpp"),
     Unit("renamed library", r"tests/placement/owners_fast\.cpp"),
+    Unit("own functions", r"tests/types/own_functions\.cpp"),  # They would replace the archive's in other files.
     Unit("FUSE", r"tests/system/power_cuts/recorder\.cpp"),  # Its macro must precede its includes.
     Unit("library", r"include/|cmake/", ("perdure/src.hpp",)),  # That header instantiates the engines.
     Unit("tests of groups", r"tests/(backup|evidence|replicated|sharded|standby|transaction)/"),

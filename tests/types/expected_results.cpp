@@ -53,10 +53,10 @@ public:
         wait();
     }
 
-    std::pair<error_code, outcome> book(std::string key, booking b)
+    std::pair<error_code, outcome> book(std::string const& key, booking b)
     {
         std::pair<error_code, outcome> answer{perdure::errc::malformed, 0};
-        state_.async_execute_once(std::move(key), std::move(b), [&](error_code ec, outcome o) {
+        state_.async_execute_once(key, std::move(b), [&](error_code ec, outcome o) {
             answer = {ec, std::move(o)};
         });
         wait();

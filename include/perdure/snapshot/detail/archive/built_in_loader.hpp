@@ -55,6 +55,7 @@ struct built_in_loader {
     {
         auto all = std::move(v).extract(); // With their allocators.
         auto& keys = keys_in<S>(all);
+        // NOLINTNEXTLINE(bugprone-use-after-move): extract() leaves it empty, with its comparator.
         auto const n = ar.get_order_and_count(v, [&v](auto const& order) { v = S(order); });
         auto const start = ar.remaining();
         auto const first_part = ar.parts_;
