@@ -57,7 +57,7 @@ if [[ ${1:-} != --store ]]; then
     tests/run.sh --list >/dev/null # It configures build/dev.
     cmake --build build/dev --target released_engines --parallel "${CMAKE_BUILD_PARALLEL_LEVEL:-$(nproc)}"
 fi
-if [[ ${1:-} == --quick ]]; then # The checkout's own tests run the tutorials that are unchanged.
+if [[ ${1:-} == --quick ]]; then # tests/full.sh runs the tutorials that are unchanged.
     changed=$(git diff --name-only --no-renames "$commit" -- 'examples/1_tutorial/*.cpp' | sed 's/.*\//|/; s/\.cpp$//' | tr -d '\n')
     options=(--filter "^stored/|^upgrade/(rolling_|client_members|detector_members|digests)|^example/1_tutorial/(counter$changed)")
 fi

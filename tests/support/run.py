@@ -17,8 +17,8 @@ from pathlib import Path
 from typing import NoReturn
 
 # Tests with these labels run only on request: .ci/run asks for the first row, and tests/full.sh for all.
-SLOW = {"compiler", "fuzz", "large", "tools", "tutorial",
-        "benchmark", "example", "headers", "long", "packages", "programs", "services", "system"}
+SLOW = {"compiler", "fuzz",
+        "benchmark", "example", "headers", "large", "long", "packages", "programs", "services", "system", "tools", "tutorial"}
 LONGER_SEARCHES = {"PERDURE_THOROUGH", "PERDURE_SEEDS", "PERDURE_CYCLES", "PERDURE_BOUNDS"}  # These variables lift the time limit.
 SKIPPED = r"(?:warning:\s+skipped: |SKIPPED:\s+explicitly with message:\s+)(.*)"  # As Catch2 2 and 3 print it.
 COMPILER_BYTES = 4 << 30  # The memory that a shared test program may take to compile.
