@@ -5,7 +5,7 @@
 # Each file is a target, test_<part>_<header>, for work on that file. A run of many tests takes them from a few shared programs instead,
 # because a file costs less to compile than the templates that it has in common with others.
 # ALONE keeps a file out of these programs. Use it if the file adds to another namespace, replaces a function, or needs its own flags.
-# Labels: core (no Asio), asio, sim, format, threads (runs under ThreadSanitizer), search (CI runs it with more seeds, unless it is large),
+# Labels: core (no Asio), asio, sim, format, threads (runs under ThreadSanitizer), search (it draws seeds),
 # address (CI runs it under AddressSanitizer too: the search, and the tests of lifetimes),
 # extended (CI runs it, but a plain tests/run.sh does not; all files of test_groups and test_cores have this label).
 # support/run.py lists those that tests/run.sh leaves out. One is `large`, for files that take long to compile or that wait for sockets.
