@@ -41,7 +41,7 @@ need clang++-22 clang-22
 need git git
 need mold mold
 need xz xz-utils
-if (( $# == 0 )); then # For the example of a gRPC service.
+if [[ ${1:---filter} == --filter ]]; then # For the example of a gRPC service.
     need_grpc
     need pkg-config pkgconf
     need /usr/lib/python3/dist-packages/grpc python3-grpcio
