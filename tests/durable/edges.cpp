@@ -473,8 +473,8 @@ TEST_CASE("durable: when apply throws half-way, only that command fails, and has
     CHECK(s.run() == answers{{make_error_code(boost::system::errc::not_enough_memory), 0}, {errc::apply_threw, 0}});
     CHECK(s.snapshot() == errc::apply_threw);
     CHECK(s.open() == boost::system::errc::not_enough_memory);
-    CHECK(s.report.refused == 5); // The skip has position 4.
-    s.options.skip_commands = {5};
+    CHECK(s.report.refused == 7); // The skip has position 5, between two marks.
+    s.options.skip_commands = {7};
     REQUIRE(!s.open());
     s.options.skip_commands.clear();
     REQUIRE(!s.open()); // From the snapshot that was taken then.

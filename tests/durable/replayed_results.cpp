@@ -8,7 +8,6 @@
 #include <perdure/durable.hpp>
 #include <perdure/durable/detail/commands/result_sums.hpp>
 #include <perdure/durable/detail/skips/rebuild_budget.hpp>
-#include <perdure/durable/detail/skips/skip_decision.hpp>
 
 #include <boost/serialization/array_wrapper.hpp>
 #include <boost/serialization/traits.hpp>
@@ -158,8 +157,8 @@ TEST_CASE("replay: a command that first throws there is not skipped", "[durable]
 
     charging_account::fee = 3;
     CHECK(m.restart() == errc::apply_threw);
-    CHECK(m.report.refused == 3);
-    m.options.skip_commands = {3}; // The later results change with it.
+    CHECK(m.report.refused == 4);  // After a mark and a skip.
+    m.options.skip_commands = {4}; // The later results change with it.
     REQUIRE(!m.restart());
     CHECK(m.state->state().balance == 497);
 }
@@ -238,7 +237,7 @@ TEST_CASE("skips: bad requests that all differ leave most of the time to the oth
     call(true);
     m.machines.run_for(100s);
     CHECK(!ended);
-    CHECK(good > 750); // Of 1,000 without bad requests.
+    CHECK(good > 400); // Of 1,000 without bad requests. Each waits for its mark.
     CHECK(bad > 30);
     CHECK(bad < 120);
 
@@ -285,27 +284,8 @@ TEST_CASE("replay: the bytes of a digest and of a skip", "[durable][format]")
     CHECK(detail::stamp_of(record));
     CHECK(hex_of(skip_record{skip_record::step::vote, 2, 258}.encode()) ==
           "1f000300020000000201000000000000");
-}
-
-TEST_CASE("skips: a group needs the member that took the command, a majority, and no objection")
-{
-    using step = skip_record::step;
-    time_point const now{1h};
-    bool const took_it = GENERATE(true, false);
-    detail::skip_decision d;
-    d.begin({.at = 7, .is_own = took_it, .self = 1, .since = now, .timeout = 30s});
-    auto const first = took_it ? step::request : step::vote;
-    CHECK(d.next({}, now).record == first);
-    d.on_proposed(first);
-    CHECK(!d.next({true, true}, now + 1h).record); // Its own record has not committed.
-    d.on_record({first, 1, 7}, true, now);
-    CHECK(!d.next({false, true}, now).record);
-    CHECK(!d.next({true, false}, now).record);
-    CHECK(d.next({true, false}, now + 1s).record.has_value() == took_it);
-    CHECK((d.next({true, true, true}, now).refusal == nullptr) == took_it);
-    CHECK((d.next({}, now + 30s).refusal == nullptr) == took_it);
-    d.on_record({step::objection, 3, 7}, false, now);
-    CHECK(d.next({true, true}, now).refusal != nullptr);
+    CHECK(hex_of(skip_record{skip_record::step::mark, 2, 258}.encode()) ==
+          "1f000400020000000201000000000005");
 }
 
 TEST_CASE("skips: a repeated bad request gets a tenth of the time, and others are never refused")

@@ -2,7 +2,8 @@
 // SPDX-License-Identifier: BSL-1.0
 
 // A state whose `apply` throws after it has changed something: alone, with a standby, or in a group.
-// If a crash loses a skip, the operator deploys a program in which the earlier commands succeed.
+// If a crash leaves no proof for a skip, the operator orders it, or deploys a program in which the
+// earlier commands succeed.
 
 #include "search/cluster.hpp"
 #include "search/search.hpp"
@@ -78,6 +79,8 @@ public:
         cluster_.process_faults(hosts_);
         if (hosts_.size() > 1)
             cluster_.network_faults(hosts_);
+        if (is_group())
+            cluster_.fault("removal", 2, [this](random_stream& random) { remove_one(random); });
         cluster_.wait([this] { return std::ranges::all_of(nodes_, &node::is_open); }, 10s);
         cluster_.play(60, 1s);
         settle();
@@ -99,9 +102,12 @@ private:
         perdure::member_id id;
         machine* host;
         bool is_open = false, has_stopped = false;
+        perdure::position stopped_at = 0;
         std::function<void(long, bool, result_function)> execute{};
         std::function<void(lines_function)> query{};
         std::function<void(std::function<void(error_code)>)> reach{}; ///< Of its backup.
+        std::function<void()> look{};                                 ///< Reads state().
+        perdure::basic_replicated<diary, long, world>* member = nullptr;
     };
 
     template <class State>
@@ -125,7 +131,7 @@ private:
             note("  ", n.host->name, ": ", e);
             reached(text(e.kind));
             if (e.kind == perdure::durable_event_kind::stopped)
-                stopped(n, e.detail);
+                stopped(n, e.detail, e.at);
             require(e.detail.find("came to another result") == std::string::npos,
                     "members with equal programs report a difference");
         };
@@ -144,6 +150,7 @@ private:
             o.consensus.bytes_kept = bytes_kept_;
             auto member = std::make_shared<member_process>(w, o);
             connect(n, [&m = *member]() -> auto& { return m.state; });
+            n.member = &member->state;
             member->state.async_open(
                 [=, this, &n, &m = *member](error_code ec, auto const& report) {
                     opened(ec, report);
@@ -234,12 +241,62 @@ private:
             else
                 state().async_execute(line, done);
         };
+        n.look = [state] {
+            auto const& lines = state().state().lines;
+            require(lines.empty() || -lines.back() <= diary::corrected_up_to,
+                    "state() shows a half changed state");
+        };
         n.query = [state](lines_function const& done) {
             state().async_query([](diary const& d) { return d.lines; }, done);
         };
     }
 
-    void stopped(node& n, std::string const& why)
+    /// The member leaves with its commands in flight, and later returns with its disk.
+    void remove_one(random_stream& random)
+    {
+        if (removed_ != 0)
+            return;
+        auto& leaves = nodes_[1 + random.below(2)];
+        removed_ = leaves.id;
+        for (int i = 0; i != 10; ++i)
+            execute(leaves, -++last_, false);
+        nodes_[0].host->post_after(span(random, 50ms), [this, id = leaves.id] {
+            if (nodes_[0].is_open)
+                nodes_[0].member->async_remove_member(id, [](error_code ec) {
+                    if (!ec)
+                        reached("removed");
+                });
+        });
+    }
+    void add_removed()
+    {
+        nodes_[0].host->post([this] {
+            if (removed_ != 0 && nodes_[0].is_open)
+                nodes_[0].member->async_add_member(
+                    removed_, nodes_[removed_ - 1].host->address(7000),
+                    [this](error_code ec) { removed_ = ec ? removed_ : 0; });
+        });
+    }
+
+    /// As perdure-ctl does. Returns whether a member waits for that.
+    bool order_skips()
+    {
+        auto const any = std::make_shared<bool>();
+        for (auto& n : nodes_)
+            n.host->post([&n, any] {
+                if (n.is_open && n.has_stopped) {
+                    auto const ec = group_of(*n.member).state->host().order_skip(n.stopped_at);
+                    *any = *any || !ec || ec == errc::timed_out;
+                    n.has_stopped = ec.failed();
+                    if (!ec)
+                        reached("ordered");
+                }
+            });
+        cluster_.simulator().run_for(1s);
+        return *any;
+    }
+
+    void stopped(node& n, std::string const& why, perdure::position at = 0)
     {
         // The manual's remedy is an empty directory, and the other services try that.
         if (diary::corrected_up_to != 0 && why.find("in its snapshot") != std::string::npos) {
@@ -247,13 +304,14 @@ private:
             std::_Exit(0);
         }
         require(!is_restored_, "a restored state stops; ", why);
-        auto const faults = {"kill",  "power_cut", "stay_away", "isolate",
-                             "block", "freeze",    "suspend",   "host_names"};
+        auto const faults = {"kill",   "power_cut", "stay_away",  "isolate", "block",
+                             "freeze", "suspend",   "host_names", "removal"};
         require(why.find("a bad line") != std::string::npos &&
                     std::ranges::any_of(faults, [this](auto* f) { return run_.drew(f); }),
                 "a copy stops without a reason; ", why);
         require(why.find("cannot be rebuilt") == std::string::npos, "a rebuild fails; ", why);
         n.has_stopped = true;
+        n.stopped_at = at;
         reached("stopped");
     }
 
@@ -261,6 +319,8 @@ private:
     {
         n.host->post([=, this, &n] {
             auto const answered = [=, this, &n](error_code ec, std::uint64_t place) {
+                if (!ec && n.is_open && !n.has_stopped)
+                    look_from_handler(n);
                 if (!ec)
                     return settle(line, place);
                 if (ec != errc::apply_threw)
@@ -273,6 +333,16 @@ private:
             if (n.is_open)
                 n.execute(line, has_key, n.host->handler<std::uint64_t>(text(line), answered));
         });
+    }
+
+    /// Only a state that has stopped may refuse that, and its event follows the handler.
+    static void look_from_handler(node& n)
+    {
+        try {
+            n.look();
+        } catch (boost::system::system_error const&) {
+            require(!n.member || !n.member->problems().empty(), "a handler runs during a rebuild");
+        }
     }
 
     void query(node& n, std::function<void(std::size_t)> const& then = nullptr)
@@ -319,9 +389,12 @@ private:
     /// A new command must succeed, and reach all copies.
     void settle()
     {
+        bool const orders = is_group() && run_.has("orders");
         for (int round = 0; round != 100; ++round) {
-            if (std::ranges::any_of(nodes_, &node::has_stopped))
+            if (std::ranges::any_of(nodes_, &node::has_stopped) &&
+                !(orders && round < 60 && order_skips()))
                 deploy_correction();
+            add_removed();
             auto const line = ++last_;
             execute(nodes_[0], line, false);
             cluster_.simulator().run_for(1s);
@@ -344,6 +417,7 @@ private:
     std::vector<machine*> hosts_;
     std::shared_ptr<test::object_store> store_;
     bool is_restored_ = false;
+    perdure::member_id removed_ = 0;
     long last_ = 0;
     std::uint64_t current_ = 0; ///< The length that a current state must have.
     std::map<std::uint64_t, long> history_;

@@ -3,6 +3,7 @@ perdure_test(moves.cpp PARTS sharded simulation LABELS sim)
 if(PERDURE_SANITIZER STREQUAL "address") # Its fleets take about forty times as long then.
   set_tests_properties(sharded/moves PROPERTIES TIMEOUT 3600)
 endif()
+perdure_test(throwing.cpp PARTS sharded simulation LABELS sim)
 perdure_test(founding.cpp PARTS sharded simulation LABELS sim)
 perdure_test(storage.cpp PARTS sharded simulation wal_aes_gcm LABELS sim)
 perdure_test(real.cpp PARTS sharded LABELS asio address threads)

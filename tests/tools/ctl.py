@@ -190,6 +190,42 @@ def forecast(group):
     eventually(f"{group.at(1)} health", 0, "note: member 1 gets idempotency keys faster")
 
 
+def skips(group):
+    at = group.at(1, 2, 3) + " --group counters"  # As for a shard.
+    for member in (1, 2, 3):
+        group.start(member, [1, 2, 3], "admin shared")
+    until(lambda: len(numbers("counts-*")) >= 6)
+    eventually(f"{at} skip 1", 1, "does not wait at position 1")
+
+    print("An acknowledged command throws in the replay of all members, so only an operator may skip it.")
+    for member in (1, 2, 3):
+        group.kill(member)
+    for member in (1, 2, 3):
+        group.start(member, [1, 2, 3], "admin shared picky")
+    position = re.search(r"perdure-ctl skip (\d+)", eventually(f"{at} status", 0, "may have been acknowledged").stdout)[1]
+    eventually(f"{at} skip {position}", 0, f"command {position} is skipped")
+    for member in (1, 2, 3):
+        group.kill(member)
+    for member in (1, 2, 3):
+        group.start(member, [1, 2, 3], "admin shared")
+    eventually(f"{at} health", 0, "healthy")
+
+    print("A member dies among its commands that throw.")
+    group.kill(3)
+    group.start(3, [1, 2, 3], "admin shared flood")
+    until(pathlib.Path("threw").exists)
+    group.kill(3)
+    group.start(3, [1, 2, 3], "admin shared")
+    counted = len(numbers("counts-3"))
+    until(lambda: len(numbers("counts-3")) > counted)
+    last = re.search(r"perdure-ctl confirm (\d+)", eventually(f"{at} health", 1, "has skipped commands").stdout)[1]
+    kept = json.loads(eventually(f"{at} skipped --json", 0).stdout.splitlines()[-1])
+    assert kept["position"] >= int(last) and bytes.fromhex(kept["record"])
+    eventually(f"{at} confirm {kept['position']}", 0)
+    eventually(f"{at} health", 0, "healthy")
+    assert eventually(f"{at} skipped", 0).stdout == ""
+
+
 def first_secret(group):
     print("A group gets its first secret.")
     command = re.findall(r"^\(umask.*", PAGE.with_name("peer_link.md").read_text(), re.M)[0]
@@ -409,7 +445,7 @@ def recover(group):
 
 if __name__ == "__main__":
     wrong_usage()
-    for scenario in (operate, forecast, first_secret, secure, recover):
+    for scenario in (operate, forecast, skips, first_secret, secure, recover):
         with Group() as fresh:
             scenario(fresh)
     print("passed")

@@ -3,11 +3,12 @@
 
 // A member for ctl.py, which counts all the time, and prints each count.
 //
-//     ctl_member ID [admin] [backup] [shared] [tls] [encrypted] [continuous] ID=ADDRESS...
+//     ctl_member ID [admin] [backup] [shared] [tls] [encrypted] [continuous] [picky] ID=ADDRESS...
 //
 // It also writes each count to a named state, and adds the revision to the file `revisions`. `tls`
 // reads ID.pem, ID.key and authority.pem. `continuous` sends a backup to the directory `continuous`,
 // and adds each count that is safe there to the file `safe`. The member ends with the script that has started it.
+// With `picky`, the third count throws, and with `flood`, the member first sends commands that throw.
 
 #include <perdure/backup/backup.hpp>
 #include <perdure/replicated/coordination.hpp>
@@ -27,6 +28,7 @@
 #include <fstream>
 #include <iostream>
 #include <memory>
+#include <stdexcept>
 #include <string>
 #include <unistd.h>
 #include <utility>
@@ -35,8 +37,14 @@
 namespace {
 
 struct counter {
+    static inline bool is_picky = false;
     long value = 0;
-    long apply(long by) { return value += by; }
+    long apply(long by)
+    {
+        if (by < 0 || (is_picky && value == 2 && by == 1))
+            throw std::domain_error("a bad count");
+        return value += by;
+    }
     void serialize(auto& archive, unsigned) { archive& value; }
     static constexpr bool exactly_once = true;
 };
@@ -82,6 +90,7 @@ int main(int argc, char** argv)
     auto const script = ::getppid();
     boost::asio::io_context io(1);
     std::vector<std::string> const words(argv + 1, argv + argc);
+    counter::is_picky = std::ranges::count(words, "picky") != 0;
     perdure::replicated<counter, long> total(io, options_of(words));
     perdure::coordination settings(total, "settings");
     perdure::backup copy(io, total, [] {
@@ -96,6 +105,11 @@ int main(int argc, char** argv)
         if (std::ranges::count(words, "keys") != 0)
             for (int key = 0; key != 10; ++key)
                 total.async_execute_once(std::to_string(key), 0, [](perdure::error_code, long) {});
+        if (std::ranges::count(words, "flood") != 0)
+            for (long n = 1; n <= 2000; ++n)
+                total.async_execute(-n, [](perdure::error_code, long) {
+                    std::ofstream("threw", std::ios::app) << '\n';
+                });
         is_idle = true;
     });
     auto const note = [](char const* file, auto number) {

@@ -41,6 +41,9 @@ Operates a running group or sharded state over its members' port. Their program 
   node drain ID                   moves all copies off a node, and waits until it may be switched off
   hand-over [ID]                  lets this voter lead, or any other that has caught up
   snapshot [ID]                   takes a snapshot on this member, or on each in turn
+  skip POSITION                   gives up the command at which the members have stopped, because it threw
+  skipped                         the commands that the group has skipped unasked, with their records in hex
+  confirm POSITION                forgets those up to this position, which ends their problem
   backup OUT                      copies all states to a new directory, or to s3://BUCKET/PREFIX; needs remote_backup too
   restore BACKUP DIRECTORY        makes the directory of a new group's first member, or of a durable state; it asks no member
     --time WHEN                   stops a continuous backup there, such as 2026-12-22T15:04:05Z
@@ -120,6 +123,9 @@ inline constexpr command_form commands[] = {
     {"node drain", "ID", 1, 1, " --json "},
     {"hand-over", "[ID]", 0, 1, " --json "},
     {"snapshot", "[ID]", 0, 1, " --json "},
+    {"skip", "POSITION", 1, 1, " --json "},
+    {"skipped", "no argument", 0, 0, " --json "},
+    {"confirm", "POSITION", 1, 1, " --json "},
     {"backup", "OUT", 1, 1, " --json "},
     {"restore", "BACKUP DIRECTORY", 2, 2, " --json --continue-backup "},
     {"verify", "BACKUP", 1, 1, " --json "},
@@ -195,6 +201,8 @@ inline void parse_command(::tool::command_line const& given, arguments& a)
                 inspect::url_refusal(a.backup) + ", or s3://BUCKET/PREFIX");
         require(count == 1 || !inspect::looks_like_url(a.directory),
                 inspect::url_refusal(a.directory));
+    } else if (a.command == "skip" || a.command == "confirm") {
+        a.position = positive_number<std::uint64_t>("POSITION", words[first]);
     } else if (count >= 1) {
         a.id = positive_number("ID", words[first]);
         if (a.command == "node weight")

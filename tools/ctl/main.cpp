@@ -9,11 +9,14 @@
 #include "session.hpp"
 #include "sharded_tool.hpp"
 
+#include <boost/algorithm/hex.hpp>
+
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <exception>
 #include <iostream>
+#include <iterator>
 #include <optional>
 #include <string>
 #include <utility>
@@ -58,7 +61,11 @@ private:
             std::cout << view(overview(session_), true);
             return exit_code::yes;
         }
+        if (name == "skipped")
+            return list_skipped();
         auto const text = name == "can-stop"        ? can_stop()
+                          : name == "skip"          ? skip()
+                          : name == "confirm"       ? confirm()
                           : name == "member add"    ? add()
                           : name == "member update" ? update()
                           : name == "member remove" ? remove()
@@ -225,6 +232,56 @@ private:
         }
         change({.what = command::hand_over, .who = to});
         return member_name(to) + " leads";
+    }
+
+    std::string skip()
+    {
+        auto const at = arguments_.position.value_or(0);
+        ask_leader({.what = command::skip, .at = at});
+        return "command " + std::to_string(at) + " is skipped";
+    }
+    std::string confirm()
+    {
+        auto const at = arguments_.position.value_or(0);
+        ask_leader({.what = command::confirm, .at = at});
+        return "no skip up to position " + std::to_string(at) + " is unconfirmed";
+    }
+    exit_code list_skipped()
+    {
+        for (admin::request r{.what = command::skipped};; ++r.at) {
+            std::string hex;
+            std::uint64_t size = 1;
+            for (r.offset = 0; r.offset < size;) {
+                auto const data = ask_leader(r);
+                auto const part = admin::decode_skipped_part(data);
+                if (!part || (r.offset != 0 && (part->at != r.at || part->bytes.empty())))
+                    throw failure(exit_code::error, "the list has changed meanwhile; try again");
+                if (part->at == 0)
+                    return exit_code::yes;
+                boost::algorithm::hex_lower(perdure::as_text(part->bytes), std::back_inserter(hex));
+                r.at = part->at;
+                r.offset += part->bytes.size();
+                size = part->size;
+            }
+            std::cout << (arguments_.json
+                              ? json_line(boost::json::object{{"position", r.at}, {"record", hex}})
+                              : std::to_string(r.at) + ' ' + hex)
+                      << '\n';
+        }
+    }
+    /// Repeats a request until it has an outcome. @returns the answer's data.
+    std::vector<std::byte> ask_leader(admin::request const& r)
+    {
+        for (;; session_.pause(250ms)) {
+            auto const asked = led_group().self;
+            auto a = ask_once(asked, r);
+            if (a.result == outcome::done)
+                return std::move(a.data);
+            auto const text = member_name(asked) + ": " + a.reason;
+            if (a.result != outcome::unfinished || clock::now() >= deadline_)
+                throw failure(code_of(a.result), text);
+            progress(text);
+        }
     }
 
     /// One member after the other, so that they are not all busy at once.

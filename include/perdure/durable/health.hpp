@@ -64,6 +64,8 @@ enum class problem_kind : std::uint8_t {
     consumer_stuck,
     /// A node of a sharded state cannot confirm its map, so no shard moves. Calls continue.
     map_unavailable,
+    /// A group has skipped commands that threw while the process that took them was gone.
+    skips_unconfirmed,
 };
 
 /// The enumerator's name, which is also its label in metrics. Empty for any other value.
@@ -128,6 +130,8 @@ constexpr std::string_view to_string(problem_kind k) noexcept
         return "consumer_stuck";
     case problem_kind::map_unavailable:
         return "map_unavailable";
+    case problem_kind::skips_unconfirmed:
+        return "skips_unconfirmed";
     }
     return {};
 }

@@ -145,13 +145,22 @@ public:
         return wait_for(&detail::state_engine::close, std::forward<Token>(token));
     }
 
-    /// The state after the last command that was applied here. A group's member may lag, but is
-    /// never wrong. The state changes between handlers, never during one. After an `apply` has thrown,
-    /// it may be half changed until its rebuild, for which async_query waits; see state_machine.
-    State const& state() const noexcept
+    /** The state after the last command that was applied here. A group's member may lag, but is
+     *  never wrong. The state changes between handlers, never during one.
+     *
+     *  After an `apply` has thrown, the object is half changed until its rebuild. The handlers of
+     *  this object's operations wait for that. If other code calls state() meanwhile, a durable
+     *  state or a standby finishes the rebuild first, which blocks the loop.
+     *
+     *  @throws boost::system::system_error with errc::apply_threw: a group's member is being
+     *          rebuilt, or the state has stopped while it was half changed. async_query waits instead.
+     */
+    State const& state() const
     {
         static_assert(!database_state<State>,
                       "a database changes on another thread; read it with async_query");
+        if (this->engine()->state().is_half_changed) [[unlikely]]
+            this->engine()->host().rebuild_now();
         return value_of(*this->engine());
     }
 

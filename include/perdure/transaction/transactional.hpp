@@ -97,12 +97,13 @@ public:
             std::forward<Args>(args)...);
     }
 
-    /// The state, including the reservations of prepared changes.
-    State const& state() const noexcept { return store_.state().value(); }
+    /// The state, including the reservations of prepared changes. It throws as
+    /// basic_kept_state::state does.
+    State const& state() const { return store_.state().value(); }
 
     /// The prepared changes whose decision has not arrived, by the transactions' keys. This
     /// includes transactions that are still running.
-    std::map<std::string, typename kept::prepared> const& in_doubt() const noexcept
+    std::map<std::string, typename kept::prepared> const& in_doubt() const
     {
         return store_.state().in_doubt();
     }

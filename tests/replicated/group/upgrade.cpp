@@ -585,7 +585,7 @@ TEST_CASE("settings: a stored level rises once all members have met", "[replicat
     CHECK_FALSE(one.proposed());                                           // Member 3 is down.
     one.hear(3, group_settings{.limits = {.level = protocol_level{200}}}); // Of a later release.
     auto raised = detail::encode(group_settings());
-    raised.insert(raised.end(), {std::byte{1}, std::byte{1}});
+    raised.insert(raised.end(), {std::byte{1}, std::byte{2}});
     CHECK(one.proposal() == raised);
 }
 

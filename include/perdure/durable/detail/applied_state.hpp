@@ -47,7 +47,7 @@ namespace perdure::detail {
  *  Otherwise broken() becomes true, because the state may be half changed. Running out of memory
  *  always breaks it, because a replay would not see that again.
  *
- *  A skip_record follows its command in the log, so the owner must look ahead, and call add_skip().
+ *  A skip_record follows its command in the log, so the owner must call look_ahead().
  *
  *  A snapshot in slices may hold effects of later records. So it is loaded beside the visible
  *  state, and replaces that state once these records are applied.
@@ -97,10 +97,23 @@ public:
 
     // -- skips
 
-    /// The command at this position fails without an effect. Returns whether that is news.
-    bool add_skip(position at) { return skips_.insert(at).second; }
-    void copy_skips(applied_state const& from) { skips_ = from.skips_; }
-    void forget_skips_before(position at) { skips_.erase(skips_.begin(), skips_.lower_bound(at)); }
+    /// After a skip, its command fails without an effect. Returns whether that is news.
+    bool look_ahead(skip_record const& r)
+    {
+        if (r.what == skip_record::step::claim && !will_skip(r.at))
+            claims_.insert(r.at);
+        return r.what == skip_record::step::skip && skips_.insert(r.at).second;
+    }
+    void copy_skips(applied_state const& from)
+    {
+        skips_ = from.skips_;
+        claims_ = from.claims_;
+    }
+    void forget_skips_before(position at)
+    {
+        skips_.erase(skips_.begin(), skips_.lower_bound(at));
+        claims_.erase(claims_.begin(), claims_.lower_bound(at));
+    }
     bool will_skip(position at) const { return !skips_.empty() && skips_.contains(at); }
     /// Whether it has skipped that command, and has not passed its skip_record yet.
     bool has_skipped(position at) const { return sessions_.skipped().contains(at); }
@@ -124,7 +137,10 @@ public:
         coming_ = nullptr;
         complete_ = 0;
         broken_ = false;
+        ++rebuilds_;
     }
+    /// The number of calls of replace().
+    std::uint64_t rebuilds() const noexcept { return rebuilds_; }
 
     // -- the state
 
@@ -282,6 +298,8 @@ public:
             return;
         reached_ = at;
         is_skipped_ = will_skip(at);
+        if (is_skipped_ && claims_.contains(at))
+            sessions_.unconfirmed().emplace(at, as_text(bytes));
         if (!record->from || !command.state)
             return apply_decoded(command, *record, ec);
         auto numbered = *record; // A client numbers its commands for each state.
@@ -297,6 +315,11 @@ private:
     void pass(skip_record const& r, position at, char const*& reason, error_code& refused)
     {
         thrown_ = nullptr;
+        auto& unconfirmed = sessions_.unconfirmed();
+        if (r.what == skip_record::step::order)
+            unconfirmed.erase(r.at);
+        else if (r.what == skip_record::step::confirm)
+            unconfirmed.erase(unconfirmed.begin(), unconfirmed.upper_bound(r.at));
         if (r.what != skip_record::step::skip || sessions_.skipped().erase(r.at) != 0)
             return skip(at);
         refusal_ = "skips command " + std::to_string(r.at) +
@@ -352,11 +375,13 @@ private:
         others.is_rebuilt = is_rebuilt;
         value_->take(others);
         value_->changed_at = reached_;
+        value_->is_half_changed = false;
         for (auto& [name, state] : value_->beside) {
             others.beside.at(name)->is_rebuilt = is_rebuilt;
             state->take(*others.beside.at(name));
             state->used = others.beside.at(name)->used;
             state->changed_at = reached_;
+            state->is_half_changed = false;
         }
     }
 
@@ -384,6 +409,8 @@ private:
         }
         if (!broken_ && !command.is_own())
             results_.add(reached_, thrown_digest);
+        if (!types_for(types_, command).strong_apply && !command.is_own() && !coming_)
+            changed_by(command).is_half_changed = true;
         ec = code_of(thrown_, errc::apply_threw);
         refuse_client(how);
     }
@@ -536,7 +563,9 @@ private:
     command_shapes shapes_;
     stored_errors errors_;
     result_sums results_;
-    std::set<position> skips_; ///< Since the snapshot from which a rebuild would start.
+    std::set<position> skips_;  ///< Since the snapshot from which a rebuild would start.
+    std::set<position> claims_; ///< The commands to keep if they are skipped.
+    std::uint64_t rebuilds_ = 0;
     std::string refusal_;
     bool is_skipped_ = false;
     bool may_skip_ = false;

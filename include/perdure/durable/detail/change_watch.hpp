@@ -39,6 +39,8 @@ class change_source : public call_target {
 public:
     virtual asio::any_io_executor const& executor() const noexcept = 0;
     virtual state_news news() = 0;
+    /// All handlers that may read the state pass through it: see handler_gate.
+    std::shared_ptr<waiter_gate> const& gate() const noexcept { return gate_; }
     /// Calls `look`, which must not call the program, whenever news() may have changed.
     virtual void watch(shared_function<void()> look) { watchers_.push_back(std::move(look)); }
 
@@ -52,6 +54,7 @@ protected:
     }
 
     fifo<shared_function<void()>> watchers_;
+    std::shared_ptr<waiter_gate> gate_; ///< Null if nothing is ever half changed.
 
 private:
     friend change_watch<change_source>;
@@ -66,7 +69,10 @@ private:
 template <class Source>
 class change_watch {
 public:
-    explicit change_watch(Source& source) : source_(source), waiting_(source.executor()) {}
+    explicit change_watch(Source& source) : source_(source), waiting_(source.executor())
+    {
+        waiting_.complete_through(source.gate());
+    }
 
     template <class Handler>
     static void wait(Source& source, position since, Handler handler)

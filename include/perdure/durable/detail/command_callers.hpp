@@ -26,9 +26,11 @@ namespace perdure::detail {
  */
 class command_callers {
 public:
-    command_callers(asio::any_io_executor const& executor, state_core& core)
+    command_callers(asio::any_io_executor const& executor, state_core& core,
+                    std::shared_ptr<waiter_gate> gate)
         : core_(core), all_(std::make_shared<waiting_state>(executor))
     {
+        all_->gate = std::move(gate);
     }
 
     /// False once the loop has shut down. Then nothing can complete any more.
@@ -85,7 +87,7 @@ private:
             return true;
         });
         if (!ended.empty())
-            post_waiters(std::move(ended));
+            all_->post(std::move(ended));
     }
 
     state_core& core_;

@@ -86,7 +86,7 @@ public:
     void save(durable_snapshots& to, durable_image image, bool may_be_ahead, bool is_large,
               durable_snapshots::saved_function done) override
     {
-        throw_if_broken();
+        throw_if_broken(state().rebuilds());
         auto const kind = usual_snapshot();
         if (kind == snapshot_kind::view || (kind == snapshot_kind::slices && may_be_ahead))
             save_in_slices(to, std::move(image), done);
@@ -111,10 +111,11 @@ public:
 private:
     applied_state<Types>& state() const noexcept { return parts().state; }
 
-    /// No snapshot may have a half changed state. Slices ask before each step.
-    void throw_if_broken() const
+    /// No snapshot may have a half changed state. Slices ask before each step, and the state
+    /// may have been rebuilt since their last one.
+    void throw_if_broken(std::uint64_t rebuilds) const
     {
-        if (state().broken())
+        if (state().broken() || state().rebuilds() != rebuilds)
             throw boost::system::system_error(make_error_code(errc::apply_threw));
     }
 
@@ -156,8 +157,8 @@ private:
         std::unique_ptr<state_slices> slices(types.new_slices(state().value()));
         durable_slices::end_function at_end;
         if (!types.slices_own_a_view) // The generator refers to the state.
-            at_end = [this, runner = parts().lifetime.lock()] {
-                throw_if_broken();
+            at_end = [this, runner = parts().lifetime.lock(), rebuilds = state().rebuilds()] {
+                throw_if_broken(rebuilds);
                 return std::pair(state().reached() + 1, &state().sessions());
             };
         to.save(durable_slices(std::move(image), types, options.archive, std::move(slices),

@@ -154,6 +154,8 @@ public:
         reads_.push_back(r);
         return false;
     }
+    /// Callers of applied commands still wait: see marked_answers. Flushes and the close follow them.
+    void on_answers_held(bool any) noexcept { holds_answers_ = any; }
     void flush() { flushes_.push_back({0, last_number_}); }
 
     // -- the log
@@ -462,7 +464,7 @@ private:
 
     state_effect next_read()
     {
-        if (!flushes_.empty() && may_run(flushes_.front())) {
+        if (!flushes_.empty() && !holds_answers_ && may_run(flushes_.front())) {
             flushes_.pop_front();
             return {kind::flushed};
         }
@@ -494,7 +496,7 @@ private:
         if (std::exchange(batch_ended_, false) && may_save())
             return {kind::may_save, moved};
         if (!life_.is(phase::closing) || closes_log_ || !requests_.empty() || !reads_.empty() ||
-            lags() || saving_ || jobs_ != 0)
+            lags() || saving_ || jobs_ != 0 || holds_answers_)
             return {};
         closes_log_ = true;
         return {kind::close};
@@ -521,6 +523,7 @@ private:
     bool is_held_ = false;
     bool is_damaged_ = false; ///< It may be half changed.
     bool passes_barriers_ = false;
+    bool holds_answers_ = false;
     bool is_behind_barriers_ = false; ///< The inbox has commands from before a passed barrier.
     bool has_database_ = false;
     std::size_t releases_ = 0;

@@ -20,6 +20,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <optional>
 #include <set>
@@ -60,6 +61,18 @@ public:
     /// can still be taken back, with state_engine::execute_last.
     virtual void delay_close() = 0;
     virtual void resume_close() = 0;
+
+    // -- for commands that throw
+
+    /// Rebuilds a state that is half changed, without a turn of the loop.
+    /// @throws boost::system::system_error with apply_threw, if it cannot.
+    virtual void rebuild_now() = 0;
+    /// An operator's wish to skip the command that a member waits at, or to confirm the claimed
+    /// skips up to a position. Repeat the call while it returns timed_out.
+    virtual error_code order_skip(position) = 0;
+    virtual error_code confirm_skips(position) = 0;
+    /// See client_sessions::unconfirmed.
+    virtual std::map<position, std::string> const& unconfirmed_skips() const noexcept = 0;
 
     // -- for named states
 

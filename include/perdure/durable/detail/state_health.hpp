@@ -14,10 +14,10 @@
 #include <perdure/durable/event.hpp>
 #include <perdure/world/detail/guarded.hpp>
 #include <perdure/world/detail/print_problem.hpp>
-#include <perdure/world/detail/run_on.hpp>
 
 #include <boost/asio/error.hpp>
 
+#include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -42,8 +42,8 @@ public:
     void on_standby_stop(std::optional<health_problem> const& stop) { standbys_stop_ = stop; }
     void on_event(durable_event const& e)
     {
-        if (e.kind == durable_event_kind::stopped && why_stopped_.empty())
-            why_stopped_ = " at position " + std::to_string(e.at) + ": " + e.detail;
+        if (e.kind == durable_event_kind::stopped && why_stopped_.empty() && !parts_.awaited_skip)
+            why_stopped_ = "at position " + std::to_string(e.at) + ": " + e.detail;
         // A closing state lists no problems, but many states take no other snapshot than that of a close.
         if (core_.life().is(life_cycle::phase::closing) &&
             (e.kind == durable_event_kind::snapshot_failed ||
@@ -56,6 +56,7 @@ public:
         }
     }
 
+    std::string const& why_stopped() const noexcept { return why_stopped_; }
     health_findings of_log() const { return is_open() ? parts_.log->health() : health_findings(); }
 
     std::vector<health_problem> update(health_findings found)
@@ -88,9 +89,9 @@ private:
     void report(health_event change) const
     {
         if (parts_.options.on_health)
-            run_on(world_.get_executor(),
-                   guarded(parts_.lifetime,
-                           [this, event = std::move(change)] { parts_.options.on_health(event); }));
+            parts_.gate->post(guarded(parts_.lifetime, [this, event = std::move(change)] {
+                parts_.options.on_health(event);
+            }));
     }
 
     bool is_open() const noexcept
@@ -103,8 +104,20 @@ private:
     {
         checked_faults_ = own_faults();
         if (core_.halted() && !find_problem(all, problem_kind::disk_failed))
-            all.push_back(make_problem(problem_kind::stopped, "has stopped" + why_stopped_,
-                                       "remove the cause, and restart", core_.halted()));
+            all.push_back(
+                make_problem(problem_kind::stopped,
+                             why_stopped_.empty() ? "has stopped" : "has stopped " + why_stopped_,
+                             "remove the cause, and restart", core_.halted()));
+        if (parts_.awaited_skip)
+            all.push_back(*parts_.awaited_skip);
+        if (auto const& skipped = parts_.state.sessions().unconfirmed(); !skipped.empty())
+            all.push_back(make_problem(
+                problem_kind::skips_unconfirmed,
+                "has skipped commands that threw, whose callers may have had a result: " +
+                    std::to_string(skipped.size()) + " up to position " +
+                    std::to_string(skipped.rbegin()->first),
+                "see `perdure-ctl skipped`, and then run `perdure-ctl confirm " +
+                    std::to_string(skipped.rbegin()->first) + '`'));
         if (snapshot_error_ && snapshot_error_ != asio::error::operation_aborted)
             all.push_back(snapshot_problem(snapshot_error_));
         parts_.storage->add_problems(all);
@@ -119,9 +132,17 @@ private:
             s = (*s)(all) ? s + 1 : sources_.erase(s);
     }
 
-    std::pair<error_code, error_code> own_faults() const
+    struct faults {
+        error_code halted, snapshot;
+        bool awaits_skip = false;
+        std::size_t unconfirmed_skips = 0;
+
+        bool operator==(faults const&) const = default;
+    };
+    faults own_faults() const
     {
-        return {core_.halted(), snapshot_error_};
+        return {core_.halted(), snapshot_error_, parts_.awaited_skip.has_value(),
+                parts_.state.sessions().unconfirmed().size()};
     }
     bool have_keys_changed() const
     {
@@ -137,8 +158,8 @@ private:
     bool prints_ = !parts_.options.on_health && prints_problems(world_);
     problem_list problems_;
     std::vector<problem_source> sources_;
-    std::pair<error_code, error_code> checked_faults_; ///< own_faults() at the last update.
-    std::uint64_t checked_keys_ = 0;                   ///< Their number at that update.
+    faults checked_faults_;          ///< own_faults() at the last update.
+    std::uint64_t checked_keys_ = 0; ///< Their number at that update.
     std::string why_stopped_;
     std::optional<health_problem> standbys_stop_;
 };

@@ -85,8 +85,12 @@ public:
     /// The exceptions that apply_early() has met, with the positions of their commands.
     auto take_thrown() noexcept { return std::exchange(thrown_, {}); }
 
-    /// A standby's last records, from the one that threw. Its primary may have their skip.
+    /// The last records, from the one that threw. A standby's primary may have their skips. Any
+    /// other state has proof that none was answered, so it logs the skips itself.
     auto take_unapplied() noexcept { return std::exchange(unapplied_, {}); }
+    bool has_unapplied() const noexcept { return !unapplied_.empty(); }
+    /// Whether a later opening could take the last commands for unanswered, until another follows.
+    bool ends_unanswered() const { return is_unanswered(last_command_); }
 
     /// Completes the report. `in` is the subdirectory that an error of the system is about.
     void conclude(error_code const& ec, char const* in)
@@ -316,13 +320,25 @@ private:
         opener_->replay(next, resume_, guard([this](error_code ec) { replayed(ec); }));
     }
 
+    /// Whether this command and all later ones lie beyond the last mark of the process that took
+    /// them: see marked_answers.
+    bool is_unanswered(position at) const
+    {
+        auto const took = [this](position command) {
+            return mark_writer(stored_.manifest->mark_at(command)) == last_mark_->member;
+        };
+        return !parts_.member && last_mark_ && stored_.manifest && at > last_mark_->at &&
+               took(at) && took(last_command_);
+    }
+
     /// A skip follows its command, so the first replay meets it too late. The second one knows all.
     void replayed(error_code ec)
     {
         if (!ec || report_.refused == 0)
             return advance(ec);
         if (!std::exchange(has_late_skip_, false)) {
-            if (!follows_ || !parts_.state.may_skip() || unapplied_from_ != 0)
+            bool const logs_skip = is_unanswered(report_.refused) && !parts_.options.log.read_only;
+            if (!(follows_ || logs_skip) || !parts_.state.may_skip() || unapplied_from_ != 0)
                 return advance(ec);
             unapplied_from_ = report_.refused;
         }
@@ -417,6 +433,10 @@ private:
     void look_ahead(position at, std::span<std::byte const> record) override
     {
         has_late_skip_ = parts_.recovery.look_ahead(record) || has_late_skip_;
+        if (auto const r = skip_record_of(record); !r)
+            last_command_ = at;
+        else if (r->what == skip_record::step::mark)
+            last_mark_ = r;
         has_digests_ = has_digests_ || digest_in(record);
         parts_.state.results().check_up_to(parts_.checks_results() ? at : 0, parts_.author());
     }
@@ -484,6 +504,8 @@ private:
     std::size_t load_step_ = 0; ///< steps_begun_ while the snapshot is loaded.
     bool has_late_skip_ = false;
     bool has_digests_ = false;
+    std::optional<skip_record> last_mark_;
+    position last_command_ = 0;
     position unapplied_from_ = 0;
     std::vector<std::pair<position, std::vector<std::byte>>> unapplied_;
 

@@ -74,6 +74,8 @@ auto query(std::shared_ptr<Engine> const& engine, StateOf state_of, F f, Token&&
         engine,
         [=, f = std::move(f)](Engine& e, auto who) mutable {
             using state = std::remove_cvref_t<std::invoke_result_t<StateOf, Engine&>>;
+            if constexpr (requires { e.gate(); })
+                who->complete_through(e.gate());
             if constexpr (database_state<state>)
                 query_database<state, result>(e, std::move(f), who);
             else

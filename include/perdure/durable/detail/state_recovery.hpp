@@ -92,8 +92,8 @@ public:
     bool look_ahead(std::span<std::byte const> record)
     {
         auto const r = skip_record_of(record);
-        return r && r->what == skip_record::step::skip && state_.add_skip(r->at) &&
-               r->at <= state_.reached() && !state_.has_skipped(r->at);
+        return r && state_.look_ahead(*r) && r->at <= state_.reached() &&
+               !state_.has_skipped(r->at);
     }
 
     /// Whether a replay must give the results that the log shows.

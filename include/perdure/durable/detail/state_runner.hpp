@@ -33,11 +33,13 @@
 #include <perdure/world/waiter_queue.hpp>
 
 #include <boost/asio/error.hpp>
+#include <boost/system/system_error.hpp>
 
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <exception>
+#include <map>
 #include <memory>
 #include <optional>
 #include <set>
@@ -74,6 +76,9 @@ public:
         state_ = &parts_.state.value();
         host_ = this;
         source_ = this;
+        parts_.gate = handlers_;
+        gate_ = handlers_;
+        openers_.complete_through(gate_);
         parts_.storage = storage ? std::move(storage) : new_shared<memory_storage<durable_types>>();
         parts_.storage->host = {&parts_, &core_, this, [this] { this->run(); },
                                 [this](durable_event e) { tell(std::move(e)); }};
@@ -95,8 +100,8 @@ public:
     detail::manifest const& manifest() const noexcept override { return parts_.manifest; }
     state_status status() const noexcept override
     {
-        return {applied(), core_.requests(), parts_.storage->clients(), saver_.error(),
-                core_.is_rebuilding()};
+        return {applied(), core_.requests() + answers_.size(), parts_.storage->clients(),
+                saver_.error(), core_.is_rebuilding()};
     }
     state_metrics metrics() const override
     {
@@ -202,6 +207,7 @@ public:
     {
         core_.abandon();
         skipper_.cancel();
+        handlers_->open();
         parts_.member = nullptr;
         if (auto const l = std::exchange(parts_.log, nullptr)) {
             parts_.storage->abandon();
@@ -213,6 +219,7 @@ public:
             f(asio::error::operation_aborted);
         openers_.cancel_all();
         skipper_.release_answers(true);
+        answers_.abort_all();
         callers_.abort_all();
         saver_.abandon();
         closers_.cancel_all();
@@ -220,6 +227,30 @@ public:
             f({});
         tell_beside(asio::error::operation_aborted);
         tell_watchers();
+    }
+
+    // -- commands that throw
+
+    void rebuild_now() override
+    {
+        auto const self = this->shared_from_this();
+        if (has_ended() || !skipper_.rebuild_now())
+            throw boost::system::system_error(
+                explained(errc::apply_threw,
+                          "state(), which a command has left half changed; async_query waits "
+                          "for its rebuild, and problems() shows if it has stopped"));
+    }
+    error_code order_skip(position at) override
+    {
+        return core_.life().refusal() ? core_.life().refusal() : skipper_.order(at);
+    }
+    error_code confirm_skips(position at) override
+    {
+        return core_.life().refusal() ? core_.life().refusal() : skipper_.confirm(at);
+    }
+    std::map<position, std::string> const& unconfirmed_skips() const noexcept override
+    {
+        return parts_.state.sessions().unconfirmed();
     }
 
     // -- named states
@@ -236,6 +267,9 @@ public:
     void leave(named_types const& type) override
     {
         skipper_.release_answers();
+        answers_.fail_if(asio::error::operation_aborted,
+                         [&type](any_command const& c, auto...) { return c.state == &type; });
+        handlers_->post(answers_.take_ready());
         callers_.abort(type);
     }
 
@@ -267,12 +301,16 @@ public:
             ec = explained(
                 asio::error::invalid_argument,
                 "client_command::sequence, which is 0; number a client's commands from 1");
+        if (!ec && parts_.awaited_skip)
+            ec = explained(errc::unavailable,
+                           "this member, which waits at a command that threw; see problems()");
         if (!ec && parts_.storage->is_overloaded())
             ec = overloaded_by(command_limit::database_backlog);
         // A repeated command is logged again if others may lack the first one. A request in flight
-        // may be the client's first command, so it forbids the shortcut too.
-        bool const is_known = !ec && from && core_.requests() == 0 &&
-                              !parts_.rules().waits_for_others &&
+        // may be the client's first command, so it forbids the shortcut too. So does a log that
+        // shows the first one as unanswered.
+        bool const is_known = !ec && from && core_.requests() == 0 && answers_.size() == 0 &&
+                              !ends_unanswered_ && !parts_.rules().waits_for_others &&
                               parts_.storage->recall(command, *from, ec);
         if (parts_.rebuilds.is_spent())
             parts_.rebuilds.advance(world_.now());
@@ -283,11 +321,14 @@ public:
             command.conclude(ec);
             parts_.refusals.count(ec);
             // Callers complete in order, unless earlier ones wait for other machines.
-            if (core_.requests() == 0 || parts_.rules().waits_for_others) {
-                post_waiter(who);
+            if (core_.requests() + answers_.size() == 0 || parts_.rules().waits_for_others) {
+                waiting_list refused;
+                refused.push_back(who);
+                post(refused);
                 return tell_watchers(); // The log may have failed while it was idle.
             }
         }
+        ends_unanswered_ = ends_unanswered_ && request.refused;
         callers_.submit(who, request);
         times_.submitted(world_);
         save_shapes(); // Now, because the program may end as soon as the command is acknowledged.
@@ -374,8 +415,7 @@ private:
     {
         health_.on_event(event);
         if (options().on_event)
-            run_on(executor_,
-                   guard([this, event = std::move(event)] { options().on_event(event); }));
+            handlers_->post(guard([this, event = std::move(event)] { options().on_event(event); }));
     }
 
     // -- opening and closing
@@ -388,7 +428,7 @@ private:
         if (options().log.read_only)
             return opened();
         if (opening_.report().commands_fetched == 0) {
-            if (following_ || !saver_.is_overdue(opening_))
+            if (following_ || opening_.has_unapplied() || !saver_.is_overdue(opening_))
                 return opened();
             return saver_.take_overdue([this] {
                 opening_.conclude({}, nullptr);
@@ -408,9 +448,11 @@ private:
         auto const& report = opening_.report();
         core_.on_opened(applied(), parts_.state.whole());
         parts_.storage->opened();
+        ends_unanswered_ = opening_.ends_unanswered();
+        bool const logs_skips = opening_.has_unapplied() && !following_;
         if (parts_.member && opening_.has_digests())
             run_on(executor_, guard([this] { confirm_opening(); }));
-        else
+        else if (!logs_skips)
             openers_.complete_all({}, report);
         if (types().has_unused_slices && !types().snapshots_by_replay)
             tell({.kind = durable_event_kind::option_ignored,
@@ -428,13 +470,8 @@ private:
         // Shapes would reveal the sizes of values in an encrypted log.
         if (!options().log.read_only && !options().log.packing.encryption && !types().database)
             parts_.state.shapes().record();
-        // The next opening would meet a skipped command again, and a fallback would meet the gap.
-        if (core_.may_save() &&
-            (saver_.schedule().exceeds_log_bound() || report.commands_skipped != 0 ||
-             (options().accepts_changed_results && report.commands_replayed != 0) ||
-             !report.log.lost.empty() || saver_.keeps_copy()))
-            saver_.take(true);
-        saver_.replace_plain();
+        if (!logs_skips) // A snapshot would hide the mark from the next opening.
+            save_after_opening();
         if (core_.life().is(phase::closing))
             log()->prepare_close();
         this->call_last([this] { tell_change(core_.life().refusal()); });
@@ -444,8 +481,45 @@ private:
         batch.reserve(unapplied.size());
         for (auto const& [at, record] : unapplied)
             batch.push_back({at, record});
-        if (!batch.empty() && !has_ended())
-            decided(batch);
+        if (batch.empty() || has_ended())
+            return;
+        if (logs_skips)
+            skipper_.take_as_unanswered(batch.back().at);
+        decided(batch);
+        if (!logs_skips || has_ended())
+            return;
+        auto const commands = std::ranges::count_if(
+            batch, [](decided_command const& c) { return !skip_record_of(c.record); });
+        parts_.recovery.report.commands_replayed += static_cast<std::uint64_t>(commands);
+        when_applied([this](error_code halted) { finish_replay(halted); });
+    }
+
+    /// The commands that no caller has a result of are applied or skipped.
+    void finish_replay(error_code const& halted)
+    {
+        auto& report = parts_.recovery.report;
+        report.commands_skipped += skipped_count_;
+        report.commands_replayed -= skipped_count_;
+        if (halted) {
+            core_.fail(halted);
+            parts_.recovery.refuse(parts_.state.broken() ? applied() : applied() + 1,
+                                   "can be neither applied nor skipped: " + health_.why_stopped());
+        } else {
+            save_after_opening();
+        }
+        confirm_opening();
+    }
+
+    /// The next opening would meet a skipped command again, and a fallback would meet the gap.
+    void save_after_opening()
+    {
+        auto const& report = opening_.report();
+        if (core_.may_save() &&
+            (saver_.schedule().exceeds_log_bound() || report.commands_skipped != 0 ||
+             (options().accepts_changed_results && report.commands_replayed != 0) ||
+             !report.log.lost.empty() || saver_.keeps_copy()))
+            saver_.take(true);
+        saver_.replace_plain();
     }
 
     /// A member replays its log in its first step. Other results then fail its opening too.
@@ -558,7 +632,7 @@ private:
     {
         auto const self = this->shared_from_this();
         auto const inside = this->enter();
-        if (parts_.member || following_ || skipper_.is_active()) // Others write no skips.
+        if (parts_.member || following_ || skipper_.is_active() || answers_.is_active())
             skipper_.look_ahead(batch);
         parts_.storage->decided(batch);
         return core_.halted();
@@ -591,6 +665,8 @@ private:
         auto status = saver_.status();
         status.is_installing = installations_ != 0;
         status.is_overloaded = status.is_overloaded && !skipper_.awaits_skip(); // It needs entries.
+        status.is_skipping = !parts_.awaited_skip &&
+                             (skipper_.is_active() || (answers_.is_active() && core_.lags()));
         return status;
     }
     void save_last(std::vector<std::byte> metadata, shared_function<void()> done) override
@@ -671,14 +747,38 @@ private:
             check_health();
         tell_watchers();
         PERDURE_COSTLY_ASSERT(core_.check_invariants() == 0);
-        return skipper_.is_active() && !has_ended() && skipper_.advance();
+        if (has_ended())
+            return false;
+        // A mark goes first, so that whoever finds a later record of the skipper finds it too.
+        bool const has_answered = (answers_.is_active() || holds_answers_) && advance_answers();
+        return (skipper_.is_active() && skipper_.advance()) || has_answered;
     }
 
     /// Leaves the list empty.
-    static void post(waiting_list& completed)
+    void post(waiting_list& completed)
     {
         if (!completed.empty())
-            post_waiters(std::move(completed));
+            handlers_->post(std::move(completed));
+    }
+
+    /// @param at  of its command; 0 if that has no effect
+    void answer(waiting_operation& who, any_command& command, position at, waiting_list& completed)
+    {
+        if (!answers_.is_active() && answers_.size() == 0)
+            return completed.push_back(who);
+        answers_.add(who, command, answers_.is_active() ? at : 0, skipper_.deadline());
+        core_.on_answers_held(holds_answers_ = true);
+    }
+
+    /// Returns true if the last of the held answers has left.
+    bool advance_answers()
+    {
+        skipper_.log_mark();
+        handlers_->post(answers_.take_ready());
+        if (answers_.size() != 0 || !holds_answers_)
+            return false;
+        core_.on_answers_held(holds_answers_ = false);
+        return true;
     }
 
     void complete(state_effect const& e, waiting_list& completed)
@@ -691,7 +791,7 @@ private:
         if (e.ec)
             request.command->conclude(
                 e.what == state_effect::kind::drop && parts_.member ? errc::timed_out : e.ec);
-        completed.push_back(*who);
+        answer(*who, *request.command, 0, completed);
     }
 
     void apply(decided_command const& c, state_request const& request, waiting_list& completed)
@@ -719,8 +819,10 @@ private:
             parts_.refusals.count(request.command->outcome());
         if (parts_.state.is_skipped() && (own || !c.record.empty()) && !has_ended())
             return skipped(c.at, who, own, completed);
+        if (own && parts_.member && skipper_.is_claimed(c.at))
+            own->conclude(errc::timed_out);
         if (who)
-            completed.push_back(*who);
+            answer(*who, *own, parts_.state.broken() || core_.halted() ? 0 : c.at, completed);
         if (!thrown)
             return;
         post(completed);
@@ -730,11 +832,12 @@ private:
     void skipped(position at, waiting_operation* who, any_command* own, waiting_list& completed)
     {
         saver_.on_skipped();
+        ++skipped_count_;
         auto const thrown = skipper_.take_thrown(at);
         if (own && thrown)
             own->conclude(code_of(thrown, errc::apply_threw));
         if (who && !(thrown && skipper_.delay_answer(*who)))
-            completed.push_back(*who);
+            answer(*who, *own, 0, completed);
         if (!thrown)
             return;
         post(completed);
@@ -830,6 +933,8 @@ private:
             });
     }
 
+    std::shared_ptr<handler_gate> const handlers_ = new_shared<handler_gate>(executor_);
+    marked_answers answers_{executor_};
     state_core core_;
     state_parts<durable_types> parts_;
     state_opening<World> opening_{
@@ -837,18 +942,21 @@ private:
             save_restored(std::move(log_metadata), done);
         }};
     state_saver<state_runner, World> saver_{world_, parts_, core_};
-    state_skipper<state_runner, World> skipper_{*this, world_, parts_, core_};
+    state_skipper<state_runner, World> skipper_{*this, world_, parts_, core_, answers_};
     mutable state_health<World> health_{world_, parts_, core_, saver_.error()};
     std::vector<shared_function<bool()>> batch_listeners_;
     std::vector<std::weak_ptr<close_listener>> close_listeners_;
     command_times times_;
     bool asked_to_open_ = false; ///< By open(). Named states only join.
     bool following_ = false;
+    bool ends_unanswered_ = false; ///< See state_opening::ends_unanswered.
+    bool holds_answers_ = false;   ///< As the core knows it.
+    std::uint64_t skipped_count_ = 0;
     bool is_applying_ = false;
     bool is_saving_shapes_ = false;
     bool has_yielded_ = false; ///< A later turn of the loop is posted.
 
-    command_callers callers_{executor_, core_};
+    command_callers callers_{executor_, core_, handlers_};
     fifo<callback> reads_, flushes_, barriers_;
     std::size_t installations_ = 0; ///< Unfinished ones.
     waiter_queue<void(error_code, durable_report)> openers_{executor_};

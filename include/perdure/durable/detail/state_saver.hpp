@@ -58,7 +58,11 @@ public:
           callers_(world.get_executor())
     {
     }
-    void attach(std::weak_ptr<Runner> runner) { runner_ = std::move(runner); }
+    void attach(std::weak_ptr<Runner> runner)
+    {
+        runner_ = std::move(runner);
+        callers_.complete_through(parts_.gate);
+    }
 
     snapshot_schedule const& schedule() const noexcept { return schedule_; }
     /// Of the last snapshot, or of the trim after it.

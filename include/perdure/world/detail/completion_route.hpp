@@ -47,6 +47,8 @@ public:
 
     /// Whether post() reaches the handler's own executor. Else what is posted dispatches from there.
     bool is_direct() const noexcept { return direct_; }
+    /// Whether post() goes to the driver's executor.
+    bool enters_at_home() const noexcept { return !direct_ || !home_; }
     asio::any_io_executor const& target() const noexcept { return target_; }
     /// Whether post() of both goes to the same executor.
     bool shares_entry(completion_route const& other) const noexcept

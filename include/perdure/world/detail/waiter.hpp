@@ -78,6 +78,8 @@ public:
     // Dropped by an executor that is shutting down.
     ~waiter_batch() { destroy_waiters(std::move(waiters_)); }
 
+    waiting_list release() noexcept { return std::move(waiters_); }
+
     void operator()()
     {
         while (waiting_operation* w = take_waiter(waiters_)) {
@@ -122,18 +124,35 @@ private:
     waiting_list waiters_;
 };
 
+/// The first waiters that can share a post. Precondition: there is one.
+inline waiting_list take_batch(waiting_list& waiters)
+{
+    waiting_list batch;
+    batch.push_back(*waiters.pop_front());
+    auto const& route = batch.front()->route;
+    while (!waiters.empty() && batch.size() < waiters_per_post &&
+           route.shares_entry(waiters.front()->route))
+        batch.push_back(*waiters.pop_front());
+    return batch;
+}
+
 inline void post_waiters(waiting_list waiters)
 {
-    while (waiting_operation* const first = waiters.pop_front()) {
-        auto const& route = first->route; // The batch keeps it until post() has made its copy.
-        waiting_list batch;
-        batch.push_back(*first);
-        while (!waiters.empty() && batch.size() < waiters_per_post &&
-               route.shares_entry(waiters.front()->route))
-            batch.push_back(*waiters.pop_front());
+    while (!waiters.empty()) {
+        auto batch = take_batch(waiters);
+        auto const& route = batch.front()->route; // The batch keeps it until post() has made its copy.
         route.post(waiter_batch(std::move(batch)));
     }
 }
+
+/// Stands in for post_waiters(), where a driver must be able to hold posted handlers back.
+class waiter_gate {
+public:
+    virtual void post(waiting_list) = 0;
+
+protected:
+    ~waiter_gate() = default;
+};
 
 inline void post_waiter(waiting_operation& w)
 {
@@ -166,6 +185,11 @@ public:
         });
     }
 
+    void post(waiting_list done) const
+    {
+        gate ? gate->post(std::move(done)) : post_waiters(std::move(done));
+    }
+
     void abort_all()
     {
         auto aborted = std::move(waiters);
@@ -190,6 +214,7 @@ public:
     asio::any_io_executor executor;
     waiting_list waiters;
     std::uint64_t last_number = 0;
+    std::shared_ptr<waiter_gate> gate; ///< May be null.
 
 private:
     void detach() noexcept override

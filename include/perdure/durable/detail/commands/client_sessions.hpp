@@ -114,6 +114,12 @@ public:
     /// The same, to read.
     std::set<std::uint64_t> const& skipped() const noexcept { return skipped_; }
 
+    /// The records of the commands that a group has skipped by a claim, by their positions. They
+    /// stay until an operator confirms their skips.
+    std::map<std::uint64_t, std::string>& unconfirmed() noexcept { return unconfirmed_; }
+    /// The same, to read.
+    std::map<std::uint64_t, std::string> const& unconfirmed() const noexcept { return unconfirmed_; }
+
     /// Writes all sessions.
     template <class Archive>
     void save(Archive& ar) const
@@ -121,7 +127,8 @@ public:
         ar << static_cast<std::uint64_t>((sessions_.size() + refused_.by_client().size()) |
                                          (keys_.size() != 0 ? keys_follow : 0) |
                                          (evicted_.size() != 0 ? evicted_follow : 0) |
-                                         (skipped_.empty() ? 0 : skipped_follow));
+                                         (skipped_.empty() ? 0 : skipped_follow) |
+                                         (unconfirmed_.empty() ? 0 : unconfirmed_follow));
         for (auto const& [client, used] : refused_.by_client()) {
             session const none{0, used, {}};
             ar << client << none.last << none.used << none.results;
@@ -136,6 +143,8 @@ public:
             ar << static_cast<std::uint64_t>(skipped_.size());
         for (auto const at : skipped_)
             ar << at;
+        if (!unconfirmed_.empty())
+            ar << unconfirmed_;
     }
     /// Replaces all sessions by those of an archive. @param keeps_keys  see remembered_keys::load
     template <class Archive>
@@ -145,7 +154,7 @@ public:
         set_secret(secret);
         std::uint64_t count = 0;
         ar >> count;
-        for (auto left = count & ~(keys_follow | evicted_follow | skipped_follow); left != 0; --left) {
+        for (auto left = count & (unconfirmed_follow - 1); left != 0; --left) {
             std::uint64_t client = 0;
             session s;
             ar >> client >> s.last >> s.used >> s.results;
@@ -167,12 +176,15 @@ public:
             ar >> at;
             skipped_.insert(at);
         }
+        if (count & unconfirmed_follow)
+            ar >> unconfirmed_;
     }
 
 private:
     static constexpr std::uint64_t keys_follow = std::uint64_t(1) << 63; // in the number of sessions
     static constexpr std::uint64_t evicted_follow = std::uint64_t(1) << 62;
     static constexpr std::uint64_t skipped_follow = std::uint64_t(1) << 61;
+    static constexpr std::uint64_t unconfirmed_follow = std::uint64_t(1) << 60;
 
     static std::string as_key(std::uint64_t client)
     {
@@ -203,6 +215,7 @@ private:
     detail::remembered_keys evicted_; // the tombstones of clients
     detail::refused_clients refused_;
     std::set<std::uint64_t> skipped_;
+    std::map<std::uint64_t, std::string> unconfirmed_;
 };
 
 } // namespace perdure::detail

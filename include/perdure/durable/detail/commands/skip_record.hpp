@@ -7,11 +7,13 @@
 #include <perdure/bytes/codec.hpp>
 #include <perdure/wal/position.hpp>
 
+#include <algorithm>
 #include <array>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <span>
+#include <utility>
 
 namespace perdure::detail {
 
@@ -26,10 +28,17 @@ struct skip_record {
         request,   ///< It threw on the member that took it, so its caller has no result.
         vote,      ///< It threw on another member.
         objection, ///< A member has applied it.
+        mark,      ///< Its writer has answered no command after `at`: see marked_answers.
+        witness,   ///< It threw on a member that was running when it was committed.
+        claim,     ///< This member skips it, in place of the process that took it.
+        order,     ///< An operator wants it skipped.
+        confirm,   ///< An operator has seen the claimed skips up to `at`.
     };
+    /// The last mark of a process, which may then answer any command.
+    static constexpr position all = (position{1} << 56) - 1;
 
     step what = step::skip;
-    std::uint32_t member = 0; ///< The writer; 0 outside a group.
+    std::uint32_t member = 0; ///< The writer. Outside a group, see mark_writer(), and otherwise 0.
     position at = 0;          ///< Of the command.
 
     bytes encode() const noexcept
@@ -37,9 +46,10 @@ struct skip_record {
         bytes record{};
         span_writer out(record);
         out.u16(kind);
-        out.u16(static_cast<std::uint16_t>(what));
+        // perdure 0.8 takes the later steps for objections to commands that no log has.
+        out.u16(std::to_underlying((std::min)(what, step::objection)));
         out.u32(member);
-        out.u64(at);
+        out.u64(what > step::objection ? at | position{std::to_underlying(what)} << 56 : at);
         return record;
     }
 };
@@ -52,9 +62,20 @@ inline std::optional<skip_record> skip_record_of(std::span<std::byte const> reco
     byte_reader in(record);
     auto const kind = in.u16();
     auto const step = in.u16();
-    skip_record const r{static_cast<skip_record::step>(step & 0xff), in.u32(), in.u64()};
-    bool const is_valid = kind == skip_record::kind && step >= 1 && step <= 4 && r.at != 0;
-    return is_valid ? std::optional(r) : std::nullopt;
+    skip_record r{static_cast<skip_record::step>(step & 0xff), in.u32(), in.u64()};
+    if (kind != skip_record::kind || step < 1 || step > 4 || r.at == 0)
+        return std::nullopt;
+    using enum skip_record::step;
+    if (auto const later = static_cast<skip_record::step>(r.at >> 56);
+        r.what == objection && later > objection && later <= confirm)
+        r = {later, r.member, r.at & skip_record::all};
+    return r;
+}
+
+/// The writer of marks outside a group: the opening with this history_mark::id.
+inline std::uint32_t mark_writer(std::uint64_t opening) noexcept
+{
+    return static_cast<std::uint32_t>(opening);
 }
 
 } // namespace perdure::detail

@@ -55,7 +55,10 @@ public:
     virtual bool is_outvoted() const = 0;
     /// See replicated_options::patience.
     virtual std::chrono::nanoseconds patience() const = 0;
-    virtual skip_decision::support support_of(skip_decision::members const& throwers) const = 0;
+    /// The members, for a command that has thrown on these.
+    virtual skip_decision::group view_for(skip_decision::members const& throwers) const = 0;
+    /// Whether this process had caught up before the entry was committed, so that it is no replay.
+    virtual bool has_witnessed(position) const = 0;
 
     /// Starts a linearizable read. Returns its ticket for member_state::on_reads_confirmed.
     virtual std::uint64_t begin_read() = 0;

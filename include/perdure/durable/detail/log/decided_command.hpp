@@ -7,10 +7,20 @@
 #include <perdure/error.hpp>
 #include <perdure/wal/position.hpp>
 
+#include <compare>
 #include <cstddef>
+#include <cstdint>
 #include <span>
 
 namespace perdure::detail {
+
+/// One run of a member's process.
+struct process_run {
+    std::uint32_t disk = 0; ///< The low half of its id.
+    std::uint32_t boot = 0;
+
+    friend auto operator<=>(process_run const&, process_run const&) = default;
+};
 
 /// A log's decision about one command.
 struct decided_command {
@@ -20,7 +30,8 @@ struct decided_command {
     std::span<std::byte const> record{};
     bool awaited = false; ///< It is the oldest undecided command that was proposed here.
     error_code ec{};      ///< Why it is not applied.
-    bool is_own = false;  ///< A group: it was proposed here, even if its caller has timed out.
+    bool is_own = false;  ///< It was proposed here, although no caller may await it.
+    process_run origin{}; ///< Only in a group: where it was proposed.
 };
 
 } // namespace perdure::detail

@@ -9,6 +9,7 @@
 #include <perdure/world/detail/alarm.hpp>
 #include <perdure/world/detail/waiter.hpp>
 
+#include <memory>
 #include <utility>
 
 namespace perdure::detail {
@@ -17,7 +18,11 @@ namespace perdure::detail {
 template <class World>
 class late_answers {
 public:
-    explicit late_answers(World const& world) : callers_(world.get_executor()), alarm_(world) {}
+    late_answers(World const& world, std::shared_ptr<waiter_gate> gate)
+        : callers_(world.get_executor()), alarm_(world)
+    {
+        callers_.gate = std::move(gate);
+    }
 
     /// Precondition: the loop has not shut down.
     void add(waiting_operation& who, time_point at)
@@ -32,7 +37,7 @@ public:
     /// @param aborts  with operation_aborted, in place of their results
     void release(bool aborts)
     {
-        aborts ? callers_.abort_all() : post_waiters(std::move(callers_.waiters));
+        aborts ? callers_.abort_all() : callers_.post(std::move(callers_.waiters));
     }
 
 private:
@@ -40,8 +45,10 @@ private:
     {
         alarm_.set(times_.front(), [this] {
             times_.pop_front();
+            waiting_list due;
             if (auto* const who = callers_.waiters.pop_front())
-                post_waiter(*who);
+                due.push_back(*who);
+            callers_.post(std::move(due));
             if (!times_.empty())
                 wait();
         });

@@ -21,8 +21,8 @@ namespace perdure::detail {
 /* Keeps a repeated bad request from starving the other callers.
  *
  * Rebuilds may take a tenth of the time, after a first second. Beyond that, a command that threw
- * gets its error only when the budget has recovered, which slows a caller whose requests all differ.
- * Until then, commands that equal one that threw are refused before they reach the log.
+ * gets its error only when the budget has recovered from the earlier rebuilds, which slows a caller
+ * whose requests all differ. Until then, commands that equal one that threw are refused before they reach the log.
  *
  * Other commands are never refused or delayed, because only `apply` can tell that they are bad.
  */

@@ -5,28 +5,43 @@
 #define PERDURE_DURABLE_DETAIL_SKIPS_SKIP_DECISION_HPP
 
 #include <perdure/durable/detail/commands/skip_record.hpp>
+#include <perdure/durable/detail/log/decided_command.hpp>
 #include <perdure/time.hpp>
 #include <perdure/wal/position.hpp>
 
+#include <algorithm>
 #include <chrono>
 #include <cstdint>
 #include <map>
 #include <optional>
 #include <set>
+#include <string>
+#include <vector>
 
 namespace perdure::detail {
 
 /* Decides whether this copy may log the skip of a command that threw here.
  *
- * Only the copy that took the command knows that its caller has no result. Outside a group, that
- * copy logs the skip at once, and standbys wait for it. In a group the records are:
+ * An acknowledged command must not vanish, so a skip needs a reason to believe that the command's
+ * caller has no result. Outside a group, the process that took the command knows that, and so does
+ * an opening that finds the command beyond that process's last mark: see marked_answers. Standbys
+ * wait for their primary's skip.
  *
- *     request (the member that took it) + votes (the others) -> skip (the member that took it)
+ * In a group, each member logs that the command threw. The reason is then one of these:
+ *
+ *     a request   it threw in the process that took it
+ *     a mark      that process has promised not to answer it
+ *     a witness   it threw at once on a running member, and then on every voter and on the taker
+ *     an order    an operator takes the responsibility
+ *
+ * A witness tells a command that always throws from one that throws only after a restart. But it
+ * is no proof, so the group keeps the commands that it skips by a claim, until they are confirmed.
  *
  * Invariants:
- *   1. a skip follows a throw in the process that took the command, before any answer;
- *   2. in a group it also follows the throws of a majority, and no objection that its writer knew;
- *   3. at most one skip of a command takes effect. A member first commits its own request or vote,
+ *   1. a skip follows the throws of a majority. Unless it is ordered, it also follows no record
+ *      that shows the command as applied;
+ *   2. at most one skip of a command takes effect. Its writer is the author of the first request,
+ *      claim or order who is still a member. Each member first commits its own request or vote,
  *      after which the group ignores the records of its earlier runs.
  */
 class skip_decision {
@@ -39,41 +54,60 @@ public:
 
     struct doubt {
         position at = 0;
-        bool is_own = false;    ///< This process took the command.
-        std::uint32_t self = 0; ///< 0 outside a group.
+        process_run taker{};
+        bool is_unanswered = false; ///< This process knows that no caller has its result.
+        std::uint32_t self = 0;     ///< 0 outside a group.
         time_point since{};
-        /// How long it waits for another copy's skip.
+        /// How long it waits for another copy's skip, before it reports that.
         std::chrono::nanoseconds timeout{};
     };
 
-    /// Which members have thrown, as far as the log shows.
-    struct support {
-        bool is_majority = false;
-        bool has_all_connected = false;
-        bool has_all = false; ///< Then no request is still to come.
+    /// The committed configuration, as this member sees it.
+    struct group {
+        struct member {
+            std::uint32_t id = 0, disk = 0;
+            bool votes = true, is_connected = true;
+        };
+        std::vector<member> all{};
+        bool has_majority = false; ///< Among the throwers().
+        bool knows_claims = false; ///< All members have announced that.
     };
 
     struct verdict {
-        std::optional<step> record{};  ///< Log it, and call on_proposed().
-        char const* refusal = nullptr; ///< Why no skip will come.
+        std::optional<step> record{}; ///< Log it, and call on_proposed().
+        std::string obstacle{};       ///< Why no skip is to be expected without help.
+        bool is_final = false;        ///< Not even an operator can skip it.
     };
 
-    /// A committed record, which may come before the throw.
-    void on_record(skip_record const& r, bool is_own, time_point now)
+    /// A committed record, which may come before the throw. A mark may come before the command.
+    void on_record(skip_record const& r, decided_command const& entry, time_point now)
     {
+        if (r.what == step::mark)
+            return on_mark(r.at, entry.origin);
         auto& b = ballots_[r.at];
-        if (r.what == step::objection)
-            b.has_objection = true;
-        else
+        bool const is_throw = r.what == step::request || r.what == step::vote;
+        if (is_throw)
             b.throwers.insert(r.member);
-        if (r.what == step::request)
-            b.requester = r.member;
-        if (is_own && r.at == doubt_.at)
+        if (r.what == step::request || r.what == step::claim || r.what == step::order)
+            b.writer_disks.push_back(entry.origin.disk);
+        b.steps.insert(r.what);
+        if (r.at != doubt_.at)
+            return;
+        // Members that have applied it answer each vote. An earlier objector may have thrown since.
+        is_contradicted_ = is_contradicted_ || (r.what == step::objection && voted_at_);
+        if (entry.is_own && is_throw)
             voted_at_ = now;
     }
 
     /// The state has passed the commands before this one.
     void forget_before(position at) { ballots_.erase(ballots_.begin(), ballots_.lower_bound(at)); }
+
+    /// Whether another member may skip this command, so that its caller must not get a result.
+    bool is_claimed(position at) const
+    {
+        auto const b = ballots_.find(at);
+        return b != ballots_.end() && (b->second.has(step::claim) || b->second.has(step::order));
+    }
 
     void begin(doubt const& d)
     {
@@ -81,49 +115,120 @@ public:
         proposed_.reset();
         voted_at_.reset();
         majority_at_.reset();
+        is_contradicted_ = false;
     }
 
-    position at() const noexcept { return doubt_.at; }
     members const& throwers() { return ballots_[doubt_.at].throwers; }
 
-    verdict next(support s, time_point now)
+    verdict next(group const& g, time_point now)
     {
-        auto const& b = ballots_[doubt_.at];
-        bool const is_group = doubt_.self != 0;
         if (proposed_ == step::skip)
             return {};
-        if (b.has_objection)
-            return {.refusal = "another member has applied it"};
-        if (is_group && !proposed_)
-            return {.record = doubt_.is_own ? step::request : step::vote};
-        if (is_group && !voted_at_) // Until then, this member may only lag behind the skip.
+        if (doubt_.self == 0 && doubt_.is_unanswered)
+            return {.record = step::skip};
+        if (doubt_.self == 0)
+            return now < doubt_.since + doubt_.timeout
+                       ? verdict()
+                       : verdict{.obstacle = may_be_acknowledged, .is_final = true};
+        if (is_contradicted_)
+            return {.obstacle = "another member has applied it", .is_final = true};
+        if (!proposed_)
+            return {.record = doubt_.is_unanswered ? step::request : step::vote};
+        if (!voted_at_) // Until then, this member may only lag behind the skip.
             return {};
-        if (!doubt_.is_own && !(is_group && b.requester == doubt_.self)) {
-            bool const is_late = (s.has_all && b.requester == 0) ||
-                                 now >= voted_at_.value_or(doubt_.since) + doubt_.timeout;
-            return {.refusal = is_late ? "it may have been acknowledged" : nullptr};
-        }
-        if (is_group && !s.is_majority)
-            return {};
-        majority_at_ = majority_at_.value_or(now);
-        if (is_group && !s.has_all_connected && now < *majority_at_ + grace)
-            return {};
-        return {.record = step::skip};
+        return next_in_group(ballots_[doubt_.at], g, now);
     }
 
     void on_proposed(step s) noexcept { proposed_ = s; }
 
 private:
+    using member = group::member;
+    static constexpr char const* may_be_acknowledged = "it may have been acknowledged";
+
     struct ballot {
         members throwers;
-        std::uint32_t requester = 0;
-        bool has_objection = false;
+        std::set<step> steps;
+        std::vector<std::uint32_t> writer_disks; ///< In the order of the log.
+
+        bool has(step s) const { return steps.contains(s); }
     };
 
+    void on_mark(position mark, process_run const& by)
+    {
+        if (mark != skip_record::all) {
+            marks_[by] = mark;
+            applied_ = (std::max)(applied_, mark);
+        } else { // A process may get a new boot number while it runs.
+            std::erase_if(marks_, [&by](auto const& m) { return m.first.disk == by.disk; });
+        }
+    }
+
+    static member const* with_disk(group const& g, std::uint32_t disk)
+    {
+        auto const m = std::ranges::find(g.all, disk, &member::disk);
+        return m == g.all.end() ? nullptr : &*m;
+    }
+
+    static member const* writer_of(ballot const& b, group const& g)
+    {
+        for (auto const disk : b.writer_disks)
+            if (auto const* const m = with_disk(g, disk))
+                return m;
+        return nullptr;
+    }
+
+    /// Whether all members with this property have thrown.
+    static bool all_threw(ballot const& b, group const& g, bool member::*property)
+    {
+        return std::ranges::all_of(
+            g.all, [&](member const& m) { return !(m.*property) || b.throwers.contains(m.id); });
+    }
+
+    bool has_reason(ballot const& b, group const& g, bool has_taker_thrown) const
+    {
+        if (b.has(step::order))
+            return true;
+        if (b.has(step::objection) || doubt_.at <= applied_)
+            return false;
+        return b.has(step::request) || marks_.contains(doubt_.taker) ||
+               (b.has(step::witness) && has_taker_thrown && all_threw(b, g, &member::votes));
+    }
+
+    verdict next_in_group(ballot const& b, group const& g, time_point now)
+    {
+        auto const* const taker = with_disk(g, doubt_.taker.disk);
+        auto const* const writer = writer_of(b, g);
+        bool const has_taker_thrown = taker && b.throwers.contains(taker->id);
+        bool const is_justified = has_reason(b, g, has_taker_thrown);
+        if (g.has_majority)
+            majority_at_ = majority_at_.value_or(now);
+        if (is_justified && g.has_majority &&
+            (all_threw(b, g, &member::is_connected) || now >= *majority_at_ + grace)) {
+            if (writer && writer->id == doubt_.self)
+                return {.record = step::skip};
+            bool const may_request = taker && taker->is_connected && !has_taker_thrown;
+            if (!writer && !may_request && g.knows_claims && proposed_ != step::claim)
+                return {.record = step::claim};
+        }
+        bool const has_all = b.throwers.size() >= g.all.size() && all_threw(b, g, &member::votes);
+        if (now < *voted_at_ + doubt_.timeout && (is_justified || !has_all))
+            return {};
+        if (!g.has_majority)
+            return {.obstacle = "it has not thrown on a majority"};
+        if (is_justified && writer)
+            return {.obstacle = "member " + std::to_string(writer->id) +
+                                " has begun its skip, and must be started or removed"};
+        return {.obstacle = may_be_acknowledged};
+    }
+
     std::map<position, ballot> ballots_;
+    std::map<process_run, position>
+        marks_;            ///< The last one of each process that still writes them.
+    position applied_ = 0; ///< The highest of all marks.
     doubt doubt_;
     std::optional<step> proposed_; ///< The last record that the log has taken.
     std::optional<time_point> voted_at_, majority_at_;
+    bool is_contradicted_ = false;
 };
 
 } // namespace perdure::detail

@@ -23,7 +23,8 @@ namespace perdure::detail {
 /* Recovers a state from the last snapshot and the log, beside the live one, up to a position.
  *
  * File jobs load and read. Unlike a snapshot_replay, it applies the commands on the loop, as an
- * opening does, because few states allow `apply` on another thread.
+ * opening does, because few states allow `apply` on another thread. If the program
+ * reads a durable state meanwhile, a new rebuild does all that within start().
  */
 template <class Types>
 class state_rebuild : public std::enable_shared_from_this<state_rebuild<Types>> {
@@ -48,11 +49,13 @@ public:
             state_.results().check_up_to(target, parts.author());
     }
 
-    void start(replay_base base)
+    /// @param blocks  only for a log whose reader never waits
+    void start(replay_base base, bool blocks)
     {
+        blocks_ = blocks;
         if (base.id == 0)
-            return continue_later();
-        jobs_.file_job(
+            return blocks ? advance() : continue_later();
+        file_job(
             [this, base, read = parts_.snapshots->reader(), codec = parts_.codec](any_files&,
                                                                                   error_code& ec) {
                 why_ = read(
@@ -65,6 +68,7 @@ public:
     void cancel() noexcept { done_ = nullptr; }
 
     applied_state<Types>& state() noexcept { return state_; }
+    bool is_applying() const noexcept { return is_applying_; }
 
 private:
     /// A large batch that still lets the loop do its other work.
@@ -74,6 +78,18 @@ private:
         position at;
         std::size_t offset, size;
     };
+
+    void file_job(shared_function<void(any_files&, error_code&)> const& work,
+                  shared_function<void(error_code)> const& done)
+    {
+        if (!blocks_)
+            return jobs_.file_job([work](any_files& files, error_code& ec) { work(files, ec); },
+                                  [done](error_code ec) { done(ec); });
+        auto files = jobs_.blocking_files();
+        error_code ec;
+        work(files, ec);
+        done(ec);
+    }
 
     void end(error_code ec, std::string const& why)
     {
@@ -99,7 +115,7 @@ private:
     {
         for (std::size_t n = 0; done_ && next_ != piece_.size() && state_.reached() < target_;
              ++n) {
-            if (n == commands_a_turn)
+            if (n == commands_a_turn && !blocks_)
                 return continue_later();
             apply(piece_[next_++]);
         }
@@ -122,7 +138,9 @@ private:
         error_code refused;
         std::string why;
         auto const keep = parts_.lifetime.lock(); // `apply` may destroy the owner.
+        is_applying_ = true;
         state_.replay(parts_.command_for(bytes), r.at, bytes, why, refused);
+        is_applying_ = false;
         if (refused)
             end(refused, "record " + std::to_string(r.at) + " of the log " + why);
     }
@@ -144,7 +162,7 @@ private:
         piece_.clear();
         bytes_.clear();
         next_ = 0;
-        jobs_.file_job(
+        file_job(
             [this](any_files& files, error_code& failed) {
                 reader_->read(
                     files,
@@ -172,6 +190,8 @@ private:
     std::size_t next_ = 0; ///< In the piece.
     error_code unread_;
     bool waits_ = false; ///< For the log.
+    bool blocks_ = false;
+    bool is_applying_ = false;
 
     // A running job owns these members.
     durable_image image_;

@@ -16,6 +16,7 @@ struct saving_status {
     bool lags = false; ///< The state has not applied all commands that the log has given it.
     bool is_overloaded = false; ///< So many commands wait that the log must take no more.
     bool is_installing = false; ///< A fetched snapshot has not replaced the state yet.
+    bool is_skipping = false;   ///< It works through commands that throw.
 };
 
 } // namespace perdure::detail

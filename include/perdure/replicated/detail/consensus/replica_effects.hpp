@@ -44,6 +44,9 @@ struct chosen_command {
     std::uint64_t ticket = 0;
     /// The bytes that were given to replica_core::execute().
     std::span<std::byte const> bytes{};
+    /// The process that submitted it: see command_source.
+    std::uint64_t disk = 0;
+    std::uint32_t boot = 0; ///< See `disk`.
 };
 
 /// A command of this member that ends without a result, because this member will not apply it.

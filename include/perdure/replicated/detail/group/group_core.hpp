@@ -175,6 +175,9 @@ public:
             ec = errc::closed;
     }
 
+    /// See member_log::has_witnessed.
+    bool has_witnessed(log_index at) const noexcept { return caught_up_to_ && at > *caught_up_to_; }
+
     /// The number of commands that have waited for the settings, and must be proposed again now.
     std::size_t resumable() const noexcept
     {
@@ -363,6 +366,8 @@ public:
     void on_state_load(bool is_overloaded) noexcept { is_state_overloaded_ = is_overloaded; }
     /// No snapshot is fetched while another one waits for the state, because each is a whole state.
     void on_installing(bool is_installing) noexcept { is_installing_ = is_installing; }
+    /// See pending_changes::delay_removals.
+    void on_skipping(bool is_skipping) noexcept { changes_.delay_removals(is_skipping); }
     /// For a leader: the unapplied commands that take effect in its inherited entries up to `last`.
     /// They end before a change of members. Their records are valid until the log changes.
     std::vector<decided_command> inherited_commands(log_index last) const
@@ -610,6 +615,8 @@ private:
         next_.fetch_from = todo.fetch_from;
         next_.deadline = changes_.on_reads_confirmed(todo.reads) ? now : todo.deadline;
         requests_.decide(todo, next_);
+        if (!caught_up_to_ && replica_.has_caught_up())
+            caught_up_to_ = replica_.log().length();
         if (negotiate(settings_, replica_, now))
             next_.deadline = now;
         results_.step(now, next_);
@@ -778,7 +785,8 @@ private:
 
     life_cycle life_;
     std::uint64_t backlog_max_ = ~std::uint64_t{0}; ///< See on_volume().
-    bool has_keys_ = false; ///< A state takes commands with idempotency keys.
+    std::optional<log_index> caught_up_to_; ///< The log's end when this process had caught up.
+    bool has_keys_ = false;                 ///< A state takes commands with idempotency keys.
     bool has_stepped_ = false;
     bool is_state_overloaded_ = false;
     bool is_installing_ = false;

@@ -81,18 +81,18 @@ public:
     bool is_outvoted() const override { return core_.verdict().is_outvoted(); }
     std::chrono::nanoseconds patience() const override { return parts_.options.patience; }
 
-    skip_decision::support support_of(skip_decision::members const& throwers) const override
+    skip_decision::group view_for(skip_decision::members const& throwers) const override
     {
         auto const& c = core_.consensus().members();
-        auto const has_thrown = [&](member_id id) { return throwers.contains(id); };
-        skip_decision::support s{is_majority(c, has_thrown), true, true};
+        skip_decision::group g{
+            .has_majority = is_majority(c, [&](member_id id) { return throwers.contains(id); }),
+            .knows_claims = core_.settings().limits().level >= protocol_level::v0_9};
         for (auto const& m : c.members)
-            if (!has_thrown(m.id)) {
-                s.has_all = false;
-                s.has_all_connected = s.has_all_connected && !core_.settings().is_connected(m.id);
-            }
-        return s;
+            g.all.push_back({m.id, static_cast<std::uint32_t>(m.disk), m.role == member_role::voter,
+                             m.id == self() || core_.settings().is_connected(m.id)});
+        return g;
     }
+    bool has_witnessed(position at) const override { return core_.has_witnessed(at); }
 
     std::uint64_t begin_read() override
     {

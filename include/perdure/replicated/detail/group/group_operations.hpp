@@ -49,6 +49,8 @@ public:
     void attach(std::weak_ptr<void> keeper, std::weak_ptr<state_engine> state)
     {
         keeper_ = std::move(keeper);
+        gate_ = state.lock()->gate();
+        leaders_.complete_through(gate_);
         state_ = std::move(state);
     }
 
@@ -65,9 +67,12 @@ public:
 
     void open(state_engine& state, arriving<replicated_report>& who) override
     {
+        auto const waits = as_waiting(who, executor_);
+        waits->complete_through(gate_);
         state.open(make_arriving<durable_report>(
-            [this, keeper = keeper_.lock(), waits = as_waiting(who, executor_)](
-                error_code ec, durable_report const& r) { waits->complete_all(ec, report_of(r)); },
+            [this, keeper = keeper_.lock(), waits](error_code ec, durable_report const& r) {
+                waits->complete_all(ec, report_of(r));
+            },
             executor_));
     }
 
@@ -77,7 +82,9 @@ public:
         if (auto const ec = refused ? refused : check(request))
             return as_waiting(who, executor_)->complete_all(ec);
         auto const number = parts_.core.change(std::move(request), parts_.now());
-        changes_.try_emplace(number, executor_).first->second.push_made(who);
+        auto& callers = changes_.try_emplace(number, executor_).first->second;
+        callers.complete_through(gate_);
+        callers.push_made(who);
         wake_();
     }
 
@@ -170,6 +177,7 @@ private:
     shared_function<void()> wake_;
     std::weak_ptr<void> keeper_;
     std::weak_ptr<state_engine> state_;
+    std::shared_ptr<waiter_gate> gate_;
     leader_watch leaders_{executor_};
     id_map<std::uint64_t, waiter_queue<void(error_code)>> changes_; ///< By their numbers.
 };

@@ -414,6 +414,7 @@ private:
         auto state = parts_.owner->saving();
         core_.on_state_load(state.is_overloaded);
         core_.on_installing(state.is_installing);
+        core_.on_skipping(state.is_skipping);
         if (!state.lags)
             parts_.state_as_of = r.as_of();
         state.is_due = state.is_due && may_save();

@@ -39,6 +39,7 @@ public:
     {
         host_ = &any.host();
         source_ = &any.source();
+        gate_ = any.gate();
     }
 
     /// Adds this state to a group that is not open yet.

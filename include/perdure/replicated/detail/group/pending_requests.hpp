@@ -137,6 +137,7 @@ public:
             d.record = c.bytes;
             d.awaited = c.ticket != 0 && take_awaited(c.ticket);
             d.is_own = c.ticket != 0;
+            d.origin = {static_cast<std::uint32_t>(c.disk), c.boot};
         }
         end_before(~std::uint64_t(0));
         bool const is_probe = todo.members_changed && repeats_members() && todo.commands.empty();

@@ -137,6 +137,8 @@ inline void apply_committed_entries(replica_state& s, replica_membership& member
             c.index = s.applied.index;
             c.ticket = is_own ? s.commands.applied() : 0;
             c.bytes = e.bytes();
+            c.disk = from.disk;
+            c.boot = from.boot;
         }
     }
 }

@@ -85,10 +85,10 @@ public:
                 outcome::forbidden,
                 "this certificate is a client's; use one with the role perdure:operator");
         if (request.version != admin_message::version || request.what < status ||
-            request.what > backup_part)
+            request.what > confirm)
             return decline(outcome::unsupported,
                            "its perdure is too old for this request; upgrade it");
-        if (request.what >= backup && !allows_backups_)
+        if ((request.what == backup || request.what == backup_part) && !allows_backups_)
             return decline(outcome::forbidden, "its program does not allow remote backups; set "
                                                "replicated_options::remote_backup there");
         if (request.what >= can_stop && request.what <= hand_over && request.who == 0)

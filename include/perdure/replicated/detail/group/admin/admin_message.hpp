@@ -40,7 +40,10 @@ enum class command : std::uint8_t {
     hand_over,
     snapshot,
     backup,
-    backup_part
+    backup_part,
+    skip,
+    skipped,
+    confirm
 };
 
 enum class outcome : std::uint8_t {
@@ -61,7 +64,8 @@ struct request {
     std::string address{};                 ///< add
     std::uint64_t file = 0;                ///< backup_part: the id of a snapshot or pack.
     bool is_pack = false;                  ///< backup_part
-    std::uint64_t offset = 0;              ///< backup_part
+    std::uint64_t offset = 0;              ///< backup_part, skipped
+    log_index at = 0;                      ///< skip, confirm. For skipped, the lowest of interest.
 
     /// A status that first tests the group.
     static request probe() { return {.who = 1}; }
@@ -72,6 +76,8 @@ struct request {
         io(r.version, r.number, r.what, r.who, r.role, r.address);
         if (r.what == command::backup_part)
             io(r.file, r.is_pack, r.offset);
+        else if (r.what >= command::skip && r.what <= command::confirm)
+            io(r.at, r.offset);
     }
 };
 
@@ -91,8 +97,31 @@ struct answer {
     outcome result = outcome::done;
     std::string reason{};          ///< For people: the thing, the cause and the remedy.
     std::optional<report> state{}; ///< Only in the answer to `status`.
-    std::vector<std::byte> data{}; ///< For `backup` a backup_list, and for `backup_part` the bytes.
+    /// For `backup` a backup_list, for `backup_part` the bytes, and for `skipped` a skipped_part.
+    std::vector<std::byte> data{};
 };
+
+/// A part of the record of a command whose skip is not confirmed.
+struct skipped_part {
+    static constexpr std::size_t bytes_max = 1 << 18;
+
+    log_index at = 0; ///< 0: there is no further one.
+    std::uint64_t size = 0;
+    std::span<std::byte const> bytes{};
+};
+
+inline std::vector<std::byte> encode(skipped_part const& part)
+{
+    auto bytes = encode_fields(part.at, part.size);
+    byte_writer(bytes).bytes(part.bytes);
+    return bytes;
+}
+inline std::optional<skipped_part> decode_skipped_part(std::span<std::byte const> bytes)
+{
+    byte_reader in(bytes);
+    skipped_part const part{in.u64(), in.u64(), in.bytes(in.remaining())};
+    return in.ok() ? std::optional(part) : std::nullopt;
+}
 
 /// The files that a member holds for a caller's backup.
 struct backup_list {

@@ -102,6 +102,7 @@ private:
         auto const with_data = [done](error_code ec, std::vector<std::byte> data) {
             done.answer(ec, std::move(data));
         };
+        auto const state = state_.lock();
         switch (r.what) {
         case admin_message::command::status:
             core_.finished();
@@ -120,7 +121,28 @@ private:
             return backups_->begin(v.caller, with_data);
         case admin_message::command::backup_part:
             return backups_->read(v.caller, r, with_data);
+        case admin_message::command::skip:
+            return done(state ? state->host().order_skip(r.at) : errc::closed);
+        case admin_message::command::confirm:
+            return done(state ? state->host().confirm_skips(r.at) : errc::closed);
+        case admin_message::command::skipped:
+            return state ? done.answer({}, skipped_part(*state, r)) : done(errc::closed);
         }
+    }
+
+    static std::vector<std::byte> skipped_part(state_engine const& state,
+                                               admin_message::request const& r)
+    {
+        auto const& all = state.host().unconfirmed_skips();
+        admin_message::skipped_part part;
+        if (auto const next = all.lower_bound(r.at); next != all.end()) {
+            auto const record = as_bytes(next->second);
+            auto const rest = record.subspan(
+                static_cast<std::size_t>(std::min<std::uint64_t>(r.offset, record.size())));
+            part = {next->first, record.size(),
+                    rest.first((std::min)(rest.size(), admin_message::skipped_part::bytes_max))};
+        }
+        return admin_message::encode(part);
     }
 
     admin_message::answer status_answer(admin_core::verdict const& v) const

@@ -14,6 +14,7 @@
 #include <boost/asio/any_io_executor.hpp>
 
 #include <cstdint>
+#include <memory>
 #include <utility>
 
 namespace perdure::detail {
@@ -22,6 +23,12 @@ namespace perdure::detail {
 class leader_watch {
 public:
     explicit leader_watch(asio::any_io_executor const& e) : waiting_(e), due_(e) {}
+
+    void complete_through(std::shared_ptr<waiter_gate> const& gate)
+    {
+        waiting_.complete_through(gate);
+        due_.complete_through(gate);
+    }
 
     /// See group_member::async_leader_changed.
     template <class Handler>

@@ -91,6 +91,10 @@ public:
         return until;
     }
 
+    /// The group ignores the records of a removed member, so a running one first finishes the skips
+    /// of its commands. Its sender repeats the request.
+    void delay_removals(bool yes) noexcept { delays_removals_ = yes; }
+
     /// Starts the change, if this member leads. @returns false if the change is impossible.
     bool propose(change_request const& c, time_point now)
     {
@@ -108,6 +112,9 @@ public:
             return awaits_vote(c) || is_in_effect(c, now) ||
                    replica_.add(c.who, c.address, now, c.role) != change_outcome::refused;
         case change_request::kind::remove:
+            if (auto const* const r = replica_.others().find(c.who);
+                delays_removals_ && (c.who == self_ || (r && r->reachable)))
+                return true;
             return is_in_effect(c, now) || replica_.remove(c.who, now) != change_outcome::refused;
         case change_request::kind::hand_over:
             if (m && m->role == member_role::voter)
@@ -385,6 +392,7 @@ private:
     replica_core& replica_;
     member_id self_;
     std::vector<pending> all_;
+    bool delays_removals_ = false;
     std::uint64_t last_number_ = 0;
     std::uint64_t confirmed_ = 0; ///< The ticket of the last read that is done.
 };
