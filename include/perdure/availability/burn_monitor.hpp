@@ -31,10 +31,14 @@ struct burn_monitor_options {
      *  rate of 100 for a target of 0.1 %. An alert fires only if so many failures would come by
      *  chance with at most this probability (exact binomial test against the target). 1 switches
      *  the test off.
+     *
+     *  Too high: a few failed requests raise an alert.
+     *  Too low: a service with little traffic raises none.
      */
     double false_alarms = 1e-3;
     /// Length of one counting step; windows are rounded up to it. 0: a fifth of the shortest
     /// window.
+    /// Too high: windows are longer than you asked for. Too low: the monitor keeps more counters.
     duration step{};
 };
 

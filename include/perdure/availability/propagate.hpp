@@ -24,7 +24,9 @@ namespace perdure::availability {
 
 /// How many samples propagate() draws, and from which seed.
 struct propagation_options {
-    std::size_t samples = 2000; ///< evaluations of the model; at least 1
+    /// Evaluations of the model; at least 1.
+    /// Too high: the calculation takes longer. Too low: the interval depends on the seed.
+    std::size_t samples = 2000;
     std::uint64_t seed = 1;     ///< the same seed gives the same answer, on every system
 };
 

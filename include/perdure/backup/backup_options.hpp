@@ -25,10 +25,14 @@ struct backup_options {
     /** A command reaches the backup after about this time, plus the time to store one object. As
      *  long as the storage answers, only younger commands are lost with the machine.
      *  basic_backup::status() reports the actual age.
+     *
+     *  Too high: more commands are lost with the machine. Too low: the storage gets more requests.
      */
     std::chrono::nanoseconds every = std::chrono::seconds(1);
     /// The most bytes of the log in one object, unless a single record is longer. Twice this size
     /// is held in memory. More than 1 GiB counts as 1 GiB.
+    /// Too high: the backup takes more memory, and each request takes longer.
+    /// Too low: a busy log needs many requests.
     std::size_t part_bytes = 8U << 20;
     /// The wall clock for point-in-time restores, in milliseconds since 1970. It is read after each
     /// batch of commands, and must not throw.
@@ -41,12 +45,16 @@ struct backup_options {
     /// takes a snapshot once the stored one is half as old, and at least a minute. With 0, the backup
     /// asks for none, and keeps two snapshots and the records after the older one. Neither does it ask
     /// if durable_options::snapshot_every_bytes is 0, except for the copies of a database.
+    /// Too high: the storage grows up to `keep_bytes`, and keeps deleted data longer.
+    /// Too low: a mistake that you notice late cannot be undone.
     std::chrono::seconds keep_for = std::chrono::hours(72);
     /** The most bytes in the storage, beside five snapshots. At this limit, or if the storage is full,
      *  further snapshots are dropped, and then the oldest history, which backup_status::shortened
      *  counts. The newest snapshot and the records after it always stay.
      *
      *  It also limits the log that a durable state keeps for a backup that has never opened.
+     *
+     *  Too high: the storage may cost more. Too low: the history is shorter than `keep_for`.
      */
     std::uint64_t keep_bytes = std::uint64_t{16} << 30;
     /** The number of the history (timeline) that this backup writes, from 1.

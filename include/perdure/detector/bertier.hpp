@@ -16,13 +16,24 @@ namespace perdure {
 /// Parameters of the model of Bertier, Marin and Sens.
 struct bertier_options {
     /// The sending interval of peers that promise none; a promise counts for more.
+    /// Too high: a crash of such a peer is noticed late.
+    /// Too low: such peers are suspected while they are healthy.
     std::chrono::nanoseconds interval{std::chrono::milliseconds(250)};
     /// From how many arrivals the expected one is estimated, in [1, 65536]; 8 bytes each.
+    /// Too high: the model adapts slowly, and each peer takes more memory.
+    /// Too low: a few late heartbeats sway the estimate.
     std::size_t window = 1000;
-    double gain = 0.1;           ///< How much a new error counts, in (0, 1].
-    double delay_weight = 1;     ///< Of the smoothed error in the margin, in [0, 100].
-    double variation_weight = 4; ///< Of the smoothed deviation in the margin, in [0, 100].
+    /// How much a new error counts, in (0, 1].
+    /// Too high: the margin jumps with each heartbeat. Too low: it follows a slower network late.
+    double gain = 0.1;
+    /// Of the smoothed error in the margin, in [0, 100].
+    /// Too high: a crash is noticed late. Too low: healthy peers are suspected.
+    double delay_weight = 1;
+    /// Of the smoothed deviation in the margin, in [0, 100].
+    /// Too high: a crash is noticed late. Too low: healthy peers are suspected.
+    double variation_weight = 4;
     /// Floor of the margin; on a quiet network the computed one collapses to nothing.
+    /// Too high: a crash is noticed late. Too low: healthy peers are suspected.
     std::chrono::nanoseconds margin_min{std::chrono::milliseconds(50)};
 };
 

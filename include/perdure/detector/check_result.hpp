@@ -24,8 +24,11 @@ enum class health : std::uint8_t {
 /// Attempts and timeout of a health check. After an early failure, the next attempt waits until the
 /// timeout has passed, which gives the target time to recover.
 struct check_options {
-    std::uint32_t attempts = 3; ///< The maximum number of attempts; at least 1.
+    /// The maximum number of attempts; at least 1.
+    /// Too high: the check of a dead service takes long. Too low: one lost packet fails the check.
+    std::uint32_t attempts = 3;
     /// The timeout of each attempt.
+    /// Too high: the check of a silent service takes long. Too low: a slow service counts as dead.
     std::chrono::nanoseconds timeout = std::chrono::milliseconds(200);
 };
 

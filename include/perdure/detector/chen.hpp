@@ -15,11 +15,16 @@ namespace perdure {
 /// Parameters of Chen's NFD-E.
 struct chen_options {
     /// The sending interval of peers that promise none; a promise counts for more.
+    /// Too high: a crash of such a peer is noticed late.
+    /// Too low: such peers are suspected while they are healthy.
     std::chrono::nanoseconds interval{std::chrono::milliseconds(250)};
     /// How much later than expected a heartbeat may come. The largest part of the detection time
     /// that you choose; configure_chen() computes it from the quality that you want.
+    /// Too high: a crash is noticed late. Too low: healthy peers are suspected.
     std::chrono::nanoseconds margin{std::chrono::milliseconds(500)};
     /// From how many arrivals the expected one is estimated, in [1, 65536]; 8 bytes each.
+    /// Too high: the model adapts slowly, and each peer takes more memory.
+    /// Too low: a few late heartbeats sway the estimate.
     std::size_t window = 32;
 };
 

@@ -19,14 +19,22 @@ struct exponential_options {
      *
      *  Cassandra's phi_convict_threshold has the same unit (8 is 18.4 intervals). Chitchat's leaves
      *  out the factor: its 8 is our 3.474.
+     *
+     *  Too high: a crash is noticed late. Too low: healthy peers are suspected.
      */
     double threshold = 2;
     /// How many of the newest intervals are remembered, in [1, 65536]; 4 bytes each.
+    /// Too high: the model adapts slowly, and each peer takes more memory.
+    /// Too low: a few late heartbeats sway the estimate.
     std::size_t window = 200;
     /// What the interval of peers that promise none is believed to be before intervals have been measured; a promise
     /// counts for more.
+    /// Too high: a crash of such a peer is noticed late.
+    /// Too low: such peers are suspected while they are healthy.
     std::chrono::nanoseconds expected_interval{std::chrono::milliseconds(250)};
     /// Longer intervals are not learned; 0 learns all that did not end a suspicion.
+    /// Too high: long pauses raise the mean, so crashes are noticed later.
+    /// Too low: normal intervals are not learned.
     std::chrono::nanoseconds interval_max{0};
 };
 

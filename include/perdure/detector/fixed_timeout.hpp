@@ -13,6 +13,7 @@ namespace perdure {
 struct fixed_timeout_options {
     /// The silence after which a peer is suspected. Longer than the heartbeat interval plus the
     /// longest delay that is still normal.
+    /// Too high: a crash is noticed late. Too low: healthy peers are suspected.
     std::chrono::nanoseconds timeout{std::chrono::seconds(1)};
 };
 

@@ -41,6 +41,8 @@ struct heartbeat_listener_options {
     std::function<void(heartbeat const&, time_point)> heard{};
     /// The size of the socket's receive buffer; 0 keeps the system's default. Linux grants at most
     /// net.core.rmem_max. Only waiting datagrams take memory.
+    /// Too high: a stalled listener holds more memory.
+    /// Too low: bursts overflow it, which delays verdicts.
     std::size_t buffer_bytes = std::size_t{4} << 20;
     /// secret() or trusted_network(), instead of `keys`.
     std::shared_ptr<stream_security const> security{};
@@ -68,6 +70,7 @@ struct heartbeat_sender_options {
     /// Greater than at every earlier start of the node; 0 takes make_boot_id().
     boot_id boot = 0;
     /// Between heartbeats, at least 1 ms and at most an hour.
+    /// Too high: a crash is noticed late. Too low: the network and the listeners get more load.
     std::chrono::microseconds interval{std::chrono::milliseconds(100)};
     /// The address to send from; port 0 lets the system choose. If the address is unspecified, as
     /// by default, listeners may mix IPv4 and IPv6. The port then applies only to the family of
@@ -109,8 +112,12 @@ struct join_options {
     std::string announce{};
     /// How many addresses are learned, in [1, 65536]. A further node replaces the one that has been
     /// down for longest, and is refused if none is down.
+    /// Too high: nodes that come and go take more memory.
+    /// Too low: a larger fleet's new nodes are refused.
     std::size_t peers_max = 1000;
     /// A learned peer that has been down for this long is removed, without an event.
+    /// Too high: departed nodes stay in the list.
+    /// Too low: a node is forgotten during a short outage.
     std::chrono::nanoseconds forget_after{std::chrono::hours(1)};
 };
 

@@ -68,6 +68,8 @@ struct basic_heartbeats_options {
     /// All nodes, unless they `join`. If this node is in the list, it listens at the address of its entry.
     std::vector<heartbeat_peer> peers{};
     /// The time between two heartbeats of this node. Default tolerances follow it; see monitor_options.
+    /// Too high: a crash is noticed late.
+    /// Too low: the network and all nodes get more load, and short pauses look like failures.
     std::chrono::microseconds interval = heartbeat_sender_options().interval;
     authentication
         keys{}; ///< Your own keys, instead of `security`. The first signs, and all are accepted.
@@ -105,6 +107,7 @@ struct basic_heartbeats_options {
     bool observers = false;
     /// With `observers`: a node that pauses for less is never down. A longer silence is noticed about one
     /// interval later. From 3 to 100 intervals. The default is memberlist's: 1 + 4 log10(nodes) intervals, and at least 5.
+    /// Too high: a crash is noticed late. Too low: a node that only pauses is reported as down.
     std::optional<std::chrono::nanoseconds> tolerated_pause{};
     /// On Linux, a killed peer is down after three intervals, or one and a half with `observers`, if its machine
     /// reports its port as closed. A firewall that rejects packets for that long makes a live peer down too,

@@ -17,19 +17,27 @@ namespace perdure {
 /// Parameters of the phi-accrual model.
 struct phi_accrual_options {
     /// Phi at which the peer is suspected, in (0, 1000].
+    /// Too high: a crash is noticed late. Too low: healthy peers are suspected.
     double threshold = 8;
     /// How many of the newest intervals are remembered, in [1, 65536]; 4 bytes each.
+    /// Too high: the model adapts slowly, and each peer takes more memory.
+    /// Too low: a few late heartbeats sway the estimate.
     std::size_t window = 200;
     /// What the interval of peers that promise none is believed to be before intervals have been measured; a promise
     /// counts for more. Rather too long than too short: an interval that ends a suspicion is not learned.
+    /// Too high: a crash of such a peer is noticed late.
+    /// Too low: such peers are suspected while they are healthy.
     std::chrono::nanoseconds expected_interval{std::chrono::milliseconds(500)};
     /// Floor of the deviation. On a quiet network the measured one collapses to nothing, and every
     /// scheduling hiccup would be suspicious.
+    /// Too high: a crash is noticed late. Too low: healthy peers are suspected.
     std::chrono::nanoseconds min_deviation{std::chrono::milliseconds(50)};
     /** Silence that is acceptable on top of the mean interval: lost heartbeats, pauses of the peer.
      *
      *  With the default, heartbeats every 100 ms and a quiet network a peer is suspected after 481 ms of silence, when
      *  four heartbeats in a row have not come. Raise it where healthy peers pause for longer.
+     *
+     *  Too high: a crash is noticed late. Too low: healthy peers are suspected.
      */
     std::chrono::nanoseconds acceptable_pause{std::chrono::milliseconds(100)};
     phi_tail tail = phi_tail::exact; ///< How the tail of the normal distribution is computed.

@@ -27,10 +27,12 @@ namespace perdure {
 /// The interval, limits and callback of a prober.
 struct prober_options {
     /// The time between two checks of one peer.
+    /// Too high: a failure is noticed late. Too low: the checked services get more load.
     std::chrono::nanoseconds interval = std::chrono::seconds(1);
     check_options check{.attempts = 1}; ///< The options of each check.
     /// Limits concurrent checks of peers that failed their last check; further ones wait. Other
     /// peers are always checked on time.
+    /// Too high: a mass failure takes many sockets. Too low: recovered peers are noticed late.
     std::size_t running_max = 64;
     /// Called with the result of each check, on the prober's executor.
     std::function<void(node_id, check_result const&)> on_result{};

@@ -15,12 +15,17 @@ namespace perdure {
 /// Parameters of the model with two windows.
 struct two_window_options {
     /// The sending interval of peers that promise none; a promise counts for more.
+    /// Too high: a crash of such a peer is noticed late.
+    /// Too low: such peers are suspected while they are healthy.
     std::chrono::nanoseconds interval{std::chrono::milliseconds(250)};
     /// How much later than expected a heartbeat may come.
+    /// Too high: a crash is noticed late. Too low: healthy peers are suspected.
     std::chrono::nanoseconds margin{std::chrono::milliseconds(500)};
     /// Arrivals in the short window, which follows a burst of delays at once; in [1, 65536].
+    /// Too high: it follows a burst late. Too low: one late heartbeat postpones the next deadline.
     std::size_t short_window = 1;
     /// Arrivals in the long window, which keeps its memory of delays; in [1, 65536], 8 bytes each.
+    /// Too high: each peer takes more memory. Too low: earlier delays are soon forgotten.
     std::size_t long_window = 1000;
 };
 

@@ -30,6 +30,7 @@ namespace perdure {
 /// The time limit and callback of a watchdog.
 struct watchdog_options {
     /// The longest time that a loop or thread may be silent; at least 1 ms.
+    /// Too high: a hang is reported late. Too low: a long handler counts as a hang.
     std::chrono::nanoseconds limit = std::chrono::seconds(5);
     /// Called on the watchdog's thread, once each time a loop or thread hangs. It can log that,
     /// dump a stack, or end the process so that a supervisor restarts it.

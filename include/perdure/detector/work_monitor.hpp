@@ -36,8 +36,10 @@ constexpr char const* to_string(work_status s)
 /// The thresholds for hung and lagging nodes.
 struct work_options {
     /// A node is hung after this long without progress.
+    /// Too high: a hang is reported late. Too low: one long job counts as a hang.
     std::chrono::nanoseconds hung_after = std::chrono::seconds(10);
     /// A node is lagging if its pending work would take longer than this at the current rate.
+    /// Too high: a backlog is reported late. Too low: a burst counts as lag.
     std::chrono::nanoseconds lag_max = std::chrono::seconds(30);
 };
 

@@ -22,11 +22,14 @@ namespace perdure {
 /// How the chance of loss is computed.
 struct loss_options {
     /// Counted exactly as long as that takes no more steps than this; else sampled.
+    /// Too high: the call can take long. Too low: the answer is an estimate.
     double exact_steps = 1e8;
     /// How many choices of failed nodes are sampled where counting takes too long.
+    /// Too high: the call takes longer. Too low: the interval is wide.
     std::uint32_t samples = 100000;
     std::uint64_t seed = 1; ///< equal seeds draw equal samples
     /// Of the interval, in standard errors: 1.96 for 95 %, 2.576 for 99 %.
+    /// Too high: the interval is wide. Too low: it often misses the true value.
     double z = 1.96;
 };
 

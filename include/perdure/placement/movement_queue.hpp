@@ -22,11 +22,18 @@ namespace perdure {
 
 /// How many copies may be under way at once; 0 for no limit.
 struct movement_limits {
-    std::uint32_t into_node = 2; ///< written to one node
-    std::uint32_t out_of_node = 2; ///< read from one node
+    /// Written to one node.
+    /// Too high: copying slows the node's other work. Too low: a repair takes longer.
+    std::uint32_t into_node = 2;
+    /// Read from one node.
+    /// Too high: copying slows the node's other work. Too low: a repair takes longer.
+    std::uint32_t out_of_node = 2;
     /// From one zone to another one, each direction by itself; within a zone there is no limit.
+    /// Too high: copying fills the link. Too low: a repair takes longer.
     std::uint32_t on_link = 0;
-    std::uint32_t altogether = 0; ///< in the whole cluster
+    /// In the whole cluster.
+    /// Too high: copying slows the cluster. Too low: a repair takes longer.
+    std::uint32_t altogether = 0;
 };
 
 /** Runs a plan under limits: what may begin now, the most endangered first.

@@ -24,20 +24,32 @@ enum class when_short : std::uint8_t {
 /// How the copies of every slot are to be placed.
 struct placement_rules {
     /// Copies of everything, each on another node. From 1 to copies_max.
+    /// Too high: the data takes more space, and each write more nodes.
+    /// Too low: fewer failures lose data.
     std::uint32_t copies = 3;
     /// At most so many copies of a slot in one zone. 0 is no limit, and a map then refuses a second
     /// named zone. To name zones without using them, set it to `copies`.
+    /// Too high: a lost zone takes several copies.
+    /// Too low: the zones may be too few, and then `shortage` decides.
     std::uint32_t at_most_per_zone = 0;
-    std::uint32_t at_most_per_rack = 0; ///< of one rack; 0 for no limit
-    std::uint32_t at_most_per_host = 1; ///< of one host; 0 for no limit
+    /// Of one rack; 0 for no limit.
+    /// Too high: a lost rack takes several copies.
+    /// Too low: the racks may be too few, and then `shortage` decides.
+    std::uint32_t at_most_per_rack = 0;
+    /// Of one host; 0 for no limit.
+    /// Too high: a lost host takes several copies.
+    /// Too low: the hosts may be too few, and then `shortage` decides.
+    std::uint32_t at_most_per_host = 1;
     /// What gives way where zones, racks or hosts are too few.
     when_short shortage = when_short::relax_limits;
     /// Into how many slots the keys are divided: a power of two from 2 to 2^20, best a hundred times
     /// the number of nodes that there will ever be. Another number moves everything.
+    /// Too high: a map takes more memory, and longer to calculate. Too low: the load is uneven.
     std::uint32_t slots = 16384;
     /// With how many others a node may share data: few, and data are seldom lost when many nodes
     /// fail at once, but a failed node has few helpers for its repair. 0 for no limit; else from
     /// copies - 1 to 65535. See docs/placement.md.
+    /// Too high: more failures of several nodes lose data. Too low: a repair takes longer.
     std::uint32_t scatter_width = 0;
     /// Another seed puts the keys into other slots, so no plan leads from one seed to another.
     std::uint64_t seed = 0;

@@ -37,6 +37,8 @@ namespace perdure {
 /// How many replicas, and how they are spread.
 struct replica_ring_options {
     /// As for hash_ring.
+    /// Too high: the ring takes more memory, and more failures of several nodes lose data.
+    /// Too low: the load is uneven.
     std::uint32_t points_per_weight = 100;
     /// Keep the owners beside every point, so that a lookup takes the same time whatever the limits:
     /// with up to three copies 21 bytes a point and one cache line to read, with more 2 bytes a copy

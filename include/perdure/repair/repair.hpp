@@ -27,8 +27,10 @@ namespace perdure {
 /// The rate limit, message size and scope of a repair (anti-entropy).
 struct repair_options {
     /// The rate at which the repair reads its copy and takes items; see pause(). 0: no limit.
+    /// Too high: the repair slows the service. Too low: copies differ for longer.
     std::uint64_t bytes_per_second = 16u << 20;
     /// How long answers may be; only one that holds a single item is longer. From 4 KiB to 1 GiB.
+    /// Too high: each answer takes more memory. Too low: the repair needs more round trips.
     std::uint32_t answer_bytes = 1u << 20;
     /// Whether to search for differences too. If false, only ranges that the copy knows it has lost
     /// are fetched.

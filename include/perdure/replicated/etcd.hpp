@@ -49,9 +49,12 @@ struct etcd_options {
     std::shared_ptr<stream_security const> security{};
     /// The timeout of one attempt, after which the client tries the next member. It doubles after a
     /// round of all members. With the longest duration, only `patience` limits the wait.
+    /// Too high: calls wait long at a frozen member. Too low: slow answers are given up.
     std::chrono::nanoseconds silence_max = std::chrono::milliseconds(500);
     /// The timeout of a call, across all members. At most a day, or the longest duration for no
     /// limit.
+    /// Too high: callers wait long in an outage.
+    /// Too low: calls fail during an election, and commands have an unknown outcome.
     std::chrono::nanoseconds patience = std::chrono::seconds(10);
 };
 

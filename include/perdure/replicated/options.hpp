@@ -49,6 +49,8 @@ struct replicated_options {
     std::string listen{};
 
     /// The timeout: a command or a query tries at least this long to reach a majority.
+    /// Too high: callers wait long in an outage.
+    /// Too low: calls fail during an election, and commands have an unknown outcome.
     std::chrono::nanoseconds patience = std::chrono::seconds(10);
 
     /// Options of the consensus protocol; `self`, `members` and `joins` are filled in. The two
@@ -95,6 +97,9 @@ struct replicated_options {
      *
      *  If a member of that quorum stalls, commands take up to this much longer. 0: all followers
      *  get each command at once. More than a 16th of the election timeout counts as that 16th.
+     *
+     *  Too high: a stalled follower delays commands longer.
+     *  Too low: spare followers get more messages and syncs.
      */
     std::chrono::nanoseconds spare_delay = std::chrono::milliseconds(5);
 };

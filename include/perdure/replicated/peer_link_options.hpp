@@ -53,20 +53,26 @@ struct peer_link_options {
     /// Longer messages are neither sent nor received. At most 1 GiB. The incomplete messages of all
     /// peers together may take eight times this much memory, or 64 MiB if that is more. Beyond
     /// that, the link drops the connections that use the most, with errc::overloaded.
+    /// Too high: peers can make this process hold more memory. Too low: long messages are refused.
     std::uint32_t message_bytes_max = 64U * 1024 * 1024;
     /// The size of the send queue for each peer and channel. An empty queue also accepts a longer
     /// message. At least 4 KiB.
+    /// Too high: each slow peer takes more memory. Too low: senders wait sooner.
     std::uint32_t waiting_bytes_max = 4U * 1024 * 1024;
     /// The size of the receive queue, in bytes. Beyond that the link stops reading, and messages
     /// wait at their senders (backpressure).
+    /// Too high: a slow reader takes more memory. Too low: a burst stops the senders sooner.
     std::uint32_t unread_bytes_max = 16U * 1024 * 1024;
     /// The idle and handshake timeout. A peer that is silent for this long is disconnected. A live
     /// peer sends four heartbeats in that time. At least 20 ms. With a secret or certificates, it
     /// must allow for two and a half round trips.
+    /// Too high: a dead connection is replaced late. Too low: a pause breaks healthy connections.
     std::chrono::milliseconds silence_max{2000};
     /// The longest backoff between two attempts to connect. Delays start at a few milliseconds,
     /// double, and have jitter. After a connection that lasted for a tenth of this time, the first
     /// attempt follows at once.
+    /// Too high: a peer that returns is reached late.
+    /// Too low: a peer that is down is dialled often.
     std::chrono::milliseconds retry_max{1000};
     /// Called on the link's executor for each peer_link_event. Costs nothing if empty.
     std::function<void(peer_link_event const&)> on_event{};

@@ -16,11 +16,17 @@ namespace perdure {
 /// How long to wait before another attempt.
 struct backoff_options {
     /// The longest pause before the second attempt.
+    /// Too high: a brief failure delays the call long.
+    /// Too low: the attempts are used up before the service is back.
     std::chrono::nanoseconds first = std::chrono::milliseconds(50);
     /// Replaces `first` after an overload, because early retries do not help an overloaded service.
+    /// Too high: calls miss their deadlines. Too low: retries prolong the overload.
     std::chrono::nanoseconds after_overload = std::chrono::seconds(1);
-    double factor = 2; ///< The growth of the bound from one pause to the next; at least 1.
+    /// The growth of the bound from one pause to the next; at least 1.
+    /// Too high: pauses soon reach `longest`. Too low: they hardly grow.
+    double factor = 2;
     /// The bound never grows beyond this.
+    /// Too high: a recovery is noticed late. Too low: a long outage gets many attempts.
     std::chrono::nanoseconds longest = std::chrono::seconds(20);
 };
 

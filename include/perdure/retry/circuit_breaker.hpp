@@ -18,15 +18,28 @@ namespace perdure {
 /// The conditions under which a circuit breaker opens and closes.
 struct circuit_breaker_options {
     /// The share of failed calls that opens the breaker; above 1 it never opens.
+    /// Too high: a failing service keeps getting calls.
+    /// Too low: a short run of failures stops all calls.
     double failures = 0.5;
-    std::uint32_t calls = 20; ///< The minimum number of calls in the window. See circuit_breaker.
-    std::chrono::nanoseconds window = std::chrono::seconds(10); ///< Older calls are forgotten.
+    /// The minimum number of calls in the window. See circuit_breaker.
+    /// Too high: with little traffic, the breaker never opens. Too low: a few failures open it.
+    std::uint32_t calls = 20;
+    /// Older calls are forgotten.
+    /// Too high: old successes delay the opening. Too low: the window may never have enough calls.
+    std::chrono::nanoseconds window = std::chrono::seconds(10);
     /// The time for which it stays open at first.
+    /// Too high: calls are refused long after a brief outage.
+    /// Too low: the service gets little rest.
     std::chrono::nanoseconds open_first = std::chrono::seconds(1);
     /// The limit of that time, which doubles whenever a probe fails.
+    /// Too high: a recovery is noticed late. Too low: a dead service is probed often.
     std::chrono::nanoseconds open_longest = std::chrono::seconds(30);
-    std::uint32_t probes = 1; ///< The number of trial calls after that time. All must succeed.
+    /// The number of trial calls after that time. All must succeed.
+    /// Too high: a service with a few failures stays cut off.
+    /// Too low: one lucky call brings the whole load back.
+    std::uint32_t probes = 1;
     /// If probes take longer than this, another call may probe.
+    /// Too high: a hanging probe keeps all calls out. Too low: slow probes pile up.
     std::chrono::nanoseconds probe_longest = std::chrono::seconds(10);
 };
 

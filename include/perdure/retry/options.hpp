@@ -22,10 +22,16 @@ namespace perdure {
 
 /// The retry policy for one service. Most programs set only `attempts` and `deadline`.
 struct retry_options {
-    unsigned attempts = 3; ///< The total number of attempts; 1 disables retries.
+    /// The total number of attempts; 1 disables retries.
+    /// Too high: a hopeless call takes longer, and uses up the budget.
+    /// Too low: brief failures reach the caller.
+    unsigned attempts = 3;
     /// The timeout of a whole call, including its pauses. 0 or the maximum duration means none.
+    /// Too high: callers wait long in an outage. Too low: slow calls fail with an unknown outcome.
     std::chrono::nanoseconds deadline{0};
     /// The timeout of each attempt, after which it is cancelled. With 0, only the deadline applies.
+    /// Too high: a hanging attempt leaves no time for another.
+    /// Too low: slow attempts are cancelled with an unknown outcome.
     std::chrono::nanoseconds attempt_longest{0};
     /// Repeating a call has no further effect, so calls that may have taken effect are retried too.
     bool idempotent = false;
@@ -36,16 +42,27 @@ struct retry_options {
 
     /** Hedging: a second attempt starts once the first has run longer than this quantile of recent
      *  calls, such as 0.95. The first answer counts. It requires `idempotent`; 0 disables it.
+     *
+     *  Too high: few slow calls are helped. Too low: many calls run twice.
      */
     double hedge_after{0};
 
-    std::size_t running_max = 0; ///< The limit of concurrent attempts; 0: no limit.
+    /// The limit of concurrent attempts; 0: no limit.
+    /// Too high: a slow service piles up attempts.
+    /// Too low: calls wait or are refused, although the service has room.
+    std::size_t running_max = 0;
     /// The limit of calls that wait because of `running_max`. Further calls fail with
     /// errc::overloaded. Under overload, calls with too little time left are overtaken or refused.
+    /// Too high: calls wait long under overload. Too low: bursts are refused.
     std::size_t waiting_max = 0;
-    double per_second = 0; ///< The limit of attempts per second; 0: no limit.
-    double burst = 1;      ///< The number of attempts that may start at once.
+    /// The limit of attempts per second; 0: no limit.
+    /// Too high: the service may be overloaded. Too low: calls wait or are refused.
+    double per_second = 0;
+    /// The number of attempts that may start at once.
+    /// Too high: the service gets peaks. Too low: calls wait although the average rate is low.
+    double burst = 1;
     /// Calls that would wait longer for `per_second` are refused with errc::overloaded.
+    /// Too high: calls wait long under overload. Too low: bursts are refused.
     std::chrono::nanoseconds wait_longest = std::chrono::seconds(1);
 
     /// The retry predicate, which classifies errors. If it is empty, perdure::judge is used.

@@ -16,12 +16,23 @@ namespace perdure {
 struct retry_budget_options {
     /// Retries as a share of all calls. 0.2 adds at most a fifth to the load, however many calls
     /// fail.
+    /// Too high: retries multiply the load of an outage.
+    /// Too low: calls fail before they have used their attempts.
     double share = 0.2;
     /// Extra retries for clients that call rarely. This is also the initial budget.
+    /// Too high: many clients together flood a failing service.
+    /// Too low: concurrent calls fail in a brief outage.
     double reserve = 10;
-    double per_second = 0.1; ///< The rate at which the reserve refills.
-    double most = 100;       ///< The most retries that the budget can accumulate.
+    /// The rate at which the reserve refills.
+    /// Too high: a long outage gets a steady stream of retries.
+    /// Too low: a client that calls rarely has none left.
+    double per_second = 0.1;
+    /// The most retries that the budget can accumulate.
+    /// Too high: an outage after a quiet time begins with a flood of retries.
+    /// Too low: a busy client has too few for a brief one.
+    double most = 100;
     /// The cost of a retry after an overload, which waits longer. Other retries cost 1.
+    /// Too high: overloaded calls soon get no retry. Too low: retries prolong the overload.
     double overload_price = 0.4;
 };
 

@@ -31,6 +31,7 @@ struct hash_ring_options {
     /// Points of a node of weight 1. More points balance better and cost memory: the standard
     /// deviation of a node's share is about 1/sqrt(points). From 1 to 65536. With weights below 1, as shares that add up
     /// to 1, a node has so many fewer: raise it, or scale the weights.
+    /// Too high: the ring takes more memory, and longer to build. Too low: the load is uneven.
     std::uint32_t points_per_weight = 100;
     /// A third less memory for somewhat slower lookups; the mapping is the same.
     bool compact = false;

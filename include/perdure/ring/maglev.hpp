@@ -29,6 +29,7 @@ namespace perdure {
 struct maglev_options {
     /// Entries of the table: a prime, at least the number of nodes; a hundred times as many keep
     /// shares within 1 %. Up to 2^24.
+    /// Too high: the table takes more memory, and longer to build. Too low: the load is uneven.
     std::uint32_t table_size = 65537;
 };
 

@@ -31,6 +31,7 @@ namespace perdure {
 struct slot_table_options {
     /// How many slots the keys are divided among: a power of two from 2 to 2^24, best a hundred
     /// times the number of nodes that there will ever be. It cannot change without moving the keys.
+    /// Too high: the table takes more memory. Too low: the load is uneven.
     std::uint32_t slots = 16384;
 };
 

@@ -35,15 +35,21 @@ struct sharded_options {
      */
     std::vector<sharded_node> nodes{};
     /// The number of shards, from 1 to 8192. Only the founding uses it.
+    /// Too high: idle traffic, memory and the requests of a backup grow.
+    /// Too low: the nodes' shares are uneven, and each snapshot and move is large.
     std::uint32_t shards = 64;
     /// The copies of each shard, from 1 to 5. With fewer nodes, each node has one. Only the
     /// founding uses it.
+    /// Too high: the data takes more memory and disk, and each command more nodes.
+    /// Too low: with fewer than 3, a shard stops when one of its nodes does.
     std::uint32_t copies = 3;
     /// The cluster name, of at most 200 bytes. It begins the names of the groups, and the keys in
     /// `coordination`. Nodes with different names do not talk to each other.
     std::string name{};
     std::string listen{}; ///< As replicated_options::listen.
     /// The timeout of a call. One that first waits for the map may take twice as long.
+    /// Too high: callers wait long in an outage.
+    /// Too low: calls fail during an election, and commands have an unknown outcome.
     std::chrono::nanoseconds patience = std::chrono::seconds(10);
 
     /// As replicated_options::consensus, for each shard.
@@ -68,9 +74,13 @@ struct sharded_options {
 
     /// The copies of a node are replaced after it has been silent for this long, or has had a failed
     /// disk or a stopped copy. At least a second. The time does not run while a third of the nodes are away.
+    /// Too high: shards lack a copy for longer.
+    /// Too low: a reboot moves all of a node's data away and back.
     std::chrono::nanoseconds replace_after = std::chrono::minutes(5);
     /// The most copies that one node sends and receives concurrently; at least 1. A node also begins
     /// to receive at most four copies a second.
+    /// Too high: moves take more of the network and the disk from calls.
+    /// Too low: a lost node is replaced slowly.
     std::uint32_t moves_max = 2;
 };
 

@@ -23,8 +23,10 @@ namespace perdure::simulation {
 struct crash_search_options {
     /// Ways of crashing that are tried in order at each cut. If there are more, the search also
     /// tries the states that find most mistakes: all lost, all kept, and each single exception.
+    /// Too high: the search takes longer. Too low: it may miss a fault.
     std::size_t tries_per_cut = 1000;
     /// States with every answer drawn, where not all can be tried.
+    /// Too high: the search takes longer. Too low: it may miss a fault.
     std::size_t drawn_per_cut = 50;
     std::uint64_t seed = 1; ///< Of the states that are drawn where all are too many.
 };

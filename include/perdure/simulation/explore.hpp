@@ -23,6 +23,7 @@ namespace perdure::simulation {
 struct explore_options {
     /// A model with more states fails; at most 4 * 10^9. Each state takes about 30 bytes, plus its
     /// own size until it has been explored.
+    /// Too high: a large model can exhaust the memory. Too low: larger models fail.
     std::size_t states_max = 10'000'000;
 };
 

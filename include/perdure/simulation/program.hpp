@@ -114,6 +114,7 @@ struct program_options {
     std::string input{};    ///< The program's standard input at each start.
     bool input_ends = true; ///< If false, a read after `input` waits, as at a terminal.
     /// A thread that uses this much real processor time without waiting once fails the run.
+    /// Too high: an endless loop is noticed late. Too low: a long calculation fails the run.
     std::chrono::milliseconds spin_limit = std::chrono::seconds(10);
     /// The wall-clock time when the cluster begins: 1 January 2030. Choose a date at which your
     /// certificates are valid.

@@ -227,6 +227,9 @@ struct archive_limits {
      *  Each level takes stack: some 250 bytes, without optimisation 600, and what its `serialize` has in variables. So 1000
      *  take 0.6 MiB, and 10000 nearly all of the usual 8 MiB. Saving runs on the calling thread, loading also on that of file
      *  jobs, and trial loads on one of asio::system_executor.
+     *
+     *  Too high: a deep value can overflow the stack.
+     *  Too low: deep values can be neither saved nor loaded.
      */
     std::uint32_t depth_max = 1000;
 };

@@ -27,12 +27,18 @@ struct incremental_options {
     /** Wanted raw bytes of a chunk, a power of two from 4 KiB to 256 KiB.
      *
      *  A change costs the chunks that it touches; each chunk costs 48 bytes in every snapshot.
+     *
+     *  Too high: a small change writes many bytes.
+     *  Too low: each snapshot has a long list of chunks.
      */
     std::uint32_t chunk_size = 8u << 10;
 
     /** At this interval of ids, a snapshot shares nothing with older ones; 0: never.
      *
      * A shared chunk that rots is lost to all snapshots that share it. This limits their number.
+     *
+     *  Too high: one damaged chunk can destroy all snapshots that are kept.
+     *  Too low: most saves write the whole state.
      */
     std::uint32_t full_every = 0;
 };

@@ -19,6 +19,8 @@ namespace perdure {
 struct object_backend_options {
     std::string prefix{}; ///< Before every key, for example "orders/".
     /// An object is stored in parts of this size, at least 1. With S3 they are the pieces of one object, and hold 16 MiB at least.
+    /// Too high: a save takes more memory, and each request takes longer.
+    /// Too low: a large object needs many requests.
     std::size_t part_bytes = 4u << 20;
     /** Takes the storage from an owner that may still be alive; that one's next commit is refused.
      *

@@ -41,10 +41,15 @@ struct snapshot_options {
 
     /// Good snapshots that are kept; at least 2, so that one bad one costs nothing. One that the store has passed over in
     /// a load is not counted, and stays as long as an older good one does.
+    /// Too high: snapshots take more disk, and so does a log that must reach back to the oldest.
+    /// Too low: there are fewer to fall back to.
     std::uint32_t generations = 2;
 
     /** Interrupted loads after which an older snapshot is preferred, 1 or more. A mark is made before the user's
      *  type sees a byte, and removed when it returns or throws. The last snapshot that can be tried is never given up.
+     *
+     *  Too high: a snapshot that crashes the program causes more failed starts.
+     *  Too low: a kill during a load passes over a good snapshot.
      */
     std::uint32_t load_attempts = 2;
 

@@ -62,10 +62,14 @@ struct s3_options {
     /// If false, any server is trusted, so an impostor can read and change everything.
     bool verify_certificate = true;
     /// The timeout for connecting, and for each sign of life after that. A timeout causes a retry.
+    /// Too high: a dead connection is replaced late.
+    /// Too low: requests to a slow server are repeated.
     std::chrono::seconds timeout{5};
     /// The timeout of a whole call with all its attempts; 0: no limit.
+    /// Too high: an outage is reported late. Too low: large parts fail on a slow link.
     std::chrono::seconds call_timeout{120};
-    /// As http_object_options::on_failure.
+    /// Called with one line for each request that fails, even if it is repeated. It runs on the
+    /// thread that waits for the request, and must not throw.
     std::function<void(std::string_view)> on_failure{};
     /** Returns the current keys, in place of the three above, for programs that run longer than
      *  their keys are valid.

@@ -48,10 +48,13 @@ concept loads_slices = requires(T& value, portable_iarchive& ar) { value.load_sl
 /// How a snapshot is taken in slices.
 struct slice_options {
     /// How long one slice on the loop may take; it ends after the call that passes this.
+    /// Too high: other handlers wait longer. Too low: a snapshot on a busy loop takes longer.
     std::chrono::nanoseconds budget = std::chrono::microseconds(300);
     /// Calls of the generator in one slice; 0: as many as the budget allows.
+    /// Too high: only `budget` ends a slice. Too low: a snapshot takes more turns of the loop.
     std::uint32_t calls = 0;
     /// Chunks of 1 MiB that may be encoded and not yet written, for each generator: what bounds the memory. 1 or more.
+    /// Too high: a save takes more memory. Too low: the encoding waits for the disk.
     std::uint32_t chunks_ahead = 4;
     /// Bounds of the archive that the generator writes into; slices_codec::limits has to allow as much when it is read.
     archive_limits archive{};

@@ -38,11 +38,14 @@ struct transaction_options {
     /// The timeout for participants. One that has not voted within this time aborts the
     /// transaction. One that has not confirmed the decision within it is told again later. It also
     /// limits the wait for a server's prepared transactions. The longest duration is no limit.
+    /// Too high: reservations stay long while a participant is away.
+    /// Too low: slow participants abort transactions.
     std::chrono::nanoseconds silence_max = std::chrono::seconds(10);
     /// How many committed transactions are remembered by id after all participants have confirmed
     /// them, so that they do not happen twice. The last 10 000 are kept as texts, and older ones as
     /// hashes. With its fingerprint, a hash takes 16 to 48 bytes. In a group, the texts include aborted ids, and a transaction
     /// is aborted if all texts are replaced while it runs.
+    /// Too high: memory and snapshots grow. Too low: a late repetition commits again.
     std::uint64_t ids_kept = 1'000'000;
     durable_options storage{}; ///< How decisions are kept; its directory is filled in.
     /// Called on the executor when this coordinator finds that an operator has decided a

@@ -20,8 +20,10 @@ struct declared_consumer {
     std::string name{};
     /// The most bytes that the log keeps for it, plus one segment. Beyond that, trims and the
     /// retention delete its records, and it gets position_out_of_range. Zero: no limit.
+    /// Too high: a stuck consumer can fill the disk. Too low: a slow one loses records.
     std::uint64_t bytes_max = 0;
     /// It is stuck if records wait that long without a commit. Zero: time alone never makes it stuck.
+    /// Too high: a stuck consumer is reported late. Too low: a slow one is reported as stuck.
     std::chrono::milliseconds stuck_after = std::chrono::minutes(5);
 };
 

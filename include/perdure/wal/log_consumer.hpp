@@ -26,9 +26,12 @@ struct log_consumer_options {
     /// A place that you have stored in your own transaction. It wins over the committed one, which
     /// then only decides what the log may delete.
     std::optional<reader_place> after{};
-    std::chrono::milliseconds poll_interval{10}; ///< As in log_tailer_options.
-    log_packing packing{};                       ///< As in log_tailer_options.
-    std::string type{};                          ///< As in log_tailer_options.
+    /// As in log_tailer_options.
+    /// Too high: records arrive late where the system does not wake the reader.
+    /// Too low: an idle or busy reader takes more processor time.
+    std::chrono::milliseconds poll_interval{10};
+    log_packing packing{}; ///< As in log_tailer_options.
+    std::string type{};    ///< As in log_tailer_options.
 };
 
 /// @throws std::invalid_argument that names the field, its value and the rule.

@@ -34,6 +34,7 @@ namespace perdure {
 /// How fast a scrubber reads.
 struct scrub_options {
     /// How fast it reads. At least 1 KiB a second.
+    /// Too high: the scrub slows the log's writes. Too low: damage is found late.
     std::uint64_t bytes_per_second = 4u * 1024 * 1024;
 };
 

@@ -46,6 +46,8 @@ struct log_tailer_options {
     /// The pause between two looks at a log that has nothing new. From 1 ms to an hour. Where the
     /// system wakes the reader (a system_world on a local file system of Linux), it grows to a second.
     /// Records of a log with over 1 000 writes a second gather for this long, but at most for 10 ms.
+    /// Too high: records arrive late where the system does not wake the reader.
+    /// Too low: an idle or busy reader takes more processor time.
     std::chrono::milliseconds poll_interval{10};
     /// The codec and the keys, if the writer compresses or encrypts.
     log_packing packing{};

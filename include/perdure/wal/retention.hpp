@@ -31,9 +31,15 @@ struct hold_info {
  *  the limit, or below 256 KiB. While the loop runs, records outlive `age_max` by at most a quarter.
  */
 struct retention_limits {
-    std::uint64_t records_max = 0;        ///< Keep the last so many positions.
-    std::uint64_t bytes_max = 0;          ///< Keep so many bytes of files, overhead included.
-    std::chrono::milliseconds age_max{0}; ///< Keep what is younger; needs a clock (unix_time_ms).
+    /// Keep the last so many positions.
+    /// Too high: the log takes more disk. Too low: a reader without a hold misses records.
+    std::uint64_t records_max = 0;
+    /// Keep so many bytes of files, overhead included.
+    /// Too high: the log takes more disk. Too low: a reader without a hold misses records.
+    std::uint64_t bytes_max = 0;
+    /// Keep what is younger; needs a clock (unix_time_ms).
+    /// Too high: the log takes more disk. Too low: a reader without a hold misses records.
+    std::chrono::milliseconds age_max{0};
 
     bool empty() const noexcept
     {

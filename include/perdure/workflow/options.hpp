@@ -62,6 +62,7 @@ struct workflow_options {
     /// Holds two directories, `log` and `snapshots`. One object at a time has it open.
     std::string directory{};
     /// At least this many ended workflows are remembered with their results. It must be at least 1.
+    /// Too high: memory and snapshots grow. Too low: a late caller gets no result.
     std::uint64_t results_kept = 10'000;
     /** After each step, replays the workflow from its journal, and parks it if the replay asks for
      *  other steps. Tests use it to find non-determinism: clocks, global variables and random
@@ -74,11 +75,14 @@ struct workflow_options {
     durable_options storage{}; ///< How journals are kept; its directory is filled in.
     /// How many more ended workflows are remembered by id alone, in 8 to 24 bytes each, so that
     /// none starts a second time. Older ids are free again.
+    /// Too high: memory and snapshots grow. Too low: a late repetition starts the workflow again.
     std::uint64_t ids_kept = 1'000'000;
     /// Called on the workflows' executor for each workflow_event. It must not throw.
     std::function<void(workflow_event const&)> on_event{};
     /// How long perdure waits for an attempt that it has told to stop, and how long async_close
     /// waits for a once() step. Give all members of a group the same value. More than 0.
+    /// Too high: a hanging step delays a cancellation or a close.
+    /// Too low: perdure continues while a slow step still runs.
     std::chrono::milliseconds stop_timeout{30'000};
     /// Adds a random number of each new workflow to the keys of its steps. Set it if several
     /// directories or groups use the same ids with one service. Without it, only a workflow whose
@@ -88,6 +92,7 @@ struct workflow_options {
     /// others wait in the order of their arrival, which counts neither as silence nor as an
     /// attempt. An attempt keeps its place until its function returns. Tasks of workers and
     /// steps::apply do not count.
+    /// Too high: a restart or a burst floods the services that steps call. Too low: steps queue.
     std::size_t running_max = (std::numeric_limits<std::size_t>::max)();
     /// Records the sleeps and signals that a workflow waits for, with their deadlines, and parks a
     /// replay that does not get there. With `false`, a new program can change a wait that has

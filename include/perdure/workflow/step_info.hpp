@@ -34,12 +34,15 @@ struct attempt_status {
 /// The retry policy of a step.
 struct step_retry {
     /// The most attempts in all. The largest number means until it succeeds.
+    /// Too high: a hopeless step delays the failure of its workflow.
+    /// Too low: an outage of its service fails the step.
     std::uint32_t attempts = 3;
     /// The pauses between attempts. A restart of the process does not shorten them.
     /// If you leave `longest` at its default, a longer `first` raises it.
     backoff_options backoff{.first = std::chrono::seconds(1), .longest = std::chrono::minutes(5)};
     /// The heartbeat timeout. An attempt that shows no sign of life for this long is stopped, and
     /// has failed: see step_info::alive. 0: no limit.
+    /// Too high: a hanging attempt is stopped late. Too low: slow attempts fail.
     std::chrono::nanoseconds silence_max{};
     /// The retry predicate, such as perdure::judge. It gets the code of a `system_error`, Boost's or
     /// the standard's, that the step's function throws in this process. With verdict::final the step

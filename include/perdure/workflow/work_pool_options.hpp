@@ -24,11 +24,16 @@ struct work_pool_options {
     std::string listen{};
     /// A worker that is silent for this long is lost, and another one gets its task. Give workers
     /// about the same value.
+    /// Too high: the task of a lost worker waits long.
+    /// Too low: the task of a worker that pauses runs twice.
     std::chrono::milliseconds silence_max{5000};
     /// The attempts of a task whose step has no retry(). They follow without pauses. At least 1.
+    /// Too high: a hopeless task occupies workers. Too low: brief failures fail the step.
     std::uint32_t failures_max = 4;
     /// A task also fails for good after this many workers were lost while they ran it, because it
     /// may be killing them. At least 1.
+    /// Too high: a task that crashes workers ends many.
+    /// Too low: restarts of workers fail a long task.
     std::uint32_t losses_max = 16;
     /// As peer_link_options::security, and the same in the workers. A `listen` beyond loopback needs it.
     std::shared_ptr<stream_security const> security{};
@@ -41,6 +46,8 @@ struct work_pool_options {
 struct worker_options {
     std::string pool{}; ///< Where the work_pool listens: host:port.
     /// After this much silence from the pool, the worker reconnects.
+    /// Too high: a dead connection is replaced late.
+    /// Too low: a pause of the pool breaks the connection.
     std::chrono::milliseconds silence_max{5000};
     std::shared_ptr<stream_security const> security{}; ///< See work_pool_options.
     /// The pools of the other members of a group. The worker serves all, so it follows the leader.

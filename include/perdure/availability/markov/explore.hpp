@@ -60,6 +60,7 @@ struct explored {
 /// How far explore() goes before it gives up.
 struct explore_options {
     /// More states than this are refused.
+    /// Too high: a large model can exhaust the memory. Too low: larger models are refused.
     std::size_t states_max = 20'000'000;
 };
 

@@ -54,10 +54,15 @@ private:
 /// How the long run is solved, and when the solver gives up.
 struct steady_options {
     /// Answers with a larger bound, relative to the value, are refused.
+    /// Too high: imprecise answers are accepted. Too low: the solution takes longer, or is refused.
     double relative_error = 1e-9;
     /// Chains of more states are solved by iteration.
+    /// Too high: large chains take much time and memory.
+    /// Too low: small chains are iterated, which can take longer.
     std::size_t direct_states_max = 3'000;
     /// The iteration gives up after so many passes over the chain.
+    /// Too high: a chain that does not converge takes long to fail.
+    /// Too low: slow chains are refused.
     std::size_t sweeps_max = 20'000;
     /// Whether states that the chain leaves for ever are allowed; they count with probability 0.
     bool transient_states = false;

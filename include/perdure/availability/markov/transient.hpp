@@ -79,6 +79,7 @@ struct poisson_window {
 /// When the solver gives up.
 struct transient_options {
     /// More multiplications than this are refused: (fastest rate * time) * transitions.
+    /// Too high: a call can run for hours. Too low: long times and large chains are refused.
     double operations_max = 1e12;
 };
 

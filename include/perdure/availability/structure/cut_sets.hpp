@@ -31,8 +31,10 @@ inline constexpr std::uint32_t any_order = detail::any_order;
 struct cut_set_options {
     /// Sets of more events than this are not built. Trees whose full family does not fit into memory often have a small one
     /// of the first few orders.
+    /// Too high: a large tree exceeds `nodes_max`. Too low: sets that matter are missing.
     std::uint32_t order_max = any_order;
     /// More nodes than this for one module are refused with std::length_error.
+    /// Too high: a large model can exhaust the memory. Too low: larger models are refused.
     std::size_t nodes_max = 20'000'000;
 };
 

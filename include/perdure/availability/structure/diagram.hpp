@@ -23,6 +23,7 @@ namespace perdure::availability {
 struct diagram_options {
     /// A decision diagram that needs more nodes than this at once is refused with std::length_error. Each takes about 40 bytes
     /// while the diagram is built and 12 afterwards.
+    /// Too high: a large model can exhaust the memory. Too low: larger models are refused.
     std::size_t nodes_max = 10'000'000;
 };
 
