@@ -80,6 +80,7 @@ nav:
       - Running a service: docs/operations.md
       - Replacing members: docs/members.md
       - Upgrading a group: docs/upgrading.md
+      - Sizing: docs/sizing.md
       - Tuning: docs/tuning.md
       - Monitoring: docs/monitoring.md
       - perdure-ctl: docs/ctl.md
@@ -96,6 +97,7 @@ nav:
       - Security: SECURITY.md
   - Reference:
       - Essential names: docs/reference.md
+      - Options: docs/options.md
       - Calls of the components: docs/reference/components.md
       - Calls of states: docs/reference/states.md
       - Further rules: docs/reference/further.md

@@ -245,9 +245,10 @@ for path in tracked("docs/*.md"):
 
 breaches += layers.breaches(root)
 
-packages = subprocess.run([sys.executable, root / "packaging/check.py"], capture_output=True, text=True)
-if packages.returncode:
-    breaches += (packages.stdout + packages.stderr).strip().split("\n")
+for script in [root / "packaging/check.py"], [root / "scripts/options.py", "--check"]:
+    checked = subprocess.run([sys.executable, *script], capture_output=True, text=True)
+    if checked.returncode:
+        breaches += (checked.stdout + checked.stderr).strip().split("\n")
 
 print("\n".join(breaches) or "tidy")
 sys.exit(bool(breaches))
