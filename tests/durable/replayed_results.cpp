@@ -7,6 +7,7 @@
 #include "support/simulated_group.hpp"
 #include <perdure/durable.hpp>
 #include <perdure/durable/detail/commands/result_sums.hpp>
+#include <perdure/durable/detail/commands/skip_record.hpp>
 #include <perdure/durable/detail/skips/rebuild_budget.hpp>
 
 #include <boost/serialization/array_wrapper.hpp>

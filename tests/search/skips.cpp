@@ -79,6 +79,7 @@ public:
         cluster_.process_faults(hosts_);
         if (hosts_.size() > 1)
             cluster_.network_faults(hosts_);
+        cluster_.fault("flood", 2, [this](random_stream& random) { kill_in_flood(random); });
         if (is_group())
             cluster_.fault("removal", 2, [this](random_stream& random) { remove_one(random); });
         cluster_.wait([this] { return std::ranges::all_of(nodes_, &node::is_open); }, 10s);
@@ -260,7 +261,7 @@ private:
         removed_ = leaves.id;
         for (int i = 0; i != 10; ++i)
             execute(leaves, -++last_, false);
-        nodes_[0].host->post_after(span(random, 50ms), [this, id = leaves.id] {
+        nodes_[0].host->post_after(random.below(50) * 1ms, [this, id = leaves.id] {
             if (nodes_[0].is_open)
                 nodes_[0].member->async_remove_member(id, [](error_code ec) {
                     if (!ec)
@@ -268,14 +269,29 @@ private:
                 });
         });
     }
+    /// A removal may still be waiting for the member's skips, so repeat this.
     void add_removed()
     {
         nodes_[0].host->post([this] {
             if (removed_ != 0 && nodes_[0].is_open)
                 nodes_[0].member->async_add_member(
-                    removed_, nodes_[removed_ - 1].host->address(7000),
-                    [this](error_code ec) { removed_ = ec ? removed_ : 0; });
+                    removed_, nodes_[removed_ - 1].host->address(7000), [](error_code) {});
         });
+    }
+
+    /// One machine dies among its bad commands, or all do.
+    void kill_in_flood(random_stream& random)
+    {
+        auto& taker = nodes_[is_group() ? random.below(nodes_.size()) : 0];
+        for (int i = 0; i != 10; ++i)
+            execute(taker, random.chance(0.7) ? -++last_ : ++last_, random.chance(0.3));
+        cluster_.simulator().run_for(random.below(one_of(random, {3U, 30U})) * 1ms);
+        bool const kills_all = random.chance(0.4);
+        for (auto* const h : hosts_)
+            if (kills_all || h == taker.host) {
+                h->kill();
+                cluster_.start_later(*h, random);
+            }
     }
 
     /// As perdure-ctl does. Returns whether a member waits for that.
@@ -305,7 +321,7 @@ private:
         }
         require(!is_restored_, "a restored state stops; ", why);
         auto const faults = {"kill",   "power_cut", "stay_away",  "isolate", "block",
-                             "freeze", "suspend",   "host_names", "removal"};
+                             "freeze", "suspend",   "host_names", "removal", "flood"};
         require(why.find("a bad line") != std::string::npos &&
                     std::ranges::any_of(faults, [this](auto* f) { return run_.drew(f); }),
                 "a copy stops without a reason; ", why);

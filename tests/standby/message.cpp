@@ -78,7 +78,7 @@ TEST_CASE("standby message: the bytes of version 1.3", "[standby][core][format]"
                                                   "0200000000000000"
                                                   "0300000000000000"
                                                   "0400000000000000" +
-                                                      history + "010101");
+                                                      history + "010102");
     auto old = encode(hello{});
     old.pop_back();
     error_code ec;
