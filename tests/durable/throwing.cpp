@@ -188,7 +188,10 @@ TEST_CASE("throwing: an error waits for the earlier rebuilds, not for its own", 
     };
     time_of(1);
     auto const good = time_of(2);
-    CHECK(time_of(-1) < 4 * good);
+    time_of(-1); // It uses up the first second.
+    CHECK(time_of(-2) < 3 * good);
+    time_of(-3);
+    CHECK(time_of(-4) > 3 * good);
 }
 
 TEST_CASE("throwing: a group's reasons for a skip", "[durable][core]")

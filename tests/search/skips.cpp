@@ -302,7 +302,7 @@ private:
             n.host->post([&n, any] {
                 if (n.is_open && n.has_stopped) {
                     auto const ec = group_of(*n.member).state->host().order_skip(n.stopped_at);
-                    *any = *any || !ec || ec == errc::timed_out;
+                    *any = *any || !ec || ec == errc::unavailable;
                     n.has_stopped = ec.failed();
                     if (!ec)
                         reached("ordered");

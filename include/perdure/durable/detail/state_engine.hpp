@@ -68,7 +68,7 @@ public:
     /// @throws boost::system::system_error with apply_threw, if it cannot.
     virtual void rebuild_now() = 0;
     /// An operator's wish to skip the command that a member waits at, or to confirm the claimed
-    /// skips up to a position. Repeat the call while it returns timed_out.
+    /// skips up to a position. Repeat the call while it returns unavailable.
     virtual error_code order_skip(position) = 0;
     virtual error_code confirm_skips(position) = 0;
     /// See client_sessions::unconfirmed.

@@ -4,9 +4,6 @@
 #ifndef PERDURE_DURABLE_DETAIL_SKIPS_HANDLER_GATE_HPP
 #define PERDURE_DURABLE_DETAIL_SKIPS_HANDLER_GATE_HPP
 
-#include <perdure/detail/hide_qt_macros.hpp>
-// Qt's macros are hidden until the end of this file.
-
 #include <perdure/detail/shared_function.hpp>
 #include <perdure/world/detail/run_on.hpp>
 #include <perdure/world/detail/waiter.hpp>
@@ -74,7 +71,5 @@ private:
 };
 
 } // namespace perdure::detail
-
-#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

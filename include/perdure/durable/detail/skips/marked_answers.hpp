@@ -4,9 +4,6 @@
 #ifndef PERDURE_DURABLE_DETAIL_SKIPS_MARKED_ANSWERS_HPP
 #define PERDURE_DURABLE_DETAIL_SKIPS_MARKED_ANSWERS_HPP
 
-#include <perdure/detail/hide_qt_macros.hpp>
-// Qt's macros are hidden until the end of this file.
-
 #include <perdure/detail/fifo.hpp>
 #include <perdure/durable/detail/commands/skip_record.hpp>
 #include <perdure/durable/detail/durable_types.hpp>
@@ -126,7 +123,5 @@ private:
 };
 
 } // namespace perdure::detail
-
-#include <perdure/detail/restore_qt_macros.hpp>
 
 #endif

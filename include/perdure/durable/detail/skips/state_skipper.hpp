@@ -180,8 +180,8 @@ public:
                              "a member may have an older perdure; upgrade and start all members");
         if (ordered_ != at && !propose(step::order, at))
             ordered_ = at;
-        return explained(errc::timed_out, parts_.awaited_skip ? "it " + parts_.awaited_skip->text
-                                                              : "the skip has not committed yet");
+        return explained(errc::unavailable, parts_.awaited_skip ? "it " + parts_.awaited_skip->text
+                                                                : "the skip has not committed yet");
     }
     error_code confirm(position at)
     {
@@ -192,7 +192,7 @@ public:
         auto const last = std::prev(all.upper_bound(at))->first;
         if (confirmed_ != last && !propose(step::confirm, last))
             confirmed_ = last;
-        return explained(errc::timed_out, "the confirmation has not been applied yet");
+        return explained(errc::unavailable, "the confirmation has not been applied yet");
     }
 
     /// The exception with which this command threw here; null if it was never applied.
